@@ -1,6 +1,6 @@
 export { type LoadedManifests, loadManifests, type LoadOptions } from "./manifest/load.ts";
 export { type AddressPlan, planAddresses } from "./repository/addresses.ts";
-export { assumeCluster, loadRepository } from "./repository/assume.ts";
+export { ASSUMED_NODE, assumeCluster, loadRepository } from "./repository/assume.ts";
 export { readRepository } from "./repository/read.ts";
 export type { Repository, RepositoryResource } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf, WORKLOAD_ANNOTATION } from "./repository/workloads.ts";

@@ -7,7 +7,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
-import { FILE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
+import { FILE_OPTION, NAMESPACE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
@@ -27,6 +27,7 @@ export const apply: Command = {
   ],
   options: [
     FILE_OPTION,
+    NAMESPACE_OPTION,
     { name: "dry-run", doc: "Print the planned changes without writing them." },
     outputOption(FORMATS, "text"),
   ],
@@ -43,7 +44,7 @@ export const apply: Command = {
 
 async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(requiredPaths(args), io);
+  const input = await readManifests(requiredPaths(args), io, args.get("namespace"));
   const { validations, problems } = validateManifests(input);
   // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
   await reportProblems(
@@ -53,6 +54,7 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const invalidCount = validations.filter(({ valid }) => !valid).length;
   if (invalidCount > 0)
     throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
+  if (input.resources.length === 0) throw inputError("Nothing to apply: the manifests contain no resources");
   const isDryRun = args.has("dry-run");
   const results = await withWriter(io, async (writer, signal) => {
     const conflicts = await findConflicts(writer, input.resources, signal);

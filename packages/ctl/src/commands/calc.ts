@@ -6,7 +6,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { parseStreamLine } from "../input/kv-line.ts";
 import { readLines } from "../input/lines.ts";
-import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestPaths } from "../input/manifests.ts";
 import { StreamedHost } from "../input/streamed-host.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
@@ -41,18 +41,18 @@ export const calc: Command = {
 async function runCalc(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "ndjson");
   const hostname = args.required("hostname");
-  const path = args.get("file");
+  const paths = args.all("file");
   if (args.has("stream")) {
-    if (path === "-") throw usageError("-f - and --stream cannot both read standard input");
-  } else if (path === undefined) throw usageError("-f PATH or --stream is required");
+    if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
+  } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
   const counts = { invalid: 0 };
-  await printItems(io.out, format, calculateMessages({ hostname, path, stream: args.has("stream") }, io, counts));
+  await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io, counts));
   return counts.invalid > 0 ? 1 : 0;
 }
 
 interface Source {
   readonly hostname: string;
-  readonly path: string | undefined;
+  readonly paths: readonly string[];
   readonly stream: boolean;
 }
 
@@ -66,10 +66,10 @@ async function* calculateMessages(
   io: CommandIo,
   counts: { invalid: number },
 ): AsyncGenerator<CalcMessage> {
-  const { hostname, path } = source;
+  const { hostname, paths } = source;
   const host = new StreamedHost(hostname);
-  if (path !== undefined) {
-    host.onUpdates((await readManifestsAndReport(path, io)).updates);
+  if (paths.length > 0) {
+    host.onUpdates((await readManifestPaths(paths, io)).updates);
     yield* host.setInSync();
   }
   if (!source.stream) return;

@@ -1,7 +1,7 @@
 import type { Update } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
 const FORMATS = ["ndjson", "json", "yaml"] as const;
@@ -25,7 +25,7 @@ export const convert: Command = {
 
 async function runConvert(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "ndjson");
-  const { updates } = await readManifestsAndReport(args.required("file"), io);
+  const { updates } = await readManifestPaths(requiredPaths(args), io);
   await printItems(io.out, format, keyValues(updates));
   return 0;
 }

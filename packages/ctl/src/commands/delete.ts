@@ -58,12 +58,12 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
 
 /** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
 async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {
-  const path = args.get("file");
+  const paths = args.all("file");
   const [text, ...names] = args.positionals;
-  if (path !== undefined) {
+  if (paths.length > 0) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const { resources } = await readManifests([path], io);
-    if (resources.length === 0) throw inputError(`"${path}" contains no resources`);
+    const { resources } = await readManifests(paths, io, args.get("namespace"));
+    if (resources.length === 0) throw inputError(`"${paths.join(", ")}" contains no resources`);
     const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
     return groups.toReversed().map((group) => group.map(resourceIdOf));
   }

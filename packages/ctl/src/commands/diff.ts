@@ -1,23 +1,20 @@
-import { pushAll } from "@bulrush/base";
-import { loadManifests } from "@bulrush/datastore/manifests";
-import type { ManifestResource } from "@bulrush/convert";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { type Comparison, compareStates } from "../diff/compare.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
+import { readStates } from "../diff/read-states.ts";
 import { applyChange } from "../diff/state-change.ts";
 import { usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { readManifestPaths, reportProblems, summarizeInvalid } from "../input/manifests.ts";
-import { readLiveState, type ClusterState } from "../input/cluster-state.ts";
+import { NAMESPACE_OPTION, summarizeInvalid } from "../input/manifests.ts";
+import type { ClusterState } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 const DEFAULT_MAX_FLOWS = 1_000_000;
-const EMPTY_STATE: ClusterState = { updates: [], resources: [], problems: [] };
 
 export const diff: Command = {
   usage: [
@@ -28,14 +25,16 @@ export const diff: Command = {
   description: [
     "Compare connection verdicts before and after a change, using the agents' calculation graph. The baseline is the --against manifests or, with --live, the configured datastore. The proposed state is the baseline with -f applied and --delete removed. With --prune, the proposed state contains only the -f manifests.",
     "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. One connection is evaluated for each affected pair of endpoint classes and each traffic class, so a result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
+    "A workload such as a Deployment stands for its pods. If the baseline has running pods of a workload in -f, they take the labels, ports and service account of its pod template.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
-    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete or a manifest was invalid.",
+    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete or a manifest was invalid, and if there is nothing to compare.",
   ],
   options: [
     { name: "against", value: "PATH", doc: "Manifests of the baseline." },
     { name: "live", doc: "Use the configured datastore as the baseline." },
     { name: "file", short: "f", value: "PATH", doc: "Manifests to apply." },
     { name: "delete", value: "PATH", doc: "Manifests of the resources to delete." },
+    NAMESPACE_OPTION,
     { name: "prune", doc: "Treat every resource that is not in -f as deleted." },
     { name: "enforce-staged", doc: "Enforce staged policies in the proposed state." },
     { name: "max-flows", value: "N", doc: `Maximum number of flows to evaluate. Default: ${DEFAULT_MAX_FLOWS}.` },
@@ -54,8 +53,7 @@ export const diff: Command = {
 async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const maxFlows = parseMaxFlows(args);
-  const before = await readBaseline(args, io);
-  const applied = await readProposedState(before, args, io);
+  const { before, after: applied } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
   const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
@@ -68,39 +66,6 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   else await printValue(io.out, format, comparison);
   if (comparison.changes.length > 0) return 1;
   return comparison.incomplete.length > 0 ? 2 : 0;
-}
-
-function readBaseline(args: Arguments, io: CommandIo): Promise<ClusterState> {
-  if (args.has("live") === args.has("against"))
-    throw usageError("Specify the baseline with exactly one of --against PATH and --live");
-  return args.has("live") ? readLiveState(io) : readManifestPaths(args.all("against"), io);
-}
-
-async function readProposedState(before: ClusterState, args: Arguments, io: CommandIo): Promise<ClusterState> {
-  if (args.has("enforce-staged") && args.has("delete"))
-    throw usageError(
-      "--enforce-staged cannot be used with --delete; omit the resources from -f and use --prune instead",
-    );
-  if (!args.has("file") && !args.has("delete")) {
-    if (args.has("enforce-staged") && !args.has("prune")) return { ...before, problems: [] };
-    throw usageError("No change specified: use -f PATH, --delete PATH or --enforce-staged");
-  }
-  if (args.has("prune")) {
-    if (args.has("delete")) throw usageError("--prune already deletes resources that are not in -f; remove --delete");
-    return readManifestPaths(args.all("file"), io);
-  }
-  // readManifestPaths prints conversion problems itself, so they are not reported again here.
-  const applied = args.has("file") ? await readManifestPaths(args.all("file"), io) : EMPTY_STATE;
-  const problems = [...applied.problems];
-  const removed: ManifestResource[] = [];
-  for (const path of args.all("delete")) {
-    const loaded = await loadManifests(path, { stdin: io.stdin });
-    await reportProblems(loaded.problems, io);
-    pushAll(removed, loaded.resources);
-    pushAll(problems, loaded.problems);
-  }
-  const updates = applyChange(before.updates, { apply: applied.resources, remove: removed });
-  return { updates, resources: [...before.resources, ...applied.resources], problems };
 }
 
 /**

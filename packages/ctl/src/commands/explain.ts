@@ -24,7 +24,7 @@ export const explain: Command = {
   description: [
     "Evaluate the first packet of a connection with the agents' calculation graph, and show the deciding tier, policy and rule for the source (egress) and the destination (ingress). A connection is allowed if every side that is a known pod or host allows it. Rules are numbered from 0.",
     "The output shows the file, line and field that define the deciding rule (see also `rules`), the verdict without that rule, and the verdict with staged policies enforced. Host endpoints on the path are evaluated in kernel order: doNotTrack, preDNAT, then normal policy for the host's own traffic or applyOnForward for forwarded traffic. Failsafe ports take precedence.",
-    'Specify a pod as namespace/name. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
+    'Specify a pod as namespace/name, and a workload such as a Deployment as namespace/workload. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
     "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. The exit code is still 0; use `validate` or `test` to fail on invalid resources.",
@@ -93,7 +93,8 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
   if (flows === undefined) return explainSingleFlow(args, io);
   const extra = SINGLE_FLOW_OPTIONS.find((name) => args.has(name));
   if (extra !== undefined) throw usageError(`--${extra} cannot be used with --flows: set it in each input line`);
-  if (args.get("file") === "-" && flows === "-") throw usageError("-f - and --flows - cannot both read standard input");
+  if (args.all("file").includes("-") && flows === "-")
+    throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
   const explainer = await explainerFor(await readStateAndWarn(args, io));

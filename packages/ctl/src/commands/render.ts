@@ -7,7 +7,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { createSyncedGraph } from "../input/graph.ts";
 import { agentConfigFor } from "../input/graph-config.ts";
-import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
 
 export const render: Command = {
   usage: ["render -f PATH --hostname HOST [--set NAME=VALUE]..."],
@@ -34,10 +34,10 @@ export const render: Command = {
 };
 
 async function runRender(args: Arguments, io: CommandIo): Promise<number> {
-  const path = args.required("file");
+  const paths = requiredPaths(args);
   const hostname = args.required("hostname");
   const settings = parseSettings(args.all("set"));
-  const { updates } = await readManifestsAndReport(path, io);
+  const { updates } = await readManifestPaths(paths, io);
   const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
   if (errors.length > 0)
     throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);

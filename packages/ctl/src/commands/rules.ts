@@ -4,7 +4,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
-import { readManifestPaths } from "../input/manifests.ts";
+import { readAnalysisState } from "../input/repository.ts";
 import { policyKeyOf } from "../input/policy-kinds.ts";
 import { STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
@@ -74,7 +74,6 @@ function matchesName(name: string, query: string): boolean {
 async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly PolicyManifest[]> {
   if (args.has("live") === args.has("file")) throw usageError("Specify exactly one of -f PATH and --live");
   if (args.has("live")) return withWriter(io, (writer, signal) => listStoredPolicies(writer, signal));
-  const { resources } = await readManifestPaths(args.all("file"), io);
-  // Reverse the list so that the first definition of a duplicate policy wins when the caller builds a map from it.
-  return resources.filter(({ resource }) => policyKeyOf(resource) !== undefined).toReversed();
+  const { resources } = await readAnalysisState(args.all("file"), args, io);
+  return resources.filter(({ resource }) => policyKeyOf(resource) !== undefined);
 }

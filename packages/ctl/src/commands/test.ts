@@ -5,7 +5,8 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { readManifestPaths, summarizeInvalid } from "../input/manifests.ts";
+import { summarizeInvalid } from "../input/manifests.ts";
+import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
 import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { junitXml, summaryText, testRecord, testText } from "../policy-test/report.ts";
@@ -19,7 +20,7 @@ export const testCommand: Command = {
   description: [
     "Run policy unit tests. Each connection in FILE (YAML or JSON) is evaluated with the agents' calculation graph and compared with its expected verdict. Resources come from -f, from the datastore (--live), or from the file's `manifests` paths, which are relative to FILE.",
     "`from` and `to` accept the same values as in explain, and lists expand to every combination. `protocol` defaults to tcp; `sourcePort`, `icmpType`, `icmpCode` and `ipVersion` are optional. `by` is the expected deciding policy, named as in explain or by its trailing segments, optionally followed by `, rule 0` and ` (tier NAME)`. It can also be profile/NAME, or `tier NAME` for a tier's default action. `egress` and `ingress` set expectations for one side. `staged` is the expected verdict with staged policies enforced.",
-    "A flow that cannot be evaluated, for example from an unknown pod, fails its test. Exits with 0 if all tests pass, 1 if any fails, and 2 if the tests cannot run or a manifest is invalid. With --live, invalid resources are evaluated as the agents enforce them.",
+    "A flow that cannot be evaluated, for example from an unknown pod, fails its test. Exits with 0 if all tests pass, 1 if any fails, and 2 if the tests cannot run, a manifest is invalid, or there is no pod or host endpoint. With --live, invalid resources are evaluated as the agents enforce them.",
   ],
   sample: [
     "manifests: [cluster/, policies.yaml]",
@@ -76,12 +77,12 @@ async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
 }
 
 /** Reads the cluster state from -f or --live, falling back to the manifests listed in the test file. */
-function readStateUnderTest(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<ClusterState> {
+async function readStateUnderTest(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<ClusterState> {
   if (args.has("file") || args.has("live")) return readClusterState(args, io);
   if (file.manifests.length === 0)
     throw usageError(`Nothing to test: specify -f PATH or --live, or "manifests" in ${path}`);
   const paths = file.manifests.map((manifest) => resolve(dirname(path), manifest));
-  return readManifestPaths(paths, io);
+  return requireEndpoints(await readAnalysisState(paths, args, io));
 }
 
 async function readText(path: string): Promise<string> {

@@ -17,7 +17,8 @@ test("validate exits 1 and names file, line, resource and field", async () => {
   const { code, out, err } = await runCli(["validate", "-f", BAD]);
   assert.equal(code, 1);
   assert.equal(out, "5 resources, 4 invalid\n");
-  const lines = err.trimEnd().split("\n");
+  const [note = "", ...lines] = err.trimEnd().split("\n");
+  assert.match(note, /^note: .*using NetworkPolicy shop\/good from broken\.yaml/);
   assert.equal(lines.length, 4);
   assert.match(
     lines[0] ?? "",
@@ -33,7 +34,8 @@ test("validate exits 1 and names file, line, resource and field", async () => {
 
 test("validate -o json lists each resource once with all its errors", async () => {
   const { code, out, err } = await runCli(["validate", "-f", BAD, "-o", "json"]);
-  assert.deepEqual([code, err], [1, ""]);
+  assert.equal(code, 1);
+  assert.doesNotMatch(err, /^error/m);
   const results = JSON.parse(out) as ValidationResult[];
   assert.deepEqual(
     results.map(({ kind, namespace, name, valid, errors }) => [

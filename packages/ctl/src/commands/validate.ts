@@ -1,21 +1,29 @@
 import type { Problem } from "@bulrush/convert";
+import { ASSUMED_NODE, assumeCluster } from "@bulrush/datastore/manifests";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { validateManifests } from "../input/validation.ts";
-import { FILE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
+import { reportProblems, requiredPaths } from "../input/manifests.ts";
+import {
+  convertRepository,
+  readRepositoryPaths,
+  reportNotes,
+  REPOSITORY_OPTIONS,
+  requireContent,
+} from "../input/repository.ts";
 import { nodeLimitProblems } from "../input/node-limits.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 export const validate: Command = {
-  usage: ["validate -f PATH [-o FORMAT]"],
+  usage: ["validate -f PATH... [-n NAMESPACE] [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
     "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET, and against the FELIX_NAMESPACEMAX* limits on each node.",
-    "Exits with 1 if any resource is invalid. Warnings about likely mistakes do not affect the exit code.",
+    "Of a workload, only the parts of the pod template that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes do not affect the exit code.",
   ],
-  options: [FILE_OPTION, outputOption(FORMATS, "text")],
+  options: [...REPOSITORY_OPTIONS, outputOption(FORMATS, "text")],
   examples: [
     { description: "Validate a directory", command: "bulrushctl validate -f policies/" },
     { description: "Validate the output of a Helm chart", command: "helm template shop | bulrushctl validate -f -" },
@@ -29,9 +37,15 @@ export const validate: Command = {
 
 async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(requiredPaths(args), io);
-  const found = [...input.problems, ...nodeLimitProblems(input, io.env)];
-  const { validations, problems } = validateManifests({ ...input, problems: found });
+  const repository = await readRepositoryPaths(requiredPaths(args), args, io);
+  await reportNotes(repository.notes, io);
+  requireContent(repository, "the input");
+  const input = convertRepository(assumeCluster(repository), io);
+  const resources = input.resources.filter(({ isAssumed }) => !isAssumed);
+  // The scheduler would not put all pods on one node, so the assumed node's load proves nothing.
+  const scheduled = input.updates.filter(({ key }) => key.type !== "WorkloadEndpoint" || key.hostname !== ASSUMED_NODE);
+  const found = [...input.problems, ...nodeLimitProblems({ ...input, updates: scheduled }, io.env)];
+  const { validations, problems } = validateManifests({ resources, updates: input.updates, problems: found });
   const invalidCount = validations.filter((result) => !result.valid).length;
   if (format !== "text") await printItems(io.out, format, validations);
   else {

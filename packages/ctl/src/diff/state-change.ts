@@ -1,24 +1,40 @@
-import { convertResources, type ManifestResource } from "@bulrush/convert";
-import { sameValue, type Update } from "@bulrush/model";
+import { builtInResources, convertResources } from "@bulrush/convert";
+import type { RepositoryResource } from "@bulrush/datastore/manifests";
+import { sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {
-  readonly apply: readonly ManifestResource[];
-  readonly remove: readonly ManifestResource[];
+  readonly apply: readonly RepositoryResource[];
+  readonly remove: readonly RepositoryResource[];
 }
 
 /** Returns the key-value pairs after a change. Keys that the change does not mention are preserved. */
 export function applyChange(before: readonly Update[], change: StateChange): readonly Update[] {
   const after = new Map(before.map((update) => [update.path, update]));
-  for (const { path } of convertWithoutDefaults(change.remove)) after.delete(path);
-  for (const update of convertWithoutDefaults(change.apply)) after.set(update.path, update);
+  for (const { path } of convertWritten(change.remove)) after.delete(path);
+  for (const update of convertWritten(change.apply)) after.set(update.path, update);
+  // An assumed Namespace or ServiceAccount serves new pods only. It must not change the verdicts of existing ones.
+  const profilesInUse = new Set(
+    before.flatMap(({ key, value }) =>
+      key.type === "WorkloadEndpoint" ? (value as WorkloadEndpoint).profile_ids : [],
+    ),
+  );
+  for (const update of convertResources(change.apply.filter(({ isAssumed }) => isAssumed)).updates)
+    if (isProfile(update.key) && !after.has(update.path) && !profilesInUse.has(update.key.name))
+      after.set(update.path, update);
   return [...after.values()];
 }
 
-/** Converts resources to key-value pairs, omitting the built-in defaults that conversion always adds. */
-function convertWithoutDefaults(resources: readonly ManifestResource[]): readonly Update[] {
-  const defaults = new Map(convertResources([]).updates.map(({ path, value }) => [path, value]));
-  return convertResources(resources).updates.filter(({ path, value }) => {
+function isProfile(key: Update["key"]) {
+  return key.type === "ProfileRules" || key.type === "ProfileLabels";
+}
+
+/** Converts resources to key-value pairs, omitting assumed resources and the built-in ones that conversion adds. */
+function convertWritten(resources: readonly RepositoryResource[]): readonly Update[] {
+  const written = resources.filter(({ isAssumed }) => !isAssumed);
+  const builtIn = convertResources(builtInResources(written.map(({ resource }) => resource)));
+  const defaults = new Map(builtIn.updates.map(({ path, value }) => [path, value]));
+  return convertResources(written).updates.filter(({ path, value }) => {
     const defaultValue = defaults.get(path);
     return defaultValue === undefined || value === undefined || !sameValue(defaultValue, value);
   });

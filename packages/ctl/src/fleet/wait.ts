@@ -5,7 +5,7 @@ import type { ClientsView, CompareResponse, ComparedKV, CompareRequest, NodesVie
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
 import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
 import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
 
@@ -62,7 +62,7 @@ export const wait: Command = {
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
-  const { updates } = await readManifestsAndReport(args.required("file"), io);
+  const { updates } = await readManifestPaths(requiredPaths(args), io);
   const kvs = updates.map(toCompared);
   if (kvs.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
   const nodes = args

@@ -51,6 +51,7 @@ export async function explainerFor({ updates, resources }: Omit<ClusterState, "p
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
   const derived = derivedBackends(resources.map(({ resource }) => resource));
   const known = [...updates, ...derived.updates];
+  const assumptions = assumptionsOf(resources);
   return {
     updates,
     targets(text) {
@@ -62,8 +63,26 @@ export async function explainerFor({ updates, resources }: Omit<ClusterState, "p
     ends: knownEnds(explainer.state, updates, pods),
     core: explainer,
     state: explainer.state,
-    explain: (flow, full = false) => explainer.explain(flow, full),
+    explain(flow, full = false) {
+      const verdict = explainer.explain(flow, full);
+      if (!full) return verdict;
+      const names = new Set([flow.source, flow.destination].flatMap((end) => ("workload" in end ? end.workload : [])));
+      const notes = [...names].flatMap((name) => assumptions.get(name) ?? []);
+      return notes.length === 0 ? verdict : { ...verdict, notes: [...(verdict.notes ?? []), ...notes] };
+    },
   };
+}
+
+/** Returns a note for each `namespace/pod` whose address is assumed. */
+function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string, string> {
+  const notes = new Map<string, string>();
+  for (const { resource, workload, hasAssumedAddress } of resources) {
+    if (!hasAssumedAddress) continue;
+    const name = `${resource.metadata.namespace}/${resource.metadata.name}`;
+    const role = workload ? `stands for the pods of ${workload.kind} ${workload.name}` : "is assumed to be running";
+    notes.set(name, `${name} ${role}, with the assumed address ${(resource as PodResource).status?.podIP}`);
+  }
+  return notes;
 }
 
 /** Returns the failsafe ports of the global FelixConfiguration. */

@@ -1,18 +1,20 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
-import type { ManifestResource, Problem } from "@bulrush/convert";
+import type { RepositoryResource } from "@bulrush/datastore/manifests";
+import type { Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
-import { affectsEnforcement, FILE_OPTION, readManifestPaths, reportProblems } from "./manifests.ts";
+import { affectsEnforcement, reportProblems } from "./manifests.ts";
+import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints } from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
 export interface ClusterState {
   /** The v1 key-value pairs that the Felix syncer produces. */
   readonly updates: readonly Update[];
   /** The manifest resources from which the cluster state was built. Empty if it was read from a datastore. */
-  readonly resources: readonly ManifestResource[];
+  readonly resources: readonly RepositoryResource[];
   /**
    * Validation problems in the manifests. Empty if the state came from a datastore: invalid resources are then replaced
    * by the same fail-closed fallbacks that the agents enforce.
@@ -24,18 +26,22 @@ const TIMEOUT_MS = 600_000;
 
 /** Options that select the source of the cluster state: -f PATH (repeatable) or --live. */
 export const STATE_OPTIONS: readonly OptionSpec[] = [
-  { ...FILE_OPTION, doc: `${FILE_OPTION.doc} Can be repeated.` },
+  ...REPOSITORY_OPTIONS,
   { name: "live", doc: "Read the configured datastore instead of manifests." },
 ];
 
-/** Reads the cluster state from -f or --live. Throws CTL_USAGE unless exactly one of the two is set. */
+/**
+ * Reads the cluster state from -f or --live.
+ *
+ * @throws CtlError CTL_USAGE unless exactly one of the two is set, or CTL_INPUT if there is nothing to check.
+ */
 export async function readClusterState(args: Arguments, io: CommandIo): Promise<ClusterState> {
   if (!args.has("live")) {
     if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
-    return readManifestPaths(args.all("file"), io);
+    return requireEndpoints(await readAnalysisState(args.all("file"), args, io));
   }
   if (args.has("file")) throw usageError("-f and --live are mutually exclusive");
-  return readLiveState(io);
+  return requireEndpoints(await readLiveState(io));
 }
 
 /** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */

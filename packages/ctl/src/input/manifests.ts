@@ -10,12 +10,20 @@ import {
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { inputError } from "../errors.ts";
 
 export const FILE_OPTION: OptionSpec = {
   name: "file",
   short: "f",
   value: "PATH",
-  doc: "A manifest file, a directory (searched recursively for .yaml, .yml and .json), or - for standard input. Calico and Kubernetes kinds can be mixed.",
+  doc: "A manifest file, a directory (searched recursively for .yaml, .yml and .json), or - for standard input. Calico and Kubernetes kinds can be mixed. Can be repeated.",
+};
+
+export const NAMESPACE_OPTION: OptionSpec = {
+  name: "namespace",
+  short: "n",
+  value: "NAMESPACE",
+  doc: "Namespace of the manifests that do not name one. Default: default.",
 };
 
 /** The result of loading and converting manifests. */
@@ -47,11 +55,25 @@ export function convertManifests(
   return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
 }
 
-/** Loads and converts manifests. Throws a datastore error such as DATASTORE_NOT_FOUND if a path cannot be read. */
-export async function readManifests(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
+/**
+ * Loads and converts manifests exactly as a file datastore does, without the assumptions of `readAnalysisState`.
+ *
+ * @param namespace The value of -n. As in kubectl, a manifest must not name another namespace.
+ * @throws DatastoreError if a path cannot be read, or CTL_INPUT if a manifest is in another namespace.
+ */
+export async function readManifests(
+  paths: readonly string[],
+  io: CommandIo,
+  namespace?: string,
+): Promise<ManifestInput> {
   const loaded = [];
-  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin }));
+  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace }));
   const resources = loaded.flatMap((result) => result.resources);
+  for (const {
+    resource: { kind, metadata },
+  } of namespace === undefined ? [] : resources)
+    if ((metadata.namespace ?? namespace) !== namespace)
+      throw inputError(`${kind} ${metadata.name} is in namespace "${metadata.namespace}", but -n is "${namespace}"`);
   return convertManifests({ resources, problems: loaded.flatMap((result) => result.problems) }, io);
 }
 
@@ -73,11 +95,6 @@ export function summarizeInvalid(problems: readonly Problem[]): string | undefin
       invalid.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
   if (invalid.size === 0) return undefined;
   return `${invalid.size} resource${invalid.size === 1 ? "" : "s"} failed validation`;
-}
-
-/** Calls {@link readManifestPaths} for one path. */
-export function readManifestsAndReport(path: string, io: CommandIo): Promise<ManifestInput> {
-  return readManifestPaths([path], io);
 }
 
 /** Prints one line per problem to standard error, including the warning code if there is one. */

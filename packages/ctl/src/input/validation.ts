@@ -1,7 +1,8 @@
-import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { asWorkloadProblem, type RepositoryResource } from "@bulrush/datastore/manifests";
 import { formatPath } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
-import type { ManifestInput } from "./manifests.ts";
+import type { ClusterState } from "./cluster-state.ts";
 
 /** A validation error or warning, as printed in JSON output. */
 interface Diagnostic {
@@ -35,7 +36,7 @@ export interface ValidationReport {
 }
 
 /** Returns each resource's loading and conversion problems, plus lint warnings for the valid resources. */
-export function validateManifests({ resources, updates, problems }: ManifestInput): ValidationReport {
+export function validateManifests({ resources, updates, problems }: ClusterState): ValidationReport {
   const bySource = Map.groupBy(problems, ({ source }) => source);
   // Field errors carry the field's line instead of the resource's position, so match them by resource name.
   const byName = Map.groupBy(
@@ -43,34 +44,36 @@ export function validateManifests({ resources, updates, problems }: ManifestInpu
     ({ source, kind, namespace, name }) => resourceKey(source, kind, namespace, name),
   );
   const unattributed = new Set(problems);
-  const byEntry = new Map<ManifestResource, Problem[]>();
+  const byEntry = new Map<RepositoryResource, Problem[]>();
   for (const entry of resources) {
     // Each resource has its own `source` position object, so that object can be the key for finding the resource's
     // problems.
-    const { kind, metadata } = entry.resource;
-    const named = byName.get(resourceKey(entry.source, kind, metadata.namespace, metadata.name)) ?? [];
+    const { kind, namespace, name } = subjectOf(entry);
+    const named = byName.get(resourceKey(entry.source, kind, namespace, name)) ?? [];
     const found = [...new Set([...(bySource.get(entry.source) ?? []), ...named])];
     for (const problem of found) unattributed.delete(problem);
     byEntry.set(entry, found);
   }
   const validResources = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
-  for (const { entry, ...warning } of lint(validResources, updates))
-    byEntry
-      .get(entry)
-      ?.push(problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source));
-  const validations = [...byEntry].map(([{ resource, source }, resourceProblems]) => {
-    const { kind, metadata } = resource;
-    return toValidationResult(
-      { kind, namespace: metadata.namespace ?? "", name: metadata.name },
-      resourceProblems,
-      source,
-    );
-  });
+  for (const { entry, ...warning } of lint(validResources, updates)) {
+    const { workload }: RepositoryResource = entry;
+    const problem = problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source);
+    byEntry.get(entry)?.push(workload ? asWorkloadProblem(problem, workload) : problem);
+  }
+  const validations = [...byEntry].map(([entry, found]) => toValidationResult(subjectOf(entry), found, entry.source));
   for (const problem of unattributed) {
     const { kind = "", namespace = "", name = "" } = problem;
     validations.push(toValidationResult({ kind, namespace, name }, [problem], problem.source));
   }
   return { validations, problems: [...[...byEntry.values()].flat(), ...unattributed] };
+}
+
+/** Names a resource as its manifest does: a stand-in Pod by its workload. */
+function subjectOf({
+  resource: { kind, metadata },
+  workload,
+}: RepositoryResource): Pick<ValidationResult, "kind" | "namespace" | "name"> {
+  return { kind: workload?.kind ?? kind, namespace: metadata.namespace ?? "", name: workload?.name ?? metadata.name };
 }
 
 /** Returns a map key that identifies a resource by file, document, kind, namespace and name. */

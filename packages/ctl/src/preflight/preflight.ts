@@ -18,7 +18,7 @@ export const preflight: Command = {
     DATASTORE_HELP,
   ],
   options: [
-    { ...FILE_OPTION, doc: `${FILE_OPTION.doc} Can be repeated.` },
+    FILE_OPTION,
     { name: "host", doc: "Check this node instead of the cluster." },
     outputOption(FORMATS, "table"),
   ],

@@ -4,7 +4,7 @@ import { pushAll } from "@bulrush/base";
 import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
 import pMap from "p-map";
 import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles } from "./list-files.ts";
-import type { ParsedManifest } from "./parse.ts";
+import { type ParsedManifest, parseManifest, readObject } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
@@ -27,6 +27,8 @@ export interface LoadOptions {
   readonly maxFileBytes?: number;
   /** Maximum number of manifest files. Defaults to 20,000. */
   readonly maxFiles?: number;
+  /** The namespace of namespaced objects that have none. Defaults to `default`. */
+  readonly namespace?: string | undefined;
   /** The stream to read when the path is "-". Defaults to standard input. */
   readonly stdin?: AsyncIterable<Uint8Array>;
 }
@@ -41,18 +43,20 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   const { maxFileBytes = DEFAULT_MAX_FILE_BYTES, maxFiles = DEFAULT_MAX_FILES } = options;
   const problems: Problem[] = [];
   const parsed: ParsedManifest[] = [];
-  if (path === "-") parsed.push(await readStream(options.stdin ?? process.stdin, maxFileBytes));
+  const parse: ManifestParser = (text, file) =>
+    parseManifest(text, file, (object) => readObject(object, options.namespace));
+  if (path === "-") parsed.push(await readStream(options.stdin ?? process.stdin, maxFileBytes, parse));
   else if (await isDirectory(path)) {
     const listing = await listManifestFiles(path, maxFiles);
     pushAll(problems, listing.problems);
     await pMap(
       listing.files,
       async ({ absolute, path: file }, i) => {
-        parsed[i] = await readManifestFile(absolute, file, maxFileBytes);
+        parsed[i] = await readManifestFile(absolute, file, maxFileBytes, parse);
       },
       { concurrency: FILE_CONCURRENCY },
     );
-  } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes));
+  } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes, parse));
   for (const file of parsed) pushAll(problems, file.problems);
   const merged = mergeManifests(parsed.map((file) => file.resources));
   return { resources: merged.resources, problems: [...problems, ...merged.problems] };

@@ -92,8 +92,13 @@ function* objectsOf(object: ManifestObject): Iterable<ManifestObject> {
   }
 }
 
-/** Checks that an object can be stored, and applies its defaults. Returns at most one resource. */
-export function readObject({ value, position, lineOf }: ManifestObject): ParsedManifest {
+/**
+ * Checks that an object can be stored, and applies its defaults. Returns at most one resource.
+ *
+ * @param namespace Used instead of `default` if the object has no namespace.
+ */
+export function readObject({ value: written, position, lineOf }: ManifestObject, namespace?: string): ParsedManifest {
+  const value = namespace === undefined ? written : withNamespace(written, namespace);
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
   const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
@@ -101,6 +106,12 @@ export function readObject({ value, position, lineOf }: ManifestObject): ParsedM
     resources: resource ? [{ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) }] : [],
     problems: issues.map((issue) => problemOf(issue, resource ?? value, { ...position, line: lineOf(issue.path) })),
   };
+}
+
+/** `applyDefaults` removes the namespace again if the kind is cluster-scoped. */
+function withNamespace(value: unknown, namespace: string): unknown {
+  if (!isObject(value) || !isObject(value["metadata"]) || (value["metadata"]["namespace"] ?? "") !== "") return value;
+  return { ...value, metadata: { ...value["metadata"], namespace } };
 }
 
 /** Removes null fields from the top level and from `metadata`, because null is equivalent to absent. */

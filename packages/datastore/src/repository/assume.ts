@@ -15,8 +15,11 @@ import { readRepository } from "./read.ts";
 import { counted, listed, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
 
+/** The node of unscheduled pods, unless {@link AssumeOptions.nodes} is set. */
+export const ASSUMED_NODE = "assumed-node";
+
 export interface AssumeOptions {
-  /** The nodes that receive the unscheduled pods in turn. Defaults to one node named `assumed-node`. */
+  /** The nodes that receive the unscheduled pods in turn. */
   readonly nodes?: readonly string[];
   /** Defaults to a plan for the repository's own resources. */
   readonly addresses?: AddressPlan;
@@ -37,7 +40,7 @@ export async function loadRepository(
 
 /** Gives every pod a unique name, a node and an address, and adds the Namespaces, ServiceAccounts and Nodes in use. */
 export function assumeCluster(repository: Repository, options: AssumeOptions = {}): Repository {
-  const { nodes = ["assumed-node"] } = options;
+  const { nodes = [ASSUMED_NODE] } = options;
   let { addresses } = options;
   const named = nameStandIns(withoutRunningWorkloads(repository.resources));
   const problems: Problem[] = [];

@@ -1,5 +1,5 @@
 /** Parses the files of a repository, most of which are not about network policy. */
-import { isObject, type JsonObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
+import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
 import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "../manifest/parse.ts";
 import { isWorkload, objectAt, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
@@ -48,10 +48,8 @@ function readRepositoryObject(object: ManifestObject, options: ParseOptions): Pa
     options.onSkipped(undefined);
     return NOTHING;
   }
-  const namespaced = { ...object, value: withNamespace(value, options.namespace) };
-  if (isWorkload(value)) return readWorkload(namespaced);
-  const info = lookupKind(apiVersion, kind);
-  if (info !== undefined) return readObject(info.namespaced ? namespaced : object);
+  if (isWorkload(value)) return readWorkload(object, options.namespace);
+  if (lookupKind(apiVersion, kind) !== undefined) return readObject(object, options.namespace);
   if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
   options.onSkipped(kind);
   return NOTHING;
@@ -69,10 +67,4 @@ function resemblesResource(value: unknown): boolean {
     (apiVersion !== undefined && metadata !== undefined) ||
     (spec !== undefined && mentionsPolicy(JSON.stringify(value)))
   );
-}
-
-function withNamespace(value: JsonObject, namespace: string | undefined): JsonObject {
-  const { metadata } = value;
-  if (namespace === undefined || !isObject(metadata) || (metadata["namespace"] ?? "") !== "") return value;
-  return { ...value, metadata: { ...metadata, namespace } };
 }

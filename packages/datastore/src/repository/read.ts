@@ -1,10 +1,11 @@
 import { basename, dirname, join } from "node:path";
 import { pushAll } from "@bulrush/base";
-import { type Problem, truncateProblem } from "@bulrush/convert";
+import { truncateProblem } from "@bulrush/convert";
+import { sameValue } from "@bulrush/model";
 import pMap from "p-map";
 import { FILE_CONCURRENCY, type ManifestFile } from "../manifest/list-files.ts";
 import { isDirectory, readStream } from "../manifest/load.ts";
-import type { ParsedManifest } from "../manifest/parse.ts";
+import { type ParsedManifest, parseManifest } from "../manifest/parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
@@ -67,7 +68,7 @@ class RepositoryReader {
   }
 
   notes(): readonly string[] {
-    // Other projects' policies come first, because they can make a verdict wrong.
+    // Other projects' policies come first, because their author may expect them to be evaluated.
     const kinds = this.#foreignKinds.toSorted().sort((a, b) => Number(isPolicyKind(b)) - Number(isPolicyKind(a)));
     const skipped = [
       ...(kinds.length > 0 ? [`${counted(kinds.length, "object")} of other kinds (${listed(kinds)})`] : []),
@@ -96,7 +97,6 @@ class RepositoryReader {
         onSkipped: (kind) => {
           if (kind === undefined) this.#otherFiles.add(file);
           else this.#foreignKinds.push(kind);
-          if (kind !== undefined && isPolicyKind(kind)) this.skippedPolicies.add(kind);
         },
       });
   }
@@ -113,7 +113,6 @@ class RepositoryReader {
     }
     const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
     pushAll(this.#unusedPolicies, unusedPolicies);
-    for (const name of unusedPolicies) this.skippedPolicies.add(name);
     const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
     const parse = this.#parser(true);
     const read = await pMap(plain, ({ absolute, path }) => readManifestFile(absolute, path, this.#maxBytes, parse), {
@@ -134,19 +133,32 @@ class RepositoryReader {
       return { resources: [], problems: failedManifest(file.path, result.error).problems.map(truncateProblem) };
     this.#built.push(name);
     const { resources, problems } = this.#parser(false)(result.output, file.path);
-    // Lines of the output are not lines of any file.
-    const withoutLine = <T extends Pick<Problem, "source">>(item: T): T => ({
-      ...item,
-      source: { ...item.source, line: 0 },
-    });
-    return { resources: resources.map(withoutLine), problems: problems.map(withoutLine) };
+    const originals = (await this.#policyFiles(inputs)).flatMap(
+      ({ path, text }) => parseManifest(text, path).resources,
+    );
+    // Lines of the output are not lines of any file. A policy that Kustomize did not patch has its original position.
+    return {
+      resources: resources.map((entry) => {
+        const { kind, metadata, spec } = entry.resource;
+        const original = originals.find(
+          ({ resource }) =>
+            resource.kind === kind && metadata.name.includes(resource.metadata.name) && sameValue(resource.spec, spec),
+        );
+        return { ...entry, source: original ? { ...original.source } : { ...entry.source, line: 0 } };
+      }),
+      problems: problems.map((problem) => ({
+        ...problem,
+        source: { document: 0, ...problem.source, file: file.path, line: 0 },
+      })),
+    };
   }
 
-  async #policyFiles(files: readonly ManifestFile[]): Promise<readonly ManifestFile[]> {
-    const found: ManifestFile[] = [];
-    for (const file of files)
-      await readManifestFile(file.absolute, file.path, this.#maxBytes, (text) => {
-        if (/^kind:\s*["']?\w*NetworkPolicy\b/m.test(text)) found.push(file);
+  /** Returns the files that define a network policy. They need not be valid YAML. */
+  async #policyFiles(files: readonly ManifestFile[]): Promise<readonly { path: string; text: string }[]> {
+    const found: { path: string; text: string }[] = [];
+    for (const { absolute, path } of files)
+      await readManifestFile(absolute, path, this.#maxBytes, (text) => {
+        if (/(?:^|[{,] ?)"?kind"?: *["']?\w*NetworkPolicy\b/m.test(text)) found.push({ path, text });
         return NOTHING;
       });
     return found;

@@ -29,13 +29,11 @@ export interface Repository {
   readonly problems: readonly Problem[];
   /** What was built, skipped, chosen or assumed, as one line of text per topic. */
   readonly notes: readonly string[];
-  /** Where policies were skipped: charts, Kustomize directories and files, and other projects' policy kinds. */
+  /** The Helm charts and Kustomize directories that contain policies but were not built. */
   readonly skippedPolicies: readonly string[];
 }
 
 export interface RepositoryOptions extends LoadOptions {
-  /** The namespace of namespaced objects that have none. Defaults to `default`. */
-  readonly namespace?: string;
   /** The environment of Kustomize, whose PATH is searched for it. Defaults to that of this process. */
   readonly env?: Readonly<Record<string, string | undefined>>;
 }

@@ -76,7 +76,10 @@ export function asWorkloadProblem(problem: Problem, { kind, name }: Workload): P
 }
 
 /** Reads an object that passes {@link isWorkload} as a Pod of the same name, without a node or an address. */
-export function readWorkload({ value, position, lineOf }: ManifestObject): {
+export function readWorkload(
+  { value, position, lineOf }: ManifestObject,
+  defaultNamespace: string | undefined,
+): {
   readonly resources: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
 } {
@@ -112,16 +115,38 @@ export function readWorkload({ value, position, lineOf }: ManifestObject): {
       labels: extended(labels, WORKLOAD_KINDS.get(kind)?.labels?.(workload.name, spec)),
       annotations: extended(annotations, { [WORKLOAD_ANNOTATION]: `${kind}/${workload.name}` }),
     },
-    spec: template["spec"] ?? {},
+    spec: withoutUnreadFields(template["spec"] ?? {}),
   };
-  const { resources, problems } = readObject({
-    value: JSON.parse(JSON.stringify(pod)),
-    position,
-    lineOf: (path) => lineOf(workloadPath(kind, path)),
-  });
+  const { resources, problems } = readObject(
+    {
+      // Serializing removes the undefined fields.
+      value: JSON.parse(JSON.stringify(pod)),
+      position,
+      lineOf: (path) => lineOf(workloadPath(kind, path)),
+    },
+    defaultNamespace,
+  );
   return {
     resources: resources.map((entry) => ({ ...entry, workload })),
     problems: problems.map((problem) => asWorkloadProblem(problem, workload)),
+  };
+}
+
+/** Drops the fields that policy does not depend on, so that workloads that differ in an image are the same. */
+function withoutUnreadFields(spec: unknown): unknown {
+  if (!isObject(spec)) return spec;
+  const trim = (list: unknown): unknown =>
+    Array.isArray(list)
+      ? list.map((item) => (isObject(item) ? { name: item["name"], ports: item["ports"] } : item))
+      : list;
+  const { nodeName, hostNetwork, serviceAccountName, serviceAccount, containers, initContainers } = spec;
+  const account = serviceAccountName || serviceAccount;
+  return {
+    nodeName,
+    hostNetwork,
+    serviceAccountName: account,
+    containers: trim(containers),
+    initContainers: trim(initContainers),
   };
 }
 

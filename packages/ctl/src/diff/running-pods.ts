@@ -1,0 +1,70 @@
+/** Matches the workloads of a proposed change with the pods that the baseline already has. */
+import { isPodOf, type Repository, type RepositoryResource } from "@bulrush/datastore/manifests";
+import type { PodResource, ResourceMetadata, WorkloadEndpoint } from "@bulrush/model";
+import type { ClusterState } from "../input/cluster-state.ts";
+
+interface RunningPod {
+  readonly metadata: ResourceMetadata;
+  /** Set if the pod is a stand-in. */
+  readonly workload: RepositoryResource["workload"];
+  readonly nodeName: string;
+  readonly addresses: readonly string[];
+}
+
+/** The labels that controllers set on a pod, which its template does not have. */
+const CONTROLLER_LABEL =
+  /^(?:pod-template-(?:hash|generation)|controller-(?:revision-hash|uid)|job-name|(?:apps|batch|statefulset)\.kubernetes\.io\/.*)$/;
+
+/**
+ * Replaces each pod that has an assumed address by the baseline's pods that it stands for. They keep their names, nodes
+ * and addresses, so that a changed pod template is compared instead of being listed as an added endpoint.
+ */
+export function withRunningPods(change: Repository, baseline: ClusterState): Repository {
+  const running = Map.groupBy(runningPods(baseline), ({ metadata }) => metadata.namespace);
+  const resources = change.resources.flatMap((entry): readonly RepositoryResource[] => {
+    const { hasAssumedAddress, ...rest } = entry;
+    if (!hasAssumedAddress) return [entry];
+    const pod = entry.resource as PodResource;
+    const candidates = running.get(pod.metadata.namespace) ?? [];
+    const matches = candidates.filter((candidate) => standsFor(entry, candidate));
+    if (matches.length > 0) return matches.map((match) => ({ ...rest, resource: inPlaceOf(match, pod) }));
+    if (!candidates.some(({ metadata }) => metadata.name === pod.metadata.name)) return [entry];
+    const name = `${pod.metadata.name}-${(entry.workload ?? pod).kind.toLowerCase()}`;
+    return [{ ...entry, resource: { ...pod, metadata: { ...pod.metadata, name } } }];
+  });
+  return { ...change, resources };
+}
+
+function standsFor({ resource, workload }: RepositoryResource, pod: RunningPod): boolean {
+  if (pod.workload !== undefined) return workload?.kind === pod.workload.kind && workload.name === pod.workload.name;
+  return workload === undefined ? resource.metadata.name === pod.metadata.name : isPodOf(workload, pod.metadata);
+}
+
+function inPlaceOf({ metadata, workload, nodeName, addresses }: RunningPod, pod: PodResource): PodResource {
+  const kept = Object.entries(workload ? {} : (metadata.labels ?? {})).filter(([name]) => CONTROLLER_LABEL.test(name));
+  return {
+    ...pod,
+    metadata: { ...pod.metadata, name: metadata.name, labels: { ...pod.metadata.labels, ...Object.fromEntries(kept) } },
+    spec: { ...pod.spec, nodeName },
+    status: { podIPs: addresses.map((ip) => ({ ip })) },
+  };
+}
+
+function* runningPods({ updates, resources }: ClusterState): Iterable<RunningPod> {
+  const pods = resources.filter(({ resource }) => resource.kind === "Pod");
+  const manifests = new Map(
+    pods.map((entry) => [`${entry.resource.metadata.namespace}/${entry.resource.metadata.name}`, entry]),
+  );
+  for (const { key, value } of updates) {
+    if (key.type !== "WorkloadEndpoint" || key.orchestrator !== "k8s") continue;
+    const { labels, ipv4_nets, ipv6_nets } = value as WorkloadEndpoint;
+    const [namespace = "", name = ""] = key.workload.split("/");
+    const manifest = manifests.get(key.workload);
+    yield {
+      metadata: manifest?.resource.metadata ?? { namespace, name, labels: Object.fromEntries(labels) },
+      workload: manifest?.workload,
+      nodeName: key.hostname,
+      addresses: [...ipv4_nets, ...ipv6_nets].map((net) => net.replace(/\/\d+$/, "")),
+    };
+  }
+}

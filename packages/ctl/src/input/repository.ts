@@ -1,0 +1,87 @@
+/** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
+import { printable } from "@bulrush/base";
+import { asWorkloadProblem, assumeCluster, readRepository, type Repository } from "@bulrush/datastore/manifests";
+import type { Update } from "@bulrush/model";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError } from "../errors.ts";
+import { affectsEnforcement, convertManifests, FILE_OPTION, NAMESPACE_OPTION, reportProblems } from "./manifests.ts";
+import { policyKeyOf } from "./policy-kinds.ts";
+
+export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
+  {
+    ...FILE_OPTION,
+    doc: "A manifest file, a directory, or - for standard input. Workloads stand for their pods, Kustomize directories are built, and other kinds are skipped. Can be repeated.",
+  },
+  NAMESPACE_OPTION,
+];
+
+/** A repository with the v1 key-value pairs that Typha would send for it. */
+export interface ConvertedRepository extends Repository {
+  readonly updates: readonly Update[];
+}
+
+/** Reads paths, with -n as the default namespace. Throws a datastore error if a path cannot be read. */
+export function readRepositoryPaths(paths: readonly string[], args: Arguments, io: CommandIo): Promise<Repository> {
+  return readRepository(paths, { stdin: io.stdin, env: io.env, namespace: args.get("namespace") });
+}
+
+/** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
+export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
+  const { updates, problems } = convertManifests({ resources: repository.resources, problems: [] }, io);
+  const workloads = new Map(
+    repository.resources.flatMap(({ source, workload }) => (workload ? [[source, workload]] : [])),
+  );
+  const attributed = problems.map((problem) => {
+    const workload = problem.source && workloads.get(problem.source);
+    return workload ? asWorkloadProblem(problem, workload) : problem;
+  });
+  return { ...repository, updates, problems: [...repository.problems, ...attributed] };
+}
+
+/**
+ * Reads and converts paths, and prints the notes and the problems that affect enforcement to standard error.
+ *
+ * @throws CtlError CTL_INPUT if {@link requireContent} fails.
+ */
+export async function readAnalysisState(
+  paths: readonly string[],
+  args: Arguments,
+  io: CommandIo,
+): Promise<ConvertedRepository> {
+  const state = convertRepository(assumeCluster(await readRepositoryPaths(paths, args, io)), io);
+  await reportNotes(state.notes, io);
+  await reportProblems(state.problems.filter(affectsEnforcement), io);
+  requireContent(state, "the input");
+  return state;
+}
+
+/** Prints what was built, skipped, chosen or assumed to standard error. */
+export async function reportNotes(notes: Iterable<string>, io: CommandIo): Promise<void> {
+  for (const note of notes) await io.err.write(`${io.err.style("dim", "note:")} ${printable(note)}\n`);
+}
+
+/**
+ * Throws CTL_INPUT if a repository has no resources, or if all of its policies are in directories that were skipped.
+ * A repository with errors passes, because the caller reports those.
+ *
+ * @param input Names the input in the message.
+ */
+export function requireContent({ resources, problems, skippedPolicies }: Repository, input: string): void {
+  if (problems.some(({ severity }) => severity === "error")) return;
+  if (skippedPolicies.length > 0 && !resources.some(({ resource }) => policyKeyOf(resource)))
+    throw inputError(`Nothing to check: all policies in ${input} were skipped (${skippedPolicies.join(", ")})`);
+  if (resources.length === 0)
+    throw inputError(`Nothing to check: ${input} contains no policy, workload or other resource that Bulrush reads`);
+}
+
+/** Returns whether a key-value pair is a workload endpoint or a host endpoint. */
+export function isEndpoint({ key }: Update): boolean {
+  return key.type === "WorkloadEndpoint" || key.type === "HostEndpoint";
+}
+
+/** Returns its argument. Throws CTL_INPUT if there is no endpoint, because every flow would then be allowed. */
+export function requireEndpoints<State extends { readonly updates: readonly Update[] }>(state: State): State {
+  if (state.updates.some(isEndpoint)) return state;
+  throw inputError("Nothing to check: found no pod, workload or host endpoint that policy can apply to");
+}
