@@ -1,6 +1,7 @@
 import { hasCode, messageOf } from "@bulrush/base";
+import { withKubeconfigOptions } from "./cli/cluster-options.ts";
 import type { CommandIo } from "./cli/io.ts";
-import { parseCommandLine, PROGRAM } from "./cli/program.ts";
+import { commandFirst, parseCommandLine, PROGRAM } from "./cli/program.ts";
 import { COMMANDS } from "./commands/table.ts";
 import { isOperational } from "./errors.ts";
 
@@ -16,8 +17,13 @@ export async function main(argv: readonly string[], io: CommandIo): Promise<numb
     if ("help" in invocation) {
       await io.out.write(invocation.help);
     } else {
-      failureCode = invocation.command.failureCode ?? 1;
-      code = await invocation.command.run(invocation.args, io);
+      const { name, command, args } = invocation;
+      failureCode = command.failureCode ?? 1;
+      const commandIo = { ...io, env: withKubeconfigOptions(args, io.env) };
+      code =
+        command.nodeArguments !== undefined && args.has("node")
+          ? await (await import("./cluster/run-on-node.ts")).runOnNode(name, command, args, commandIo)
+          : await command.run(args, commandIo);
     }
     await io.out.flush();
     await io.err.flush();
@@ -27,7 +33,7 @@ export async function main(argv: readonly string[], io: CommandIo): Promise<numb
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
     await io.err.write(`${io.err.style("red", "error:")} ${messageOf(error)}\n`);
-    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(argv[0])}\n`);
+    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(commandFirst(argv)[0])}\n`);
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;
   }

@@ -18,15 +18,32 @@ export async function openTransport(settings: KubeSettings, clock: Clock): Promi
   return new KubeTransport(await findCredentials(settings, clock), clock, new RateLimiter({ qps, burst, clock }));
 }
 
-async function findCredentials(settings: KubeSettings, clock: Clock): Promise<CredentialSource> {
+/** Returns whether `settings` name an API server or `$HOME/.kube/config` exists. Otherwise only a pod can connect. */
+export function hasKubeconfig(settings: KubeSettings): boolean {
+  return withKubeconfig(settings) !== undefined;
+}
+
+/** Returns the default namespace of the kubeconfig's context, if it has one. @throws KubeError KUBE_BAD_CONFIG. */
+export async function contextNamespace(settings: KubeSettings): Promise<string | undefined> {
+  const resolved = withKubeconfig(settings);
+  if (resolved === undefined) return undefined;
+  return (await import("./kubeconfig/load.ts")).loadContext(resolved).namespace || undefined;
+}
+
+function withKubeconfig(settings: KubeSettings): KubeSettings | undefined {
   const { kubeconfigInline, kubeconfig, server, home } = settings;
-  const isExplicit = (kubeconfigInline ?? kubeconfig ?? server) !== undefined;
-  const homeFiles = home === undefined ? [] : [join(home, ".kube", "config")].filter((file) => existsSync(file));
-  if (!isExplicit && homeFiles.length === 0) return serviceAccountCredentials(settings);
+  if ((kubeconfigInline ?? kubeconfig ?? server) !== undefined) return settings;
+  const file = home === undefined ? undefined : join(home, ".kube", "config");
+  return file !== undefined && existsSync(file) ? { ...settings, kubeconfig: [file] } : undefined;
+}
+
+async function findCredentials(settings: KubeSettings, clock: Clock): Promise<CredentialSource> {
+  const resolved = withKubeconfig(settings);
+  if (resolved === undefined) return serviceAccountCredentials(settings);
   // Import lazily: @kubernetes/client-node adds about 75 MB of resident memory, and ServiceAccount credentials do not
   // need it.
   const { kubeconfigCredentials } = await import("./kubeconfig/authenticate.ts");
-  return kubeconfigCredentials(isExplicit ? settings : { ...settings, kubeconfig: homeFiles }, clock);
+  return kubeconfigCredentials(resolved, clock);
 }
 
 function serviceAccountCredentials(settings: KubeSettings): CredentialSource {

@@ -1,5 +1,5 @@
 // This entry point loads no third-party library, which saves memory in agents that only use it to discover Typha.
-export { openTransport } from "./connect.ts";
+export { contextNamespace, hasKubeconfig, openTransport } from "./connect.ts";
 export { KubeError, type KubeErrorCode } from "./errors.ts";
 export {
   type Collection,

@@ -135,6 +135,11 @@ export class KubeTransport {
     }
   }
 
+  /** Returns the current address and credentials, for a request that this class cannot send, such as a WebSocket. */
+  credentials(): Promise<Credentials> {
+    return this.#credentials.current();
+  }
+
   /** Closes the pooled connections, including those in use. */
   close(): void {
     for (const agent of Object.values(this.#agents)) agent.destroy();

@@ -70,7 +70,7 @@ async function withResponse<T>(
 function hintOf(error: unknown): string {
   const code = error instanceof Error && "code" in error ? error.code : undefined;
   if (code === "ENOENT" || code === "ECONNREFUSED")
-    return ". No agent is listening on this socket. Run this command on a node or in an agent pod (kubectl exec), or set --socket";
+    return ". No agent is listening on this socket. Set --node NAME to reach an agent in a cluster, or set --socket";
   return code === "EACCES" ? ". Run this command as root" : "";
 }
 

@@ -9,7 +9,7 @@ import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 const FORMATS = ["text", "json", "yaml"] as const;
 
 export const drift: Command = {
-  usage: ["drift [--socket PATH] [-o FORMAT]"],
+  usage: ["drift [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "Compare the nftables rules, routes and neighbors in this node's kernel with the agent's desired state. This command does not repair drift. The agent repairs drift automatically when the kernel reports a change and at its refresh intervals.",
     "Recent repairs are also listed, with the time, the affected objects and, if known, the process that changed nftables.",
@@ -17,8 +17,9 @@ export const drift: Command = {
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
   examples: [
     { description: "Check whether another process is changing the agent's rules", command: "bulrushctl drift" },
-    { description: "Print the report as JSON", command: "bulrushctl drift -o json" },
+    { description: "Print the report of a cluster's node as JSON", command: "bulrushctl drift --node node-1 -o json" },
   ],
+  nodeArguments: [],
   run: runDrift,
 };
 

@@ -10,7 +10,7 @@ import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 const FORMATS = ["text", "json", "yaml"] as const;
 
 export const endpoints: Command = {
-  usage: ["endpoints [NAME...] [--socket PATH] [-o FORMAT]"],
+  usage: ["endpoints [NAME...] [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "List the local agent's pods and host endpoints with their interface, addresses, status and policies in evaluation order. A pod is down if its interface is missing, down or not yet configured. A host endpoint is down if its interface is down, and in error if it matches no interface. The first line shows the dataplane state: in-sync when the kernel is up to date, or retrying after a failed write.",
     "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected.",
@@ -24,6 +24,7 @@ export const endpoints: Command = {
       command: "bulrushctl endpoints -o json | jq '.endpoints[] | select(.status != \"up\")'",
     },
   ],
+  nodeArguments: [],
   run: runEndpoints,
 };
 

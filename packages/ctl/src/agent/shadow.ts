@@ -9,7 +9,7 @@ import { PROTOCOL_NAMES } from "./staged.ts";
 const FORMATS = ["text", "json", "yaml"] as const;
 
 export const shadow: Command = {
-  usage: ["shadow [--socket PATH] [-o FORMAT]"],
+  usage: ["shadow [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "Ask an agent in shadow mode (FELIX_SHADOWMODE=true) which of this node's tracked connections it would deny. Prints each one with the endpoint and rule that deny it. A connection to a Service is evaluated at its backend. Only current and recent connections are covered.",
     "Exits with 0 if no connection would be denied, and with 1 if any would be. Exits with 2 on an error, if the agent is not in sync, or if it found no denied connection but could not evaluate all of them.",
@@ -17,6 +17,7 @@ export const shadow: Command = {
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
   examples: [{ description: "Check a node before it is migrated from Calico", command: "bulrushctl shadow" }],
   failureCode: 2,
+  nodeArguments: [],
   run: runShadow,
 };
 

@@ -7,6 +7,8 @@ export interface CommandEntry {
   readonly name: string;
   /** One-line imperative summary shown in the list of commands. */
   readonly summary: string;
+  /** The heading under which the help lists the command. */
+  readonly group?: string;
   load(): Promise<Command>;
 }
 
@@ -22,6 +24,11 @@ export interface Command {
   readonly examples: readonly { readonly description: string; readonly command: string }[];
   /** Exit code for invalid input. Defaults to 1; commands that use 1 as a result, such as `diff`, set 2. */
   readonly failureCode?: number;
+  /**
+   * Set for a command that inspects the host on which it runs. The command then accepts `--node NAME`, which runs it in
+   * that node's agent pod with these additional arguments.
+   */
+  readonly nodeArguments?: readonly string[];
   /** Returns the exit code. Throws a CtlError for invalid usage or input. */
   run(args: Arguments, io: CommandIo): Promise<number>;
 }
@@ -35,11 +42,15 @@ export interface OptionSpec {
   /** Placeholder for the value in the help, such as "PATH". An option without one is a Boolean flag. */
   readonly value?: string;
   readonly doc: string;
+  /** The values that shell completion offers. */
+  readonly choices?: readonly string[];
 }
 
 /** The parsed arguments of a subcommand. Options are looked up by their long name. */
 export interface Arguments {
   readonly positionals: readonly string[];
+  /** Returns whether the command has this option. */
+  accepts(option: OptionSpec): boolean;
   has(name: string): boolean;
   /** Returns the value of a command-line option. If the option is repeated, the last value wins. */
   get(name: string): string | undefined;

@@ -2,23 +2,29 @@ import { readRuleCounters, type RuleCounter } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { outputFormat, outputOption, printItems } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 
+const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
+
 export const counters: Command = {
-  usage: ["counters [--all] [--json]"],
+  usage: ["counters [--all] [--node NAME] [-o FORMAT]"],
   description: [
     "Read the packet and byte counters of policy rules, profile rules and default actions from this node's kernel. Counters reset when their chain is rewritten. Requires CAP_NET_ADMIN in the host network namespace, but no agent or datastore.",
     "Rules that have matched no packets are hidden unless --all is set.",
   ],
   options: [
     { name: "all", doc: "Include rules that have matched no packets." },
-    { name: "json", doc: "Print one JSON object per line." },
+    outputOption(FORMATS, "table"),
+    { name: "json", doc: "Same as -o ndjson." },
   ],
   examples: [{ description: "List the rules that have matched packets on this node", command: "bulrushctl counters" }],
+  nodeArguments: [],
   run: runCounters,
 };
 
 async function runCounters(args: Arguments, io: CommandIo): Promise<number> {
+  const format = outputFormat(args, FORMATS, args.has("json") ? "ndjson" : "table");
   const nft = openNftConnection();
   let ruleCounters: RuleCounter[];
   try {
@@ -27,9 +33,13 @@ async function runCounters(args: Arguments, io: CommandIo): Promise<number> {
     nft.close();
   }
   const shown = args.has("all") ? ruleCounters : ruleCounters.filter(({ packets }) => packets > 0n);
-  if (args.has("json")) {
-    for (const { bytes, packets, ...names } of shown)
-      await io.out.write(`${JSON.stringify({ ...names, packets: Number(packets), bytes: Number(bytes) })}\n`);
+  if (format !== "table") {
+    const items = shown.map(({ bytes, packets, ...names }) => ({
+      ...names,
+      packets: Number(packets),
+      bytes: Number(bytes),
+    }));
+    await printItems(io.out, format, items);
     return 0;
   }
   const titles = ["TIER", "POLICY", "DIRECTION", "RULE", "PACKETS", "BYTES"];

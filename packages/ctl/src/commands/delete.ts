@@ -5,6 +5,7 @@ import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readManifests } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
@@ -29,7 +30,12 @@ export const deleteCommand: Command = {
   ],
   options: [
     { ...FILE_OPTION, doc: "Manifests of the resources to delete: a file, a directory, or - for standard input." },
-    { name: "namespace", short: "n", value: "NAMESPACE", doc: "Namespace of the resources. Default: default." },
+    {
+      name: "namespace",
+      short: "n",
+      value: "NAMESPACE",
+      doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
+    },
     { name: "ignore-not-found", doc: "Treat a missing resource as successfully deleted." },
     { name: "force", doc: "Allow deleting ClusterInformation, built-in tiers and non-empty tiers." },
     outputOption(FORMATS, "text"),
@@ -72,7 +78,7 @@ async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<reado
   const types = parseTypes(text);
   const [type] = types;
   if (type === undefined || types.length > 1) throw usageError("Resource names can be used with only one kind");
-  const namespace = type.namespaced ? (args.get("namespace") ?? "default") : "";
+  const namespace = type.namespaced ? await selectedNamespace(args, io) : "";
   return [names.map((name) => ({ apiVersion: type.apiVersion, kind: type.kind, namespace, name }))];
 }
 

@@ -3,19 +3,24 @@ import { type LearnedAddress, readLearnedAddresses } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { outputFormat, outputOption, printItems } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 
+const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
+
 export const dns: Command = {
-  usage: ["dns [--json]"],
+  usage: ["dns [--node NAME] [-o FORMAT]"],
   description: [
     "List the addresses that this node's pods have resolved for domainNames rules, and the seconds until each one expires. Reads the kernel. Requires CAP_NET_ADMIN in the host network namespace, but no agent or datastore.",
   ],
-  options: [{ name: "json", doc: "Print one JSON object per line." }],
+  options: [outputOption(FORMATS, "table"), { name: "json", doc: "Same as -o ndjson." }],
   examples: [{ description: "List the addresses learned from DNS on this node", command: "bulrushctl dns" }],
+  nodeArguments: [],
   run: runDns,
 };
 
 async function runDns(args: Arguments, io: CommandIo): Promise<number> {
+  const format = outputFormat(args, FORMATS, args.has("json") ? "ndjson" : "table");
   const nft = openNftConnection();
   let learned: LearnedAddress[];
   try {
@@ -34,7 +39,7 @@ async function runDns(args: Arguments, io: CommandIo): Promise<number> {
     .sort(
       (a, b) => compareStrings(a.pod, b.pod) || compareStrings(a.name, b.name) || compareStrings(a.address, b.address),
     );
-  if (args.has("json")) for (const row of rows) await io.out.write(`${JSON.stringify(row)}\n`);
+  if (format !== "table") await printItems(io.out, format, rows);
   else if (rows.length === 0) await io.err.write("No addresses have been learned from DNS on this node\n");
   else
     await printRows(

@@ -83,6 +83,7 @@ export const explain: Command = {
       command: `echo '{"from":"shop/web","to":"shop/db","protocol":"TCP","port":5432}' | bulrushctl explain -f cluster/ --flows -`,
     },
   ],
+  nodeArguments: ["--agent"],
   run: runExplain,
 };
 

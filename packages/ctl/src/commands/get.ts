@@ -3,6 +3,7 @@ import type { ResourceId } from "@bulrush/convert";
 import { type KindInfo, KINDS, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { toExportable } from "../store/exportable.ts";
@@ -23,7 +24,12 @@ export const get: Command = {
     DATASTORE_HELP,
   ],
   options: [
-    { name: "namespace", short: "n", value: "NAMESPACE", doc: "Namespace of the resources. Default: default." },
+    {
+      name: "namespace",
+      short: "n",
+      value: "NAMESPACE",
+      doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
+    },
     { name: "all-namespaces", short: "A", doc: "List resources in all namespaces." },
     {
       name: "selector",
@@ -48,12 +54,11 @@ async function runGet(args: Arguments, io: CommandIo): Promise<number> {
   if (kinds === undefined) throw usageError("Specify a kind: bulrushctl get networkpolicies");
   const types = parseTypes(kinds);
   if (names.length > 0 && types.length > 1) throw usageError("Resource names can be used with only one kind");
-  if (args.has("all-namespaces") && (names.length > 0 || args.has("namespace")))
-    throw usageError(`-A cannot be used with ${names.length > 0 ? "names" : "-n"}`);
+  if (args.has("all-namespaces") && names.length > 0) throw usageError("-A cannot be used with names");
   const filter = parseLabelFilter(args.get("selector") ?? "all()");
   const readErrors = new Set<string>();
+  const namespace = args.has("all-namespaces") ? undefined : await selectedNamespace(args, io);
   const all = await withWriter(io, (writer, signal) => {
-    const namespace = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? "default");
     return names.length > 0 && types[0] !== undefined
       ? getNamed(writer, types[0], names, namespace ?? "", signal)
       : listResources(writer, types, namespace, signal, types === KINDS, readErrors);

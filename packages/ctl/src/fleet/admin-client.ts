@@ -1,19 +1,30 @@
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest, type RequestOptions } from "node:https";
+/** Decides which Typhas a command talks to: the --admin URLs, the pods of a cluster, or the Typha on this host. */
+import { once } from "node:events";
+import { connect } from "node:net";
 import { messageOf } from "@bulrush/base";
-import { type TLSMaterial, tlsFromParameters, tlsOptions } from "@bulrush/sync-client";
+import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
+import { hasKubeconfig } from "@bulrush/kube";
+import { tlsFromParameters, tlsOptions } from "@bulrush/sync-client";
+import type { V1Pod } from "@kubernetes/client-node";
+import { INSTALLATION_OPTION, namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { findInstallation, type Installation, listPods, TYPHA_PODS } from "../cluster/installation.ts";
+import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
-import { TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { type AdminClient, adminClient } from "./admin-http.ts";
 import { adminToken } from "./admin-token.ts";
+import { ForwardingAgent } from "./forwarding-agent.ts";
+
+export type { AdminClient };
 
 /** Command-line options for connecting to Typha's admin API. */
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   {
     name: "admin",
     value: "URL",
-    doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: http://localhost:9097.",
+    doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: the Typha pods in your kubeconfig's cluster, or else http://localhost:9097.",
   },
   {
     name: "token-file",
@@ -21,92 +32,150 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
     doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
   },
   ...TLS_OPTIONS,
+  INSTALLATION_OPTION,
 ];
 
-const DEFAULT_URL = "http://localhost:9097";
-const TIMEOUT_MS = 10_000;
-const MAX_RESPONSE_BYTES = 256 * 1024 * 1024;
+const DEFAULT_PORT = "9097";
 
-/** A JSON client for one Typha's admin API. Failed requests throw CTL_INPUT with the URL in the message. */
-export interface AdminClient {
-  readonly url: string;
-  get<T>(path: string): Promise<T>;
-  post<T>(path: string, body: unknown): Promise<T>;
+/** The Typhas that a command line selects. */
+export interface Typhas {
+  /** A client for each running replica, ready replicas first. Empty only if `installation` is set. */
+  readonly admins: readonly AdminClient[];
+  /** Set if the Typhas were found in a cluster. */
+  readonly installation?: Installation;
+  /** All Typha pods of the installation, in the order of `admins`, followed by those that are not running. */
+  readonly pods: readonly V1Pod[];
 }
 
-/** Creates a client for each --admin URL. Throws CTL_USAGE for an invalid URL or for https without TLS settings. */
+/** Finds the Typhas without contacting them. Throws CTL_USAGE for an invalid URL, or CTL_INPUT if there is no Typha. */
+export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas> {
+  if (args.has("admin")) return typhasAt(args.all("admin"), args, io);
+  if (namesCluster(args)) return typhasInCluster(args, io);
+  const port = settingOf(io.env, "TYPHA_ADMINPORT") ?? DEFAULT_PORT;
+  const localUrl = `http://localhost:${port}`;
+  const config = datastoreConfigFromEnvironment(io.env);
+  if (config.type !== "kubernetes") return typhasAt([localUrl], args, io);
+  if (hasKubeconfig(config))
+    return typhasInCluster(args, io).catch(async (error: unknown) => {
+      if (!(await isListening(port))) throw error;
+      await io.err.write(`warning: Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}\n`);
+      return typhasAt([localUrl], args, io);
+    });
+  if (await isListening(port)) return typhasAt([localUrl], args, io);
+  if (config.inCluster !== undefined) return typhasInCluster(args, io);
+  throw inputError(
+    `Cannot find Typha: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
+  );
+}
+
+/**
+ * Returns a client for each Typha, ready replicas first. A pod that is not ready, such as one that is draining or on a
+ * failed node, is included only if it responds. Throws like {@link findTyphas}.
+ */
 export async function adminClients(args: Arguments, io: CommandIo): Promise<readonly AdminClient[]> {
-  const urls = args.all("admin").length === 0 ? [DEFAULT_URL] : args.all("admin");
-  const tls = urls.some((url) => url.startsWith("https:"))
-    ? await tlsFromParameters(tlsParameters(args, io))?.()
-    : undefined;
-  return urls.map((url) => adminClient(url, tls, (challenge) => adminToken(args, io, challenge)));
+  const typhas = await findTyphas(args, io);
+  const usable = await Promise.all(
+    typhas.admins.map(async (admin, index) => {
+      const pod = typhas.pods[index];
+      try {
+        if (pod !== undefined && !isReady(pod)) await admin.get("/api/v1/status");
+        return [admin];
+      } catch (error) {
+        await io.err.write(`warning: Skipping a Typha that is not ready. ${messageOf(error)}\n`);
+        return [];
+      }
+    }),
+  );
+  if (usable.flat().length === 0) throw noTyphaError(typhas);
+  return usable.flat();
 }
 
-function adminClient(
-  text: string,
-  tls: TLSMaterial | undefined,
-  getToken: (challenge: string) => Promise<string>,
-): AdminClient {
-  if (!/^https?:\/\//.test(text) || !URL.canParse(text)) throw usageError(`--admin ${text} is not an http(s) URL`);
-  const url = text.replace(/\/+$/, "");
-  if (url.startsWith("https:") && tls === undefined)
-    throw usageError(`${url} needs --ca-file, --cert-file and --key-file`);
-  let token: string | undefined;
-  const call = async (method: "GET" | "POST", path: string, body: unknown): Promise<unknown> => {
-    try {
-      let response = await send(`${url}${path}`, method, body, tls, token);
-      if (response.status === 401) {
-        token = await getToken(response.challenge);
-        response = await send(`${url}${path}`, method, body, tls, token);
+/**
+ * Returns a client for the routes that any replica answers for the whole fleet. It keeps using one replica. If that one
+ * fails, it tries the others, and looks for new pods in the next request.
+ */
+export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminClient {
+  let typhas = known && Promise.resolve(known);
+  let current: AdminClient | undefined;
+  const call = async <T>(send: (admin: AdminClient) => Promise<T>): Promise<T> => {
+    if (current !== undefined) {
+      try {
+        return await send(current);
+      } catch {
+        current = typhas = undefined;
       }
-      if (response.status !== 200) throw new Error(`HTTP ${response.status}: ${response.text.slice(0, 500)}`);
-      return JSON.parse(response.text) as unknown;
+    }
+    try {
+      const found = await (typhas ??= findTyphas(args, io));
+      const errors: unknown[] = [];
+      for (const admin of found.admins) {
+        try {
+          const result = await send(admin);
+          current = admin;
+          return result;
+        } catch (error) {
+          errors.push(error);
+        }
+      }
+      throw errors.length === 0 ? noTyphaError(found) : inputError(errors.map(messageOf).join("\n"), errors[0]);
     } catch (error) {
-      const isRefused = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
-      const hint = isRefused
-        ? ". Typha is not listening at this address. Set --admin, or run kubectl -n kube-system port-forward deployment/calico-typha 9097"
-        : "";
-      throw inputError(`Admin API request failed: ${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
+      typhas = undefined;
+      throw error;
     }
   };
   return {
-    url,
-    get: async <T>(path: string) => (await call("GET", path, undefined)) as T,
-    post: async <T>(path: string, body: unknown) => (await call("POST", path, body)) as T,
+    get url() {
+      return current?.url ?? "Typha";
+    },
+    get: <T>(path: string) => call((admin) => admin.get<T>(path)),
+    post: <T>(path: string, body: unknown) => call((admin) => admin.post<T>(path, body)),
+    open: (path) => call((admin) => admin.open(path)),
   };
 }
 
-async function send(
-  url: string,
-  method: string,
-  body: unknown,
-  tls: TLSMaterial | undefined,
-  token: string | undefined,
-): Promise<{ status: number; challenge: string; text: string }> {
-  const payload = body === undefined ? undefined : JSON.stringify(body);
-  const options: RequestOptions = {
-    method,
-    agent: false,
-    timeout: TIMEOUT_MS,
-    headers:
-      payload === undefined ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(payload) },
-  };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request =
-      tls === undefined ? httpRequest(url, options) : httpsRequest(url, { ...options, ...tlsOptions(tls) });
-    if (token !== undefined) request.setHeader("authorization", `Bearer ${token}`);
-    request.on("timeout", () => request.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)));
-    request.on("response", resolve);
-    request.on("error", reject);
-    request.end(payload);
+function noTyphaError({ installation, pods }: Typhas): Error {
+  const reasons = pods.length === 0 ? [`no pod has the labels ${TYPHA_PODS}`] : pods.map(unreadyReason);
+  return inputError(`No Typha is running in namespace ${installation?.namespace}: ${reasons.join("; ")}`);
+}
+
+async function typhasAt(urls: readonly string[], args: Arguments, io: CommandIo): Promise<Typhas> {
+  const isSecure = (url: string): boolean => url.startsWith("https:");
+  const tls = urls.some(isSecure) ? await tlsFromParameters(tlsParameters(args, io))?.() : undefined;
+  const admins = urls.map((text) => {
+    if (!/^https?:\/\//.test(text) || !URL.canParse(text)) throw usageError(`--admin ${text} is not an http(s) URL`);
+    const url = text.replace(/\/+$/, "");
+    if (isSecure(url) && tls === undefined) throw usageError(`${url} needs --ca-file, --cert-file and --key-file`);
+    const options = { agent: false, ...(isSecure(url) && tls !== undefined && tlsOptions(tls)) };
+    return adminClient({ url, baseUrl: url, options, getToken: (challenge) => adminToken(args, io, challenge) });
   });
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
-    if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("the response exceeds the size limit");
+  return { admins, pods: [] };
+}
+
+async function typhasInCluster(args: Arguments, io: CommandIo): Promise<Typhas> {
+  const installation = await findInstallation(args, io);
+  const rank = (pod: V1Pod): number =>
+    !isRunning(pod) ? 3 : !isReady(pod) ? 2 : pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
+  const pods = (await listPods(installation, TYPHA_PODS)).toSorted((a, b) => rank(a) - rank(b));
+  const admins = pods.filter(isRunning).map((pod) => {
+    const env = pod.spec?.containers.flatMap((container) => container.env ?? []);
+    const port = Number(env?.findLast(({ name }) => name === "TYPHA_ADMINPORT")?.value ?? DEFAULT_PORT);
+    return adminClient({
+      url: `pod/${podName(pod)}`,
+      baseUrl: "http://localhost",
+      options: { agent: new ForwardingAgent(installation, podName(pod), port) },
+      getToken: (challenge) => adminToken(args, io, challenge, installation),
+    });
+  });
+  return { admins, installation, pods };
+}
+
+async function isListening(port: string): Promise<boolean> {
+  try {
+    const socket = connect(Number(port), "localhost");
+    await once(socket, "connect");
+    socket.destroy();
+    return true;
+  } catch {
+    return false;
   }
-  const text = Buffer.concat(chunks).toString("utf8");
-  return { status: response.statusCode ?? 0, challenge: response.headers["www-authenticate"] ?? "", text };
 }

@@ -1,7 +1,9 @@
 import { readFile } from "node:fs/promises";
+import type { KubeTransport } from "@bulrush/kube";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 import { settingOf } from "../tls/tls-options.ts";
 
 /** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
@@ -10,22 +12,26 @@ const TOKEN_SECS = 600;
 /**
  * Returns a token in response to Typha's WWW-Authenticate header: the configured one, or else a new token of the viewer
  * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
+ *
+ * @param pod The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that a pod that only
+ * has Typha's labels cannot obtain the token of another namespace.
  */
-export async function adminToken(args: Arguments, io: CommandIo, challenge: string): Promise<string> {
+export async function adminToken(
+  args: Arguments,
+  io: CommandIo,
+  challenge: string,
+  pod?: { readonly transport: KubeTransport; readonly namespace: string },
+): Promise<string> {
   const file = args.get("token-file") ?? settingOf(io.env, "BULRUSH_ADMIN_TOKEN_FILE");
   if (file !== undefined) return (await readFile(file, "utf8")).trim();
-  const namespace = /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
+  const namespace = pod?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
-  // Import the Kubernetes client only when it is needed, because it is slow to load.
-  const { connect, kubernetesSettings, request } = await import("../install/kubernetes.ts");
-  const response = connect(kubernetesSettings(io)).then(({ transport }) =>
-    transport.fetch({
-      op: "Create token",
-      method: "POST",
-      path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,
-      body: JSON.stringify({ spec: { audiences: [ADMIN_AUDIENCE], expirationSeconds: TOKEN_SECS } }),
-    }),
-  );
+  const response = (pod?.transport ?? (await openKube(kubernetesSettings(io)))).fetch({
+    op: "Create token",
+    method: "POST",
+    path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,
+    body: JSON.stringify({ spec: { audiences: [ADMIN_AUDIENCE], expirationSeconds: TOKEN_SECS } }),
+  });
   const operation = `create a token for ServiceAccount ${namespace}/${ADMIN_SERVICE_ACCOUNT} (to use your own, set --token-file)`;
   return ((await request(operation, response)) as { status: { token: string } }).status.token;
 }

@@ -18,13 +18,13 @@ export const SYNCER_OPTION: OptionSpec = {
 export const clients: Command = {
   usage: ["clients [--admin URL]... [--syncer TYPE] [-o FORMAT]"],
   description: [
-    "List the clients of one or more Typhas by node, with program, connection time, initial sync type, last sent and applied sequence numbers, and lag. The initial sync is deltas (resumed), buckets (partial snapshot) or snapshot (full). An exclamation mark flags a node name that two connected clients use.",
+    "List the clients of all Typhas by node, with program, connection time, initial sync type, last sent and applied sequence numbers, and lag. The initial sync is deltas (resumed), buckets (partial snapshot) or snapshot (full). An exclamation mark flags a node name that two connected clients use.",
   ],
   options: [...ADMIN_OPTIONS, SYNCER_OPTION, outputOption(FORMATS, "text")],
   examples: [
-    { description: "List the clients of the local Typha", command: "bulrushctl clients" },
+    { description: "List the clients in the current cluster", command: "bulrushctl clients" },
     {
-      description: "List the clients of two port-forwarded Typhas as JSON",
+      description: "List the clients of two Typhas on this host as JSON",
       command: "bulrushctl clients --admin http://localhost:9097 --admin http://localhost:9197 -o json",
     },
   ],

@@ -141,7 +141,7 @@ const invalidCases: readonly [argv: readonly string[], code: number, message: Re
   [
     ["clients", "--admin", "http://127.0.0.1:1"],
     1,
-    /GET http:\/\/127\.0\.0\.1:1\/api\/v1\/(status|clients): .*ECONNREFUSED.*port-forward/,
+    /GET http:\/\/127\.0\.0\.1:1\/api\/v1\/(status|clients): .*ECONNREFUSED.*not listening/,
   ],
   [["clients", "--syncer", "x"], 2, /--syncer x is not one of felix, bgp/],
   [["lag", "--max-lag", "-1"], 2, /--max-lag -1 is not a number/],

@@ -48,7 +48,7 @@ export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonl
     blockers.push(`The agent on ${formatNames(shadowed)} is in shadow mode and enforces nothing`);
   if (absent.length > 0)
     blockers.push(
-      `No agent is connected from ${formatNames(absent)}. Check that the agent is running there, and pass --admin for every Typha replica.`,
+      `No agent is connected from ${formatNames(absent)}. Check that the agent is running there. If you set --admin, set it for every Typha replica.`,
     );
   else if (agents.length === 0 && shadowed.length === 0)
     blockers.push(shadows.size > 0 ? "Only agents in shadow mode are connected" : "No agent is connected");
@@ -68,7 +68,8 @@ function problemLines(agents: readonly ClientView[]): string[] {
     protection?.problems.length ? [{ hostname, ...protection }] : [],
   );
   const lines = affected.slice(0, MAX_NAMES).flatMap(({ hostname, problems, omitted }) => {
-    const more = omitted === 0 ? [] : [`Run bulrushctl endpoints on the node to see ${omitted} more.`];
+    const more =
+      omitted === 0 ? [] : [`Run bulrushctl endpoints --node ${printable(hostname)} to see ${omitted} more.`];
     return [...problems.map(problemText), ...more].map((line) => `Node ${printable(hostname)}: ${line}`);
   });
   const rest = affected.slice(MAX_NAMES).map(({ hostname }) => hostname);

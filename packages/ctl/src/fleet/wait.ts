@@ -18,7 +18,7 @@ const MAX_REQUEST_CHARACTERS = 4_000_000;
 const POLL_MS = 250;
 const DEFAULT_TIMEOUT_SECS = 300;
 const PROGRESS_MS = 10_000;
-/** How long `bulrushctl wait` tolerates an unreachable Typha, for example while `kubectl port-forward` starts. */
+/** How long `bulrushctl wait` tolerates an unreachable Typha, for example while a replica is replaced. */
 const UNREACHABLE_MS = 10_000;
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */
 const STORED_RESOURCES = "/calico/resources/";
@@ -38,7 +38,7 @@ export const wait: Command = {
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
   description: [
     "Wait until every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. On timeout, exits with 1 and names the nodes, problems and remedies.",
-    "Pass --admin once for each Typha replica. Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
+    "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
   ],
   options: [
@@ -54,7 +54,7 @@ export const wait: Command = {
   examples: [
     {
       description: "Wait for a rollout in a pipeline",
-      command: "kubectl apply -f policy.yaml && bulrushctl wait -f policy.yaml --admin http://localhost:9097",
+      command: "kubectl apply -f policy.yaml && bulrushctl wait -f policy.yaml",
     },
   ],
   run: runWait,
@@ -69,7 +69,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     .all("nodes")
     .flatMap((text) => text.split(","))
     .filter((name) => name !== "");
-  const admins = await adminClients(args, io);
+  let admins = await adminClients(args, io);
   const clock = systemClock({ keepAlive: true });
   const matchedSequences: MatchedSequences = new Map();
   const startMs = clock.monotonicMs();
@@ -81,7 +81,10 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
         return undefined;
       },
     );
-    if (typhas === undefined) continue;
+    if (typhas === undefined) {
+      admins = await adminClients(args, io).catch(() => admins);
+      continue;
+    }
     reachedMs = clock.monotonicMs();
     const { blockers, summary } = rolloutStatus(typhas, nodes);
     if (blockers.length === 0) {
@@ -96,6 +99,9 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     if (reachedMs < progressMs + PROGRESS_MS) continue;
     progressMs = reachedMs;
     await io.err.write(`Waiting: ${blockers[0]}\n`);
+    await io.err.flush();
+    // The missing agents may be connected to a replica that has started since.
+    admins = await adminClients(args, io).catch(() => admins);
   }
 }
 

@@ -1,9 +1,13 @@
+import { KubeClient } from "@bulrush/kube/client";
 import { AppsV1Api } from "@kubernetes/client-node";
+import { INSTALLATION_OPTION } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
-import { connect, kubernetesSettings, request, timeoutMsOf, waitFor } from "./kubernetes.ts";
+import { request } from "../cluster/connection.ts";
+import { findInstallation } from "../cluster/installation.ts";
+import { timeoutMsOf, waitFor } from "./kubernetes.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 120;
 
@@ -13,7 +17,7 @@ export const checkInstall: Command = {
     "Wait until a Typha replica is ready and every selected node has an up-to-date, ready agent. An agent is ready only while it protects all pods on its node. On timeout, names the unready nodes and exits with 1. `helm test` runs this command.",
   ],
   options: [
-    { name: "namespace", short: "n", value: "NAMESPACE", doc: "Namespace of the release. Default: kube-system." },
+    INSTALLATION_OPTION,
     { name: "timeout", value: "SECS", doc: `Seconds to wait. Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
   ],
   examples: [{ description: "Check once, without waiting", command: "bulrushctl check-install --timeout 0" }],
@@ -21,9 +25,9 @@ export const checkInstall: Command = {
 };
 
 async function run(args: Arguments, io: CommandIo): Promise<number> {
-  const namespace = args.get("namespace") ?? "kube-system";
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
-  const kube = await connect(kubernetesSettings(io));
+  const { transport, namespace } = await findInstallation(args, io);
+  const kube = new KubeClient(transport);
   const problems = await waitFor(io, timeoutMs, async () => {
     const typha = await request(
       `get Deployment ${namespace}/calico-typha`,

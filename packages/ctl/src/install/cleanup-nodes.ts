@@ -13,15 +13,8 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
-import {
-  connect,
-  kubernetesSettings,
-  type Progress,
-  request,
-  requestIfFound,
-  timeoutMsOf,
-  waitFor,
-} from "./kubernetes.ts";
+import { kubernetesSettings, request } from "../cluster/connection.ts";
+import { connect, type Progress, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
 

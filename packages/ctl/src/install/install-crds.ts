@@ -11,7 +11,8 @@ import {
 } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { connect, kubernetesSettings, request, requestIfFound, waitFor } from "./kubernetes.ts";
+import { kubernetesSettings, request } from "../cluster/connection.ts";
+import { connect, requestIfFound, waitFor } from "./kubernetes.ts";
 
 // Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
 // from plain JSON.

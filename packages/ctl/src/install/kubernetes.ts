@@ -1,36 +1,17 @@
-import { messageOf, sleep, systemClock } from "@bulrush/base";
-import { datastoreConfigFromEnvironment, type KubernetesDatastoreConfig } from "@bulrush/datastore";
-import { KubeError, openTransport } from "@bulrush/kube";
+import { sleep, systemClock } from "@bulrush/base";
+import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
+import { KubeError } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { CtlError, inputError, usageError } from "../errors.ts";
+import { openKube, request } from "../cluster/connection.ts";
+import { CtlError, usageError } from "../errors.ts";
 
 const POLL_INTERVAL_MS = 1000;
-/** Kubernetes API rate limit. The default is too low for cleanup, which reads every pending Node on each poll. */
-const REQUESTS_PER_SECOND = 50;
-
-/** Reads the Kubernetes connection settings. @throws CtlError if the environment selects another datastore type. */
-export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {
-  const config = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "kubernetes", ...io.env });
-  if (config.type !== "kubernetes")
-    throw usageError(`This command requires DATASTORE_TYPE=kubernetes, not ${config.type}`);
-  return config;
-}
 
 /** Creates an API client. Its idle connections do not keep the process alive. @throws CtlError for invalid settings. */
 export async function connect(settings: KubernetesDatastoreConfig): Promise<KubeClient> {
-  const transport = openTransport({ qps: REQUESTS_PER_SECOND, ...settings }, systemClock({ keepAlive: true }));
-  return new KubeClient(await request("configure the Kubernetes client", transport));
-}
-
-/** Awaits an API request. @throws CtlError "Failed to OPERATION: reason". */
-export async function request<T>(operation: string, response: Promise<T>): Promise<T> {
-  try {
-    return await response;
-  } catch (error) {
-    throw inputError(`Failed to ${operation}: ${reasonOf(error)}`, error);
-  }
+  return new KubeClient(await openKube(settings));
 }
 
 /** Like {@link request}, but resolves with undefined if the object does not exist. */
@@ -42,12 +23,6 @@ export function requestIfFound<T>(operation: string, response: Promise<T>): Prom
       throw error;
     }),
   );
-}
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof KubeError)) return messageOf(error);
-  const { status } = error.data;
-  return typeof status === "number" ? `${status} ${error.detail}` : error.detail;
 }
 
 /** The result of one poll of a long-running operation. */

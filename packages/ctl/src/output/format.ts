@@ -13,6 +13,7 @@ export function outputOption(formats: readonly string[], defaultFormat: string):
     short: "o",
     value: "FORMAT",
     doc: `Output format: ${formats.join(", ")}. Default: ${defaultFormat}.`,
+    choices: formats,
   };
 }
 

@@ -10,7 +10,7 @@ import { type CheckResult, runChecks } from "./finding.ts";
 const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
 
 export const preflight: Command = {
-  usage: ["preflight [-f PATH] [-o FORMAT]", "preflight --host [-o FORMAT]"],
+  usage: ["preflight [-f PATH] [-o FORMAT]", "preflight --node NAME | --host [-o FORMAT]"],
   description: [
     "Check whether Bulrush can replace Calico's Felix and Typha. Each check reports pass, warn or fail, with a remedy. The command changes nothing, and exits with 1 if any check fails or cannot read its input.",
     "By default, it checks the cluster: the Calico installation, CNI plugin, kube-proxy, other policy enforcers, eBPF mode, BGP, settings and policies. With -f, it checks only the settings and policies in the manifests.",
@@ -24,12 +24,13 @@ export const preflight: Command = {
   ],
   examples: [
     { description: "Check the cluster of the current kubeconfig", command: "bulrushctl preflight" },
-    { description: "Check a node", command: "kubectl exec -n bulrush AGENT_POD -- bulrushctl preflight --host" },
+    { description: "Check a node", command: "bulrushctl preflight --node node-1" },
     {
       description: "List the failed checks",
       command: `bulrushctl preflight -o json | jq '.[] | select(.status == "fail")'`,
     },
   ],
+  nodeArguments: ["--host"],
   run: runPreflight,
 };
 

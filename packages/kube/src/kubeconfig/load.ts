@@ -33,10 +33,11 @@ function kubeconfigSchema(directory: string) {
     "as-user-extra": v.nullish(v.record(v.string(), v.array(v.string())), {}),
     exec: v.nullish(v.looseObject({ command, env: list(v.object({ name: text, value: text })) })),
   });
+  const context = v.object({ cluster: text, user: text, namespace: text });
   return v.object({
     clusters: list(v.object({ name: v.string(), cluster: v.nullish(cluster, {}) })),
     users: list(v.object({ name: v.string(), user: v.nullish(user, {}) })),
-    contexts: list(v.object({ name: v.string(), context: v.nullish(v.object({ cluster: text, user: text }), {}) })),
+    contexts: list(v.object({ name: v.string(), context: v.nullish(context, {}) })),
     "current-context": text,
   });
 }
@@ -47,6 +48,8 @@ type Kubeconfig = v.InferOutput<ReturnType<typeof kubeconfigSchema>>;
 export interface KubeContext {
   readonly cluster: Partial<Kubeconfig["clusters"][number]["cluster"]> & { readonly server: string };
   readonly user: Partial<Kubeconfig["users"][number]["user"]>;
+  /** The context's default namespace, or "". */
+  readonly namespace: string;
 }
 
 /**
@@ -84,6 +87,7 @@ export function loadContext(settings: KubeSettings): KubeContext {
       "insecure-skip-tls-verify": isInsecure,
     },
     user: token === undefined ? { ...user, ...certificate } : { token },
+    namespace: context?.namespace ?? "",
   };
 }
 

@@ -1,3 +1,4 @@
+import { delimiter } from "node:path";
 import type { Budgets } from "@bulrush/convert";
 import type { KubeSettings } from "@bulrush/kube";
 import { DatastoreError } from "../../api/errors.ts";
@@ -30,7 +31,7 @@ type Env = Readonly<Record<string, string | undefined>>;
 export function kubernetesConfigFromEnvironment(env: Env): KubernetesDatastoreConfig {
   const read = (name: string): string | undefined => env[`CALICO_${name}`] || env[name] || undefined;
   const kubeconfig = read("KUBECONFIG")
-    ?.split(":")
+    ?.split(delimiter)
     .filter((path) => path !== "");
   const host = env["KUBERNETES_SERVICE_HOST"] || undefined;
   const inCluster = host === undefined ? undefined : { host, port: env["KUBERNETES_SERVICE_PORT"] || "443" };
@@ -40,7 +41,7 @@ export function kubernetesConfigFromEnvironment(env: Env): KubernetesDatastoreCo
     usePodCIDR: isTrue(read("USE_POD_CIDR")),
     ...omitUndefined({
       kubeconfig: kubeconfig !== undefined && kubeconfig.length > 0 ? kubeconfig : undefined,
-      home: env["HOME"] || undefined,
+      home: env["HOME"] || env["USERPROFILE"] || undefined,
       inCluster,
       server,
       keyFile: read("K8S_KEY_FILE"),

@@ -1,0 +1,63 @@
+/** The options that select a cluster, a Bulrush installation and a node. */
+import type { Arguments, Command, OptionSpec } from "./command.ts";
+import type { CommandIo } from "./io.ts";
+
+/** As in kubectl, every command accepts these, so that a shell alias can set them. */
+export const KUBECONFIG_OPTIONS: readonly OptionSpec[] = [
+  { name: "kubeconfig", value: "FILE", doc: "Kubeconfig file. Default: KUBECONFIG, or ~/.kube/config." },
+  { name: "context", value: "NAME", doc: "Kubeconfig context. Default: the current context." },
+];
+
+/** Names the installation. A command that has no `-n` of its own also accepts `-n` for it. */
+export const INSTALLATION_OPTION: OptionSpec = {
+  name: "bulrush-namespace",
+  value: "NAMESPACE",
+  doc: "Namespace in which Bulrush is installed. Default: detected.",
+};
+
+const INSTALLATION_ALIAS: OptionSpec = {
+  name: "namespace",
+  short: "n",
+  value: "NAMESPACE",
+  doc: "Same as --bulrush-namespace.",
+};
+
+const NODE_OPTION: OptionSpec = {
+  name: "node",
+  value: "NAME",
+  doc: "Run in the agent pod of this node, instead of on the local host.",
+};
+
+/** Returns a command's own options, followed by those that this module adds. */
+export function optionsOf({ options, nodeArguments }: Command): readonly OptionSpec[] {
+  const all = [...options, ...(nodeArguments === undefined ? [] : [NODE_OPTION, INSTALLATION_OPTION])];
+  const hasAlias = all.includes(INSTALLATION_OPTION) && !all.some(({ name }) => name === "namespace");
+  return [...new Set([...all, ...(hasAlias ? [INSTALLATION_ALIAS] : []), ...KUBECONFIG_OPTIONS])];
+}
+
+/** Returns the namespace that the command line names as the installation's, if any. */
+export function installationNamespace(args: Arguments): string | undefined {
+  return args.get(INSTALLATION_OPTION.name) ?? (args.accepts(INSTALLATION_ALIAS) ? args.get("namespace") : undefined);
+}
+
+/** Returns whether the command line selects a Kubernetes cluster. */
+export function namesCluster(args: Arguments): boolean {
+  return KUBECONFIG_OPTIONS.some(({ name }) => args.has(name)) || installationNamespace(args) !== undefined;
+}
+
+/** Applies --kubeconfig and --context to the environment. They override every variable that selects another server. */
+export function withKubeconfigOptions(args: Arguments, env: CommandIo["env"]): CommandIo["env"] {
+  const [kubeconfig, context] = [args.get("kubeconfig"), args.get("context")];
+  if (!kubeconfig && !context) return env;
+  const overrides = Object.entries({
+    DATASTORE_TYPE: "kubernetes",
+    K8S_API_ENDPOINT: undefined,
+    ...(kubeconfig && { KUBECONFIG: kubeconfig }),
+    ...(context && { K8S_CURRENT_CONTEXT: context }),
+  }).flatMap(([name, value]): [string, string | undefined][] => [
+    [name, value],
+    [`CALICO_${name}`, undefined],
+  ]);
+  const unset = { BULRUSH_DATASTORE_CONFIG: undefined, KUBERNETES_SERVICE_HOST: undefined };
+  return { ...env, ...unset, ...Object.fromEntries(overrides) };
+}

@@ -1,0 +1,46 @@
+import { messageOf, systemClock } from "@bulrush/base";
+import { datastoreConfigFromEnvironment, type KubernetesDatastoreConfig } from "@bulrush/datastore";
+import { contextNamespace, KubeError, type KubeSettings, type KubeTransport, openTransport } from "@bulrush/kube";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError, usageError } from "../errors.ts";
+
+/** Kubernetes API rate limit. The default is too low for cleanup, which reads every pending Node on each poll. */
+const REQUESTS_PER_SECOND = 50;
+
+/** Reads the Kubernetes connection settings. @throws CtlError if the environment selects another datastore type. */
+export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {
+  const config = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "kubernetes", ...io.env });
+  if (config.type !== "kubernetes")
+    throw usageError(`This command requires DATASTORE_TYPE=kubernetes, not ${config.type}`);
+  return config;
+}
+
+/** Creates a transport. Its idle connections do not keep the process alive. @throws CtlError for invalid settings. */
+export function openKube(settings: KubeSettings): Promise<KubeTransport> {
+  const transport = openTransport({ qps: REQUESTS_PER_SECOND, ...settings }, systemClock({ keepAlive: true }));
+  return request("configure the Kubernetes client", transport);
+}
+
+/** Returns the namespace that kubectl would use: -n, then that of the kubeconfig's context, then "default". */
+export async function selectedNamespace(args: Arguments, io: CommandIo): Promise<string> {
+  const given = args.get("namespace");
+  if (given) return given;
+  const config = datastoreConfigFromEnvironment(io.env);
+  return (config.type === "kubernetes" ? await contextNamespace(config) : undefined) ?? "default";
+}
+
+/** Awaits an API request. @throws CtlError "Failed to OPERATION: reason". */
+export async function request<T>(operation: string, response: Promise<T>): Promise<T> {
+  try {
+    return await response;
+  } catch (error) {
+    throw inputError(`Failed to ${operation}: ${reasonOf(error)}`, error);
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof KubeError)) return messageOf(error);
+  const { status } = error.data;
+  return typeof status === "number" ? `${status} ${error.detail}` : error.detail;
+}

@@ -1,0 +1,90 @@
+import { hasCode } from "@bulrush/base";
+import { contextNamespace, type KubeTransport } from "@bulrush/kube";
+import type { V1ClusterRoleBinding, V1Pod } from "@kubernetes/client-node";
+import { installationNamespace } from "../cli/cluster-options.ts";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError, usageError } from "../errors.ts";
+import { kubernetesSettings, openKube, request } from "./connection.ts";
+
+/** The chart's pod labels. The name label excludes Calico's own Typha, which has the same `k8s-app`. */
+export const TYPHA_PODS = "app.kubernetes.io/name=bulrush,k8s-app=calico-typha";
+export const AGENT_PODS = "app.kubernetes.io/name=bulrush,k8s-app in (bulrush-agent,bulrush-shadow)";
+
+const BINDING = "bulrush-typha";
+const DISCOVERY_TIMEOUT_MS = 15_000;
+
+/** A release of the Bulrush chart in a cluster. */
+export interface Installation {
+  readonly transport: KubeTransport;
+  readonly namespace: string;
+}
+
+/**
+ * Connects to the selected cluster and finds the namespace of the Bulrush release.
+ *
+ * @throws CtlError CTL_INPUT, listing what was tried, if the cluster is unreachable or the release cannot be found.
+ */
+export async function findInstallation(args: Arguments, io: CommandIo): Promise<Installation> {
+  const given = installationNamespace(args);
+  if (given !== undefined && !/^[a-z0-9-]+$/.test(given)) throw usageError(`"${given}" is not a namespace name`);
+  const settings = kubernetesSettings(io);
+  const transport = await openKube(settings);
+  if (given !== undefined) return { transport, namespace: given };
+
+  const tried: string[] = [];
+  /** Resolves with undefined if the user may not read the object or it does not exist. */
+  const read = async <T>(operation: string, path: string, query = {}): Promise<T | undefined> => {
+    try {
+      return (await request(
+        operation,
+        transport.fetch({ op: operation, path, query, timeoutMs: DISCOVERY_TIMEOUT_MS }),
+      )) as T;
+    } catch (error) {
+      const { cause, message } = error as Error;
+      if (!hasCode(cause, "KUBE_NOT_FOUND") && !message.includes(": 403 ")) throw error;
+      tried.push(message);
+      return undefined;
+    }
+  };
+  // A tenant can give a pod Typha's labels, but cannot create a cluster-scoped binding.
+  const binding = await read<V1ClusterRoleBinding>(
+    `get ClusterRoleBinding ${BINDING}`,
+    `/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/${BINDING}`,
+  );
+  const bound = binding?.subjects?.find(({ name }) => name === BINDING)?.namespace;
+  if (bound !== undefined) return { transport, namespace: bound };
+
+  // The namespaces that the guides use, for a user who has a Role there but no cluster-wide access.
+  const likely = new Set(["kube-system", "bulrush", (await contextNamespace(settings)) ?? "default"]);
+  for (const scope of [...likely, undefined]) {
+    const where = scope === undefined ? "all namespaces" : `namespace ${scope}`;
+    const path = scope === undefined ? "/api/v1/pods" : `/api/v1/namespaces/${scope}/pods`;
+    const list = await read<{ items: V1Pod[] }>(`list pods in ${where}`, path, { labelSelector: TYPHA_PODS });
+    const [namespace, ...others] = new Set(list?.items.map(({ metadata }) => metadata?.namespace));
+    if (others.length > 0)
+      throw inputError(
+        `Several namespaces have Typha pods: ${[namespace, ...others].join(", ")}. Set --bulrush-namespace.`,
+      );
+    if (namespace !== undefined) return { transport, namespace };
+    if (list !== undefined) tried.push(`No pod in ${where} has the labels ${TYPHA_PODS}`);
+  }
+  const { server } = await transport.credentials();
+  const advice = "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin.";
+  throw inputError(`${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`);
+}
+
+/** Lists the release's pods that have the labels, optionally on one node only. @throws CtlError CTL_INPUT. */
+export async function listPods(
+  { transport, namespace }: Installation,
+  labelSelector: string,
+  node?: string,
+): Promise<readonly V1Pod[]> {
+  const response = transport.fetch({
+    op: "List pods",
+    path: `/api/v1/namespaces/${namespace}/pods`,
+    query: { labelSelector, fieldSelector: node && `spec.nodeName=${node}` },
+    timeoutMs: DISCOVERY_TIMEOUT_MS,
+  });
+  return ((await request(`list pods in namespace ${namespace}`, response)) as { items: V1Pod[] }).items;
+}

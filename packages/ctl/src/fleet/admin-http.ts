@@ -1,0 +1,104 @@
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest, type RequestOptions } from "node:https";
+import { hasCode, messageOf } from "@bulrush/base";
+import { inputError } from "../errors.ts";
+
+const TIMEOUT_MS = 20_000;
+const MAX_RESPONSE_BYTES = 256 * 1024 * 1024;
+
+/** A client for one Typha's admin API. Failed requests throw CTL_INPUT with the URL in the message. */
+export interface AdminClient {
+  /** The --admin URL, or `pod/NAME` for a Typha that is reached through the API server. */
+  readonly url: string;
+  get<T>(path: string): Promise<T>;
+  post<T>(path: string, body: unknown): Promise<T>;
+  /** Sends a GET request and returns the response, whatever its status. The caller must read or destroy it. */
+  open(path: string): Promise<IncomingMessage>;
+}
+
+export interface AdminEndpoint {
+  /** Names the Typha in messages. */
+  readonly url: string;
+  /** The URL to which request paths are appended. */
+  readonly baseUrl: string;
+  readonly options: RequestOptions;
+  /** Returns a bearer token. Called after each 401 response, so an expired token is replaced. */
+  readonly getToken: (challenge: string) => Promise<string>;
+}
+
+export function adminClient({ url, baseUrl, options, getToken }: AdminEndpoint): AdminClient {
+  let token: string | undefined;
+  const open = async (path: string, body: unknown): Promise<IncomingMessage> => {
+    const response = await send(baseUrl + path, options, body, token);
+    if (response.statusCode !== 401) return response;
+    await readText(response);
+    token = await getToken(response.headers["www-authenticate"] ?? "");
+    return send(baseUrl + path, options, body, token);
+  };
+  const call = async <T>(path: string, body: unknown, read: (response: IncomingMessage) => Promise<T>): Promise<T> => {
+    try {
+      return await read(await open(path, body));
+    } catch (error) {
+      const hint = hasCode(error, "ECONNREFUSED") ? ". Typha is not listening at this address" : "";
+      const method = body === undefined ? "GET" : "POST";
+      throw inputError(`Admin API request failed: ${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
+    }
+  };
+  return {
+    url,
+    get: <T>(path: string) => call(path, undefined, readJson<T>),
+    post: <T>(path: string, body: unknown) => call(path, body, readJson<T>),
+    open: (path) => call(path, undefined, async (response) => response),
+  };
+}
+
+/** Sends a GET request, or a POST request if there is a body. */
+function send(
+  url: string,
+  options: RequestOptions,
+  body: unknown,
+  token: string | undefined,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const method = body === undefined ? "GET" : "POST";
+    const request = (url.startsWith("https:") ? httpsRequest : httpRequest)(url, { ...options, method });
+    if (token !== undefined) request.setHeader("authorization", `Bearer ${token}`);
+    if (body !== undefined) request.setHeader("content-type", "application/json");
+    // A forwarded connection has no idle timeout of its own.
+    const timeout = new Error(`no response within ${TIMEOUT_MS / 1000} s`);
+    const timer = setTimeout(() => request.destroy(timeout), TIMEOUT_MS).unref();
+    const refresh = (): void => void timer.refresh();
+    request.on("close", () => {
+      clearTimeout(timer);
+      request.socket?.off("data", refresh);
+    });
+    let hasResponse = false;
+    request.on("response", (response) => {
+      hasResponse = true;
+      response.socket.on("data", refresh);
+      resolve(response);
+    });
+    request.on("error", (error) => {
+      // Typha may have closed an idle connection just as it was reused. No request changes anything, so repeat it.
+      if (request.reusedSocket && !hasResponse && error !== timeout) resolve(send(url, options, body, token));
+      else reject(error);
+    });
+    request.end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+async function readJson<T>(response: IncomingMessage): Promise<T> {
+  const text = await readText(response);
+  if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}: ${text.slice(0, 500)}`);
+  return JSON.parse(text) as T;
+}
+
+async function readText(response: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("the response exceeds the size limit");
+  }
+  return Buffer.concat(chunks).toString("utf8");
+}
