@@ -35,7 +35,7 @@ const FOLDER_LAYERS = {
     ["worker"],
   ],
   datastore: [["api"], ["manifest", "syncer"], ["drivers", "repository"]],
-  typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["admin"]],
+  typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["fleet"], ["admin"]],
 };
 
 /** Code without I/O. `.oxlintrc.json` bans clocks, timers and randomness in the same folders. */

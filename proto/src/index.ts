@@ -94,4 +94,12 @@ export {
 export { CALICO_PREFIX_BYTES, calicoProbe, isCalicoProtocol } from "./sync/calico-protocol.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
-export { SHADOW_AGENT_INFO } from "./sync/message.ts";
+export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
+export {
+  FLOW_REPORT_LIMITS,
+  flowKey,
+  type FlowReport,
+  NODE_REPORT_LIMITS,
+  type NodeReport,
+  type ReportedFlow,
+} from "./sync/reports.ts";

@@ -14,6 +14,6 @@ export type { FailsafePort } from "./felix/types.ts";
 export { loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
 export type { ReloadClass, SettingsTable, ValuesOf } from "./setting.ts";
 export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
-export { bool, existingFile, host, int, oneOf, port, seconds, text } from "./types.ts";
+export { authority, bool, existingFile, host, int, listOf, oneOf, port, seconds, text } from "./types.ts";
 /** @public Exported because the inferred types of other packages' settings tables refer to these types. */
 export type { Setting, SettingType } from "./setting.ts";

@@ -5,20 +5,24 @@ import { createSyncers, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
+import { createFleet } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
 import { adminViews } from "./admin/views.ts";
 import { type AuthDependencies, createAuth } from "./auth/create-auth.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-table.ts";
+import { History } from "./fleet/history.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
+import { typhaService } from "./rebalance/list-typhas.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { SyncListener } from "./server/listener.ts";
 import { createServerMetrics } from "./server/server-metrics.ts";
 import { SyncServer } from "./server/sync-server.ts";
+import type { TlsMaterial } from "./server/tls-material.ts";
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
@@ -31,7 +35,7 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly metrics: Metrics;
   readonly health: HealthAggregator;
   /**
-   * Opens a Kubernetes client for counting Typha replicas. Typha closes the client. If this function is absent, the
+   * Opens a Kubernetes client for listing Typha replicas. Typha closes the client. If this function is absent, the
    * connection limit is MaxConnectionsUpperLimit.
    */
   readonly openServices?: () => Promise<DatastoreWriter>;
@@ -66,13 +70,18 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const { datastore, pipelines, server, listener, balance, health, views, auth } = wire(config, deps, stopping.signal);
+  const { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth } = wire(
+    config,
+    deps,
+    stopping.signal,
+  );
   let lifecycle: Lifecycle = { name: "created" };
 
   function serveAdmin(): HttpServerHandle | undefined {
     if (config.AdminPort === 0) return undefined;
     return serveAdminApi({
       ...views,
+      fleet: fleet.fleet,
       host: config.AdminHost || "0.0.0.0",
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
@@ -89,7 +98,9 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     listener.close();
     await server.drain();
     server.close();
-    await balance?.close();
+    history.stop();
+    balancer?.stop();
+    await service.close();
     for (const pipeline of pipelines) await pipeline.stop();
     await datastore.close();
     await admin?.close();
@@ -105,7 +116,8 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       assert(lifecycle.name === "created", "Typha can only be started once");
       auth.start(stopping.signal);
       listener.start();
-      balance?.balancer.start();
+      balancer?.start();
+      history.start(fleet.measure);
       health.report();
       void datastore.open(stopping.signal);
       const admin = serveAdmin();
@@ -133,6 +145,9 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *  SyncListener ----transports---> SyncServer <--------handovers-------- Balancer <-- Service, other replicas
  *       ^                                                                    |
  *       +----------------------------- /v1/load -----------------------------+
+ *
+ *  SyncServer --reports--> FlowCollector --+--> /v1/state, /v1/flows <-- Fleet of any replica <-- admin API
+ *  SyncServer, Balancer ---> History ------+
  * ```
  * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
  * load.
@@ -142,6 +157,9 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const settings = syncServerSettings(config, deps.serverName);
   const pipelineMetrics = createPipelineMetrics(metrics);
   const serverMetrics = createServerMetrics(metrics);
+  const instance = newEpoch();
+  const history = new History(clock);
+  const service = typhaService(config, deps.openServices);
   const nodes = new NodeCounter(config.AgentNodeSelector);
 
   const pipelines = SYNCER_TYPES.map(
@@ -169,7 +187,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     deps.onInSync?.();
   });
 
-  const datastore = new DatastoreConnection({
+  const datastore: DatastoreConnection = new DatastoreConnection({
     ...deps,
     mode: config.InitializeDatastore,
     newGuid: () => newEpoch().replaceAll("-", ""),
@@ -193,23 +211,31 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     logger,
     metrics: serverMetrics,
     suggestPeers: () => balancer?.suggestPeers() ?? [],
+    onReport: (session, report) => fleet.onReport(session, report),
+    onShed: ({ hello }, cause, reason) =>
+      history.record("shed", cause, `Shed ${hello?.hostname} (${hello?.syncer}): ${reason}`),
   });
 
-  const balance = createTyphaBalancer({
+  const balancer = createTyphaBalancer({
     ...deps,
     config,
     serverMetrics,
-    instance: newEpoch(),
+    instance,
     sessions: () => server.sessions(),
     syncerTypes: SYNCER_TYPES.length,
-    openServices: deps.openServices ?? (() => Promise.reject(new Error("No Kubernetes API is configured"))),
+    service,
+    onLimitChanged: (reason, message) => history.record("limit", reason, message),
     countNodes: () => nodes.count,
     acceptsClients: () => !stopping.aborted && deps.health.summary().ready,
   });
-  const balancer = balance?.balancer;
+
+  const components = { ...deps, settings, datastore, pipelines, server, nodes, balancer, stopping };
+  const views = adminViews(components);
+  const tlsFiles = (): TlsMaterial | undefined => listener.tlsMaterial();
+  const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });
 
   const auth = createAuth(config, deps);
-  const listener = new SyncListener({
+  const listener: SyncListener = new SyncListener({
     host: config.ServerHost,
     port: syncPort(config),
     tls: syncTlsSettings(config),
@@ -223,6 +249,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
+    peerViews: fleet.local,
   });
   metrics.gaugeFrom(
     {
@@ -247,6 +274,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onReport: () => pipelineMetrics.collect(pipelines.map(({ cache }) => cache)),
   });
 
-  const views = adminViews({ ...deps, settings, datastore, pipelines, server, nodes, balancer, stopping });
-  return { datastore, pipelines, server, listener, balance, health, views, auth };
+  return { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth };
 }

@@ -53,7 +53,13 @@ export const fleet = v.object({
       report: doc(v.nullable(replicaReport), "Null if the replica does not respond."),
     }),
   ),
-  agents: v.object({ expected: v.nullable(count), connected: count, missing: count, lagging: count }),
+  agents: v.object({
+    expected: v.nullable(count),
+    connected: count,
+    missing: count,
+    lagging: count,
+    unknown: v.exactOptional(doc(count, "Nodes whose agent may be connected to a replica that does not respond.")),
+  }),
   pods: v.object({ running: count, unprotected: count }),
   rejectedObjects: count,
   problems: doc(v.array(fleetProblem), "Errors first."),
@@ -103,3 +109,20 @@ export const flows = v.object({
   unreachable: doc(v.array(v.string()), "Replicas whose flows are missing from the list."),
 });
 export type FlowsView = Infer<typeof flows>;
+
+const instance = doc(v.string(), "Random per process, so that a replica can recognize its own response.");
+
+export const peerState = v.object({
+  instance,
+  report: replicaReport,
+  clients: v.array(client),
+  objects: doc(
+    v.array(v.object({ subject: v.string(), message: v.string(), isRejected: v.boolean() })),
+    "The first problem of each stored object that has one.",
+  ),
+  staleMs: doc(v.nullable(count), "Time since the last datastore response, if it exceeds StaleAfterSecs."),
+});
+export type PeerState = Infer<typeof peerState>;
+
+export const peerFlows = v.object({ instance, ...v.omit(flows, ["unreachable"]).entries });
+export type PeerFlows = Infer<typeof peerFlows>;

@@ -26,5 +26,7 @@ export type {
   FleetProblem,
   FleetView,
   FlowsView,
+  PeerFlows,
+  PeerState,
   ReplicaReport,
 } from "./fleet-schemas.ts";

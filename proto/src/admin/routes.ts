@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import { fleet, fleetClients, flows, flowsQuery, peerFlows, peerState } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -38,6 +39,26 @@ export const ROUTES = {
     method: "GET",
     url: "/api/v1/nodes",
     schema: { tags: ["admin"], summary: "List the Nodes that should run an agent", response: { 200: nodes } },
+  },
+  fleet: {
+    method: "GET",
+    url: "/api/v1/fleet",
+    schema: { tags: ["admin"], summary: "Get the health of all replicas and agents", response: { 200: fleet } },
+  },
+  fleetClients: {
+    method: "GET",
+    url: "/api/v1/fleet/clients",
+    schema: { tags: ["admin"], summary: "List the clients of all replicas", response: { 200: fleetClients } },
+  },
+  flows: {
+    method: "GET",
+    url: "/api/v1/flows",
+    schema: {
+      tags: ["admin"],
+      summary: "List the denied and logged flows of all nodes",
+      querystring: flowsQuery,
+      response: { 200: flows },
+    },
   },
   forecast: {
     method: "GET",
@@ -110,6 +131,25 @@ export const ROUTES = {
       description: "A replica that is about to hand over a client sets reserve to the client's syncer type.",
       querystring: v.object({ reserve: v.optional(v.pipe(v.string(), v.regex(/^[a-z-]{0,32}$/))) }),
       response: { 200: serverLoad, 403: error("Certificate not accepted."), 404: error("Rebalancing is disabled.") },
+    },
+  },
+  peerState: {
+    method: "GET",
+    url: "/v1/state",
+    schema: {
+      tags: ["sync"],
+      summary: "Get the status and clients of this replica",
+      response: { 200: peerState, 403: error("The certificate is not a replica's.") },
+    },
+  },
+  peerFlows: {
+    method: "GET",
+    url: "/v1/flows",
+    schema: {
+      tags: ["sync"],
+      summary: "List the flows that agents have reported to this replica",
+      querystring: flowsQuery,
+      response: { 200: peerFlows, 403: error("The certificate is not a replica's.") },
     },
   },
 } as const;

@@ -27,11 +27,19 @@ const protection = v.object({
   omitted: doc(count, "Problems that did not fit in the report."),
 });
 
+const nodeReport = v.object({
+  flowLogs: v.boolean(),
+  unprotectedPods: count,
+  rejected: doc(v.array(v.object({ policy: v.string(), reason: v.string() })), "Policies that failed closed."),
+  omitted: doc(count, "Policies that did not fit in rejected."),
+});
+
 export const client = v.object({
   connectionId: doc(v.string(), "Appears in the logs of both sides."),
   hostname: v.string(),
   syncer,
-  info: doc(v.string(), "Program and version, as reported by the client."),
+  info: doc(v.string(), "The program name, as reported by the client."),
+  version: v.exactOptional(doc(v.string(), "The program version, if the client reports it.")),
   clientId: doc(v.string(), "Stable across reconnects of one process."),
   peer: doc(v.string(), "Remote address and port."),
   connectedAt: timestamp,
@@ -44,6 +52,10 @@ export const client = v.object({
   sentSequence: doc(count, "Last sequence written to the socket."),
   appliedSequence: doc(v.nullable(count), "Last sequence that the client acknowledged."),
   protection: v.exactOptional(doc(protection, "From the last acknowledgment. Only agents report it.")),
+  nodeReport: v.exactOptional(doc(nodeReport, "Only agents report it.")),
+  unappliedMs: v.exactOptional(
+    doc(count, "Age of the oldest change not yet acknowledged, or of the connection before its first acknowledgment."),
+  ),
   lagMs: doc(count, "Age of the oldest change not yet written to the socket."),
   bytesSent: count,
   duplicate: doc(v.boolean(), "Another connected client uses the same node name."),

@@ -38,6 +38,31 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     sequence: 301,
     protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
   }),
+  "node-report": roundTrip({
+    type: "node-report",
+    flowLogs: true,
+    unprotectedPods: 2,
+    rejected: [{ policy: "p", reason: "r" }],
+    omitted: 0,
+  }),
+  "flow-report": roundTrip({
+    type: "flow-report",
+    flows: [
+      {
+        verdict: "deny",
+        direction: "ingress",
+        source: "10.0.0.1",
+        destination: "10.0.0.2",
+        protocol: "tcp",
+        tier: "default",
+        policy: "gnp/a",
+        rule: "rule 0",
+        packets: 3,
+        port: 53,
+      },
+    ],
+    lost: 7,
+  }),
   "ack-zstd": decodeOnly({ type: "ack", sequence: 301 }),
   welcome: roundTrip({
     type: "welcome",

@@ -1,5 +1,6 @@
 import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from "@bulrush/model";
 import type { ProtectionReport } from "./protection-report.ts";
+import type { FlowReport, NodeReport } from "./reports.ts";
 
 /**
  * The URL path of the sync protocol. This file defines the in-memory form of the messages; proto/README.md is the
@@ -13,6 +14,7 @@ import type { ProtectionReport } from "./protection-report.ts";
  *    |                                                "buckets": only the buckets that differ)
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
+ *    |  node-report, flow-report (if the welcome accepts reports)  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
  */
@@ -28,7 +30,7 @@ export { SYNCER_TYPES, type SyncerType };
 
 export type SyncMessage = ClientMessage | ServerMessage;
 /** A message from a client. The hello is sent first and only once. */
-export type ClientMessage = Hello | Pong | Ack;
+export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport;
 /** A message from a server. The first message is a welcome or a reject. */
 export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Status | Ping | Reject | Goodbye;
 
@@ -38,6 +40,11 @@ export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Stat
  */
 export const SHADOW_AGENT_INFO = "bulrush-agent (shadow)";
 
+/** Returns whether a client is a tool, such as `bulrushctl watch`, rather than a component of its node. */
+export function isToolClient({ info, hostname }: Pick<Hello, "info" | "hostname">): boolean {
+  return info.startsWith("bulrushctl") || hostname.includes("/");
+}
+
 /** The first message that a client sends on a connection. */
 export interface Hello {
   readonly type: "hello";
@@ -45,7 +52,7 @@ export interface Hello {
   readonly version: number;
   readonly hostname: string;
   readonly syncer: SyncerType;
-  /** The client's program name, version and other details for the server's log. */
+  /** The client's program name and mode. */
   readonly info: string;
   /** A random per-process ID that distinguishes a reconnect from a second agent with the same hostname. */
   readonly clientId: string;
@@ -62,6 +69,8 @@ export interface Hello {
    * must not cause the client to delete keys.
    */
   readonly revision?: number;
+  /** The version of the client's program, such as "0.1.0". */
+  readonly programVersion?: string;
 }
 
 /** The server's response when it accepts a hello. */
@@ -94,6 +103,8 @@ export interface Welcome {
   readonly staleSinceMs?: number;
   /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
   readonly pingIntervalMs?: number;
+  /** Whether the client may send node and flow reports. A server that predates them would disconnect the client. */
+  readonly acceptsReports?: boolean;
 }
 
 /** A key-value pair. The value is shared and must not be modified. */

@@ -1,6 +1,7 @@
 import { isDigestText, MAX_BUCKETS } from "./bucket-digests.ts";
 import {
   type FieldTable,
+  type FieldType,
   group,
   list,
   milliseconds,
@@ -15,6 +16,7 @@ import {
 import { kvList } from "./kv.ts";
 import { GOODBYE_CODES, REJECT_CODES, SYNCER_TYPES, type SyncMessage } from "./message.ts";
 import { type ProtectionReport, REPORT_LIMITS, type ReportedProblem } from "./protection-report.ts";
+import { FLOW_REPORT_LIMITS, NODE_REPORT_LIMITS, type ReportedFlow } from "./reports.ts";
 
 /**
  * The wire layout of a message: an array of its ID followed by its fields. Never move, remove or redefine a field;
@@ -41,6 +43,28 @@ const problem = group<ReportedProblem>({
   remedy: text(0, REPORT_LIMITS.remedy),
 });
 
+const boolean = plain<boolean>("boolean", (raw) => typeof raw === "boolean");
+
+function ascii(max: number): FieldType<string> {
+  return plain(
+    `printable ASCII string of length 0 to ${max}`,
+    (raw) => typeof raw === "string" && raw.length <= max && /^[ -~]*$/.test(raw),
+  );
+}
+
+const flow = group<ReportedFlow>({
+  verdict: oneOf(["deny", "log"]),
+  direction: oneOf(["ingress", "egress"]),
+  source: ascii(45),
+  destination: ascii(45),
+  protocol: ascii(16),
+  tier: ascii(FLOW_REPORT_LIMITS.text),
+  policy: ascii(FLOW_REPORT_LIMITS.text),
+  rule: ascii(FLOW_REPORT_LIMITS.text),
+  packets: uint(1, FLOW_REPORT_LIMITS.packets),
+  port: optional(uint(0, 65_535)),
+});
+
 const closeDetails = {
   reason: truncated(text(0, 1024), 1024),
   retryAfterMs: milliseconds(),
@@ -61,6 +85,7 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       resume: optional(group({ epoch: text(1, 64), sequence: uint() })),
       digests: optional(digests),
       revision: optional(uint()),
+      programVersion: optional(ascii(64)),
     },
   },
   pong: {
@@ -84,6 +109,26 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       ),
     },
   },
+  "node-report": {
+    type: "node-report",
+    id: 4,
+    from: "client",
+    fields: {
+      flowLogs: boolean,
+      unprotectedPods: uint(0, 1_000_000),
+      rejected: list(
+        group({ policy: text(0, NODE_REPORT_LIMITS.policy), reason: text(0, NODE_REPORT_LIMITS.reason) }),
+        NODE_REPORT_LIMITS.rejected,
+      ),
+      omitted: uint(0, 1_000_000),
+    },
+  },
+  "flow-report": {
+    type: "flow-report",
+    id: 5,
+    from: "client",
+    fields: { flows: list(flow, FLOW_REPORT_LIMITS.flows), lost: uint(0, FLOW_REPORT_LIMITS.packets) },
+  },
   welcome: {
     type: "welcome",
     id: 16,
@@ -99,6 +144,7 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       buckets: optional(list(uint(0, MAX_BUCKETS - 1), MAX_BUCKETS)),
       staleSinceMs: optional(milliseconds()),
       pingIntervalMs: optional(milliseconds()),
+      acceptsReports: optional(boolean),
     },
   },
   snapshot: {

@@ -38,6 +38,7 @@ const OPTIONS: AdminApiOptions = {
   host: "127.0.0.1",
   port: 0,
   tls: undefined,
+  fleet: { view: () => assert.fail(), clients: () => assert.fail(), flows: () => assert.fail() },
   nodes: () => ({ nodes: [] }),
   clients: () => ({ clients: [] }),
   caches: () => ({ caches: [] }),

@@ -15,6 +15,7 @@ import {
 } from "@bulrush/proto/admin";
 import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
 import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
+import type { Fleet } from "../fleet/fleet.ts";
 import { createHttpApp, type HttpApp, requestListener } from "../server/http-app.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
@@ -30,6 +31,7 @@ export interface AdminViews {
 }
 
 export interface AdminApiOptions extends AdminViews {
+  readonly fleet: Pick<Fleet, "view" | "clients" | "flows">;
   readonly host: string;
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
@@ -118,11 +120,14 @@ function requireToken(app: HttpApp, authorizer: AdminAuthorizer): void {
   });
 }
 
-function addJsonRoutes(app: HttpApp, views: AdminViews): void {
+function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.status, handler: views.status });
   app.route({ ...ROUTES.clients, handler: views.clients });
   app.route({ ...ROUTES.caches, handler: views.caches });
   app.route({ ...ROUTES.nodes, handler: views.nodes });
+  app.route({ ...ROUTES.fleet, handler: () => views.fleet.view() });
+  app.route({ ...ROUTES.fleetClients, handler: () => views.fleet.clients() });
+  app.route({ ...ROUTES.flows, handler: ({ query }) => views.fleet.flows(query.cursor) });
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
   app.route({

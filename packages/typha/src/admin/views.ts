@@ -2,6 +2,7 @@ import type { Clock } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
 import type { HealthAggregator } from "@bulrush/service";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import { formatTimestamp } from "../pipeline/kind-status.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
@@ -14,7 +15,7 @@ import { VERSION } from "../version.ts";
 import type { AdminViews } from "./admin-api.ts";
 import { compareWith } from "./compare.ts";
 
-interface Components {
+export interface Components {
   readonly clock: Clock;
   readonly health: HealthAggregator;
   readonly settings: SyncServerSettings;
@@ -33,7 +34,7 @@ export function adminViews(components: Components): AdminViews {
   const findPipeline = (syncer: string) => pipelines.find(({ type }) => type === syncer);
   return {
     status: () => statusView(components, startedAt),
-    clients: () => clientsView(server, pipelines),
+    clients: () => clientsView(server, pipelines, clock.nowMs()),
     caches: () => ({
       caches: pipelines.map((pipeline) => cacheView(pipeline, server.propagation(pipeline.type).view())),
     }),
@@ -77,13 +78,19 @@ function problemLine(problem: Problem): string {
 }
 
 /** Lists the connected clients, oldest first, each with the newest sequence number of its cache. */
-export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]): ClientsView {
-  const heads = new Map(pipelines.map(({ type, cache }) => [type, cache.head.sequence]));
+export function clientsView(
+  server: SyncServer,
+  pipelines: readonly Pick<Pipeline, "type" | "cache">[],
+  nowMs: number,
+): ClientsView {
+  const caches = new Map(pipelines.map(({ type, cache }) => [type, cache]));
   return {
     clients: server
       .sessions()
-      .flatMap((session) => clientView(session, server.isDuplicate(session)) ?? [])
-      .map((client) => ({ ...client, serverSequence: heads.get(client.syncer) ?? 0 }))
+      .flatMap((session) => {
+        const cache = session.hello && caches.get(session.hello.syncer);
+        return (cache && clientView(session, cache, server.isDuplicate(session), nowMs)) ?? [];
+      })
       // ISO 8601 timestamps of equal length sort chronologically.
       .toSorted((a, b) => (a.connectedAt < b.connectedAt ? -1 : Number(a.connectedAt > b.connectedAt))),
   };
@@ -93,24 +100,44 @@ export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]):
  * Returns a client's admin API entry, or undefined until its handshake completes. `duplicate` means that another client
  * reports the same node name.
  */
-function clientView(session: ClientSession, duplicate: boolean): ClientView | undefined {
-  const { hello, stream } = session;
+function clientView(
+  session: ClientSession,
+  cache: SnapshotCache,
+  duplicate: boolean,
+  nowMs: number,
+): ClientView | undefined {
+  const { hello, stream, nodeReport } = session;
   if (hello === undefined || stream === undefined) return undefined;
   const progress = stream.progress();
+  // If the next change has left the resume buffer, the oldest retained change gives a lower bound.
+  const unappliedSinceMs =
+    progress.appliedSequence === undefined
+      ? session.connectedAtMs
+      : cache.at(Math.max(progress.appliedSequence + 1, cache.history.oldestSequence))?.timestampMs;
   return {
     connectionId: session.id,
     hostname: hello.hostname,
     syncer: hello.syncer,
     info: hello.info,
+    ...(hello.programVersion !== undefined && { version: hello.programVersion }),
     clientId: hello.clientId,
     peer: session.transport.peer,
     connectedAt: new Date(session.connectedAtMs).toISOString(),
     startedWith: progress.startedWith ?? null,
     inSnapshot: progress.inSnapshot,
-    serverSequence: 0,
+    serverSequence: cache.head.sequence,
     sentSequence: progress.sentSequence,
     appliedSequence: progress.appliedSequence ?? null,
     ...(progress.protection && { protection: progress.protection }),
+    ...(nodeReport && {
+      nodeReport: {
+        flowLogs: nodeReport.flowLogs,
+        unprotectedPods: nodeReport.unprotectedPods,
+        rejected: nodeReport.rejected,
+        omitted: nodeReport.omitted,
+      },
+    }),
+    unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),
     lagMs: Math.round(progress.lagMs),
     bytesSent: progress.bytesSent,
     duplicate,

@@ -1,9 +1,11 @@
 import {
+  authority,
   bool,
   commonSettings,
   existingFile,
   host,
   int,
+  listOf,
   oneOf,
   port,
   seconds,
@@ -113,6 +115,10 @@ export const TYPHA_TABLE = {
     type: text(),
     default: "kubernetes.io/os != 'windows'",
     doc: "Calico selector for the Nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent.",
+  },
+  Peers: {
+    type: listOf(authority({ ipv6: true })),
+    doc: "Sync addresses of the replicas that the fleet views cover. May include this replica. Defaults to the endpoints of Typha's Service in a cluster, and otherwise to this replica alone.",
   },
   ConsoleDir: {
     type: text(),

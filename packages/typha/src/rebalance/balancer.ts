@@ -36,7 +36,7 @@ export interface BalancedStream {
   readonly type: string;
   /** Unix time at which the client connected. */
   readonly connectedAtMs: number;
-  goodbye(reason: string, peers: readonly string[]): void;
+  goodbye(reason: string, peers: readonly string[], cause: "limit" | "imbalance"): void;
 }
 
 export interface BalancerOptions {
@@ -60,6 +60,8 @@ export interface BalancerOptions {
   readonly streams: () => readonly BalancedStream[];
   /** Returns whether this replica is ready for new clients. */
   readonly acceptsClients: () => boolean;
+  /** Receives the reason for a new limit, and a sentence with the old limit, the new limit and its inputs. */
+  readonly onLimitChanged?: (reason: string, message: string) => void;
 }
 
 /** The syncer type to reserve a connection slot for. "" means any type; undefined reserves nothing. */
@@ -217,8 +219,15 @@ export class Balancer {
     const { limit: before, reason } = this.#limit;
     this.#limit = limit;
     metrics.setLimit(limit.limit, this.#typhas, this.#nodes);
-    if (limit.limit !== before || limit.reason !== reason)
-      logger.info("Connection limit changed", { ...limit, typhas: this.#typhas, nodes: this.#nodes });
+    if (limit.limit === before && limit.reason === reason) return;
+    const [typhas, nodes] = [this.#typhas, this.#nodes];
+    logger.info("Connection limit changed", { ...limit, previous: before, typhas, nodes, syncerTypes });
+    const inputs = `ready Typhas: ${typhas ?? "unknown"}, nodes: ${nodes ?? "unknown"}, streams per node: ${syncerTypes}`;
+    const problem = this.#problem === undefined ? "" : `: ${this.#problem}`;
+    this.#options.onLimitChanged?.(
+      limit.reason,
+      `Limit changed from ${before} to ${limit.limit} (${inputs})${problem}`,
+    );
   }
 
   /** Returns the number of client streams on all Typha replicas, or undefined if any replica's load is unknown. */
@@ -306,10 +315,11 @@ export class Balancer {
     const explanation =
       plan.reason === "limit" ? `and its limit is ${this.#ownLimit()}` : "and other replicas have fewer";
     const types = [...countTypes(all)].map(([type, count]) => `${type} ${count}`).join(", ");
-    stream.goodbye(`This server has ${all.length} streams (${types}), ${explanation}`, [
-      chosen,
-      ...pickTargets(others, MAX_SUGGESTED_PEERS - 1, random),
-    ]);
+    stream.goodbye(
+      `This server has ${all.length} streams (${types}), ${explanation}`,
+      [chosen, ...pickTargets(others, MAX_SUGGESTED_PEERS - 1, random)],
+      plan.reason,
+    );
   }
 
   /**

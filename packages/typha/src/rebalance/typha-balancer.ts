@@ -1,5 +1,4 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreWriter } from "@bulrush/datastore";
 import type { Logger, Metrics } from "@bulrush/service";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
@@ -8,7 +7,7 @@ import type { ServerMetrics } from "../server/server-metrics.ts";
 import { fetchLoad } from "./fetch-load.ts";
 import { type BalancedStream, Balancer } from "./balancer.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
-import { listTyphas } from "./list-typhas.ts";
+import type { TyphaService } from "./list-typhas.ts";
 
 export interface TyphaBalancerOptions {
   readonly config: TyphaConfig;
@@ -21,31 +20,19 @@ export interface TyphaBalancerOptions {
   readonly sessions: () => readonly ClientSession[];
   /** Number of syncer types served. */
   readonly syncerTypes: number;
-  /** Opens the Kubernetes API that hosts Typha's Service. A failure is retried at the next poll. */
-  readonly openServices: () => Promise<DatastoreWriter>;
+  readonly service: TyphaService;
   readonly countNodes: () => number | undefined;
   readonly acceptsClients: () => boolean;
-}
-
-/** A balancer, with a function that stops it and closes its Kubernetes client. */
-export interface TyphaBalancer {
-  readonly balancer: Balancer;
-  close(): Promise<void>;
+  readonly onLimitChanged: (reason: string, message: string) => void;
 }
 
 /** Creates a balancer from the settings without starting it. Returns undefined if rebalancing is disabled. */
-export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalancer | undefined {
-  const { config, openServices } = options;
+export function createTyphaBalancer(options: TyphaBalancerOptions): Balancer | undefined {
+  const { config, service } = options;
   if (config.ConnectionRebalancingMode !== "kubernetes") return undefined;
   const tls = syncTlsSettings(config);
   const ms = (secs: number, defaultMs: number): number => (secs > 0 ? secs * 1000 : defaultMs);
-  const service = {
-    namespace: config.K8sNamespace,
-    serviceName: config.K8sServiceName,
-    portName: config.K8sPortName,
-  };
-  let reader: DatastoreWriter | undefined;
-  const balancer = new Balancer({
+  return new Balancer({
     settings: {
       lower: Math.max(1, config.MaxConnectionsLowerLimit),
       upper: Math.max(1, config.MaxConnectionsUpperLimit),
@@ -60,23 +47,13 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalance
     logger: options.logger,
     metrics: createBalancerMetrics(options.metrics, options.serverMetrics.dropped),
     instance: options.instance,
-    listTyphas: async (signal) => {
-      reader ??= await openServices();
-      return listTyphas(reader, service, signal);
-    },
+    listTyphas: async (signal) => (await service.list(signal)).filter(({ state }) => state === "ready"),
     countNodes: options.countNodes,
     fetchLoad: (address, reserve, signal) => fetchLoad(address, reserve, tls, signal),
     streams: () => options.sessions().flatMap((session) => balancedStream(session) ?? []),
     acceptsClients: options.acceptsClients,
+    onLimitChanged: options.onLimitChanged,
   });
-  return {
-    balancer,
-    async close() {
-      balancer.stop();
-      await reader?.close();
-      reader = undefined;
-    },
-  };
 }
 
 /** Returns undefined for a session that cannot be handed over to another server. */
@@ -87,6 +64,6 @@ function balancedStream(session: ClientSession): BalancedStream | undefined {
     clientId: hello.clientId,
     type: hello.syncer,
     connectedAtMs,
-    goodbye: (reason, peers) => session.handOver(reason, peers),
+    goodbye: (reason, peers, cause) => session.handOver(reason, peers, cause),
   };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EndpointSliceResource } from "@bulrush/model";
-import { typhaEndpoints } from "./typha-endpoints.ts";
+import { typhaReplicas } from "./typha-endpoints.ts";
 
 const SERVICE = { serviceName: "calico-typha", portName: "calico-typha" };
 
@@ -70,8 +70,10 @@ const rows: readonly [title: string, slices: readonly EndpointSliceResource[], a
   ["ignores empty slices and endpoints", [slice([], { ports: [] }), slice([{}])], []],
 ];
 for (const [title, slices, addresses] of rows) {
-  test(`typhaEndpoints() ${title}`, () => {
-    const found = typhaEndpoints(slices, SERVICE).map((endpoint) => endpoint.addresses.join(" "));
+  test(`typhaReplicas() ${title}`, () => {
+    const found = typhaReplicas(slices, SERVICE)
+      .filter(({ state }) => state === "ready")
+      .map((endpoint) => endpoint.addresses.join(" "));
     assert.deepEqual(found, addresses);
   });
 }

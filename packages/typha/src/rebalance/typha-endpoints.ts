@@ -8,6 +8,12 @@ export interface TyphaEndpoint {
   readonly addresses: readonly string[];
 }
 
+/** A replica in any state, with the name of its pod if the endpoint has one. */
+export interface TyphaReplica extends TyphaEndpoint {
+  readonly name?: string | undefined;
+  readonly state: "ready" | "not-ready" | "terminating";
+}
+
 /** The label that links an EndpointSlice to its Service. */
 const SERVICE_LABEL = "kubernetes.io/service-name";
 
@@ -19,14 +25,14 @@ interface Target {
 }
 
 /**
- * Returns the ready replicas of a Service, one per pod, sorted by ID. An endpoint without a ready condition counts as
+ * Returns the replicas of a Service, one per pod, sorted by ID. An endpoint without a ready condition counts as
  * ready (discovery.k8s.io/v1 EndpointConditions). Slices of other Services or without the named port are ignored.
  */
-export function typhaEndpoints(
+export function typhaReplicas(
   slices: Iterable<EndpointSliceResource>,
   { serviceName, portName }: { readonly serviceName: string; readonly portName: string },
-): readonly TyphaEndpoint[] {
-  const addressesById = new Map<string, Set<string>>();
+): readonly TyphaReplica[] {
+  const byId = new Map<string, TyphaReplica>();
   for (const { metadata, endpoints = [], ports = [] } of slices) {
     if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
     const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
@@ -34,16 +40,23 @@ export function typhaEndpoints(
     for (const endpoint of endpoints) {
       const { addresses = [], conditions = {} } = endpoint;
       const [address] = addresses;
-      if (address === undefined || conditions.ready === false || conditions.terminating === true) continue;
+      if (address === undefined) continue;
       const id = identityOf(endpoint, address);
-      let hostPorts = addressesById.get(id);
-      if (hostPorts === undefined) addressesById.set(id, (hostPorts = new Set()));
-      for (const host of addresses) hostPorts.add(host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
+      const state =
+        conditions.terminating === true ? "terminating" : conditions.ready === false ? "not-ready" : "ready";
+      const known = byId.get(id);
+      // The slices of a dual-stack pod can disagree. Its ready addresses win.
+      if (known?.state === "ready" && state !== "ready") continue;
+      const hostPorts = addresses.map((host) => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`));
+      const all = new Set([...(known?.state === state ? known.addresses : []), ...hostPorts]);
+      byId.set(id, { id, name: nameOf(endpoint), state, addresses: [...all].toSorted(byFamily) });
     }
   }
-  return [...addressesById]
-    .map(([id, hostPorts]) => ({ id, addresses: [...hostPorts].toSorted(byFamily) }))
-    .toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  return [...byId.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+function nameOf(endpoint: { readonly addresses?: unknown; readonly targetRef?: Target }): string | undefined {
+  return endpoint.targetRef?.name;
 }
 
 /** Identifies an endpoint by pod, then node, then address. Typha uses the host network, so a node has one replica. */

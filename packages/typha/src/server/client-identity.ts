@@ -4,18 +4,24 @@ import { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from 
 
 /** Maximum number of cached certificate identities. Agents usually share one certificate, and parsing it is slow. */
 const MAX_CACHED_IDENTITIES = 64;
-const identities = new Map<string, PeerIdentity>();
+const identities = new Map<string, PeerIdentity & CertificateExpiry>();
 
 /** Returns a certificate's identity from a cache keyed by the full DER encoding, so that keys cannot collide. */
-function cachedIdentity(certificate: X509Certificate): PeerIdentity {
+function cachedIdentity(certificate: X509Certificate): PeerIdentity & CertificateExpiry {
   const bytes = certificate.raw.toString("latin1");
   const cached = identities.get(bytes);
   if (cached !== undefined) return cached;
-  const identity = identityOf(certificate);
+  const identity = { ...identityOf(certificate), ...expiryOf(certificate) };
   const [oldest] = identities.keys();
   if (identities.size >= MAX_CACHED_IDENTITIES && oldest !== undefined) identities.delete(oldest);
   identities.set(bytes, identity);
   return identity;
+}
+
+/** Returns the expiry of a trusted client certificate. */
+export function clientCertificateExpiry(socket: TLSSocket): CertificateExpiry | undefined {
+  const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
+  return certificate && cachedIdentity(certificate);
 }
 
 /**
@@ -29,8 +35,19 @@ export function clientCertificateProblem(socket: TLSSocket, rule: IdentityRule):
   return checkIdentity(cachedIdentity(certificate), rule);
 }
 
+/** A certificate's subject on one line, and the end of its validity in Unix milliseconds. */
+export interface CertificateExpiry {
+  readonly subject: string;
+  readonly expiresAtMs: number;
+}
+
+export function expiryOf({ subject, validTo }: X509Certificate): CertificateExpiry {
+  // Node.js returns undefined for an empty subject.
+  return { subject: (subject as string | undefined)?.replaceAll("\n", ", ") ?? "", expiresAtMs: Date.parse(validTo) };
+}
+
 function describeVerificationError(certificate: X509Certificate, code: string): string {
-  const subject = certificate.subject.replaceAll("\n", ", ");
+  const { subject } = expiryOf(certificate);
   switch (code) {
     case "CERT_HAS_EXPIRED":
       return `The client certificate (${subject}) has expired: it was valid until ${certificate.validTo}`;

@@ -2,9 +2,11 @@ import { hasCode, messageOf } from "@bulrush/base";
 import {
   type ClientMessage,
   decodeClientMessage,
+  type FlowReport,
   frameMessage,
   type GoodbyeCode,
   type Hello,
+  type NodeReport,
   PROTOCOL_VERSION,
   ProtoError,
   type RejectCode,
@@ -49,6 +51,9 @@ export interface SessionContext extends StreamContext {
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
   isBehind(hello: Hello, revision: number): boolean;
+  onReport(session: ClientSession, report: NodeReport | FlowReport): void;
+  /** Called when the server sends a healthy client away. `cause` is a stable identifier, and `reason` a sentence. */
+  onShed(session: ClientSession, cause: string, reason: string): void;
   onStreaming(session: ClientSession): void;
   onClosed(session: ClientSession): void;
 }
@@ -69,6 +74,13 @@ type State =
 
 /** Goodbye codes of normal operation, which are logged at info level. */
 const EXPECTED_GOODBYES: ReadonlySet<GoodbyeCode> = new Set(["draining", "rebalancing", "stale", "superseded"]);
+
+/** The causes recorded for goodbye codes that send a healthy client away. */
+const SHED_CAUSES: Partial<Record<GoodbyeCode, string>> = {
+  draining: "draining",
+  rebalancing: "upper-limit",
+  stale: "stale",
+};
 
 /** Reject code to send instead of a goodbye code if the client has not received its welcome message yet. */
 const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
@@ -99,6 +111,7 @@ export class ClientSession {
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
+  #nodeReport: NodeReport | undefined;
 
   constructor(context: SessionContext, transport: Transport, id: string, handshakeDeadlineMs: number) {
     this.#context = context;
@@ -115,6 +128,10 @@ export class ClientSession {
 
   get hello(): Hello | undefined {
     return this.#hello;
+  }
+
+  get nodeReport(): NodeReport | undefined {
+    return this.#nodeReport;
   }
 
   get stream(): ClientStream | undefined {
@@ -164,6 +181,8 @@ export class ClientSession {
     if (expected) this.#context.logger.info("Disconnecting client", { ...this.describe(), code, reason });
     else this.#context.log.warn("Disconnecting client", { ...this.describe(), code, reason });
     this.#context.metrics.goodbye(code);
+    const cause = SHED_CAUSES[code];
+    if (cause !== undefined && !this.isLeaving) this.#context.onShed(this, cause, reason);
     this.#end(this.#goodbyeFrame(code, reason, peers), expected ? CLOSE_GOING_AWAY : CLOSE_POLICY);
   }
 
@@ -171,9 +190,10 @@ export class ClientSession {
    * Asks the client to move to one of `peers` (best first). Keeps serving it for up to 5 s, so that it can connect to
    * the new replica without a gap.
    */
-  handOver(reason: string, peers: readonly string[]): void {
+  handOver(reason: string, peers: readonly string[], cause = "limit"): void {
     if (this.state !== "streaming" || this.isLeaving) return;
-    this.#context.logger.info("Shedding client to another replica", { ...this.describe(), reason, peers });
+    this.#context.logger.info("Shedding client to another replica", { ...this.describe(), cause, reason, peers });
+    this.#context.onShed(this, cause, `${reason}; suggested ${peers.join(", ")}`);
     this.#context.metrics.goodbye("rebalancing");
     this.#state = { type: "streaming", leaveByMs: this.#context.clock.monotonicMs() + HANDOVER_TIMEOUT_MS };
     this.#stream?.send(this.#goodbyeFrame("rebalancing", reason, peers));
@@ -311,6 +331,9 @@ export class ClientSession {
       this.reject("bad-message", `Received ${message.type} before the welcome`);
     } else if (message.type === "pong") {
       this.#stream?.onPong();
+    } else if (message.type === "node-report" || message.type === "flow-report") {
+      if (message.type === "node-report") this.#nodeReport = message;
+      this.#context.onReport(this, message);
     } else {
       const problem = message.type === "hello" ? "Received a second hello message" : this.#stream?.onAck(message);
       if (problem !== undefined) this.goodbye("bad-message", problem);

@@ -140,6 +140,7 @@ export class ClientStream {
       connectionId,
       serverName,
       pingIntervalMs,
+      acceptsReports: true,
       ...(buckets !== undefined && { buckets }),
       ...(staleSinceMs !== undefined && { staleSinceMs }),
     });

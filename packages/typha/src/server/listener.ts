@@ -4,6 +4,7 @@ import { AcceptProbe } from "./accept-probe.ts";
 import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { peerName } from "./peer-name.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
+import type { TlsMaterial } from "./tls-material.ts";
 import type { Transport } from "./transport.ts";
 
 interface ListenerOptions extends SyncEndpointOptions {
@@ -75,6 +76,11 @@ export class SyncListener {
   /** Returns the expiry of the server certificate in Unix milliseconds, or undefined without TLS. */
   certificateExpiresAtMs(): number | undefined {
     return this.#endpoint?.certificates?.material.expiresAtMs;
+  }
+
+  /** Returns the certificates in use, or undefined without TLS. */
+  tlsMaterial(): TlsMaterial | undefined {
+    return this.#endpoint?.certificates?.material;
   }
 
   /** Returns why the certificate files on disk were not loaded, or undefined if they were. */

@@ -5,15 +5,24 @@ const MAX_SAMPLES = 1024;
 /** Ring buffer of the last 1,024 propagation latencies, from which the admin API computes percentiles. */
 export class PropagationWindow {
   readonly #samples: number[] = [];
-  #next = 0;
+  #added = 0;
 
-  add(ms: number): void {
-    this.#samples[this.#next] = ms;
-    this.#next = (this.#next + 1) % MAX_SAMPLES;
+  /** Number of latencies added since startup. */
+  get added(): number {
+    return this.#added;
   }
 
-  view(): PropagationView {
-    const sorted = this.#samples.toSorted((a, b) => a - b);
+  add(ms: number): void {
+    this.#samples[this.#added++ % MAX_SAMPLES] = ms;
+  }
+
+  /** Summarizes the retained latencies that were added after the first `skip`. */
+  view(skip = 0): PropagationView {
+    const length = Math.min(MAX_SAMPLES, this.#added - skip);
+    const sorted = Float64Array.from(
+      { length },
+      (_, i) => this.#samples[(this.#added - 1 - i) % MAX_SAMPLES] ?? 0,
+    ).sort();
     const percentile = (quantile: number): number | null => {
       const ms = sorted[Math.max(0, Math.ceil(quantile * sorted.length) - 1)];
       return ms === undefined ? null : Math.round(ms * 10) / 10;

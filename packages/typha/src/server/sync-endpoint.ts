@@ -4,10 +4,10 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
-import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import { type PeerFlows, type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import type { NodeIdentity } from "../auth/node-identity.ts";
-import { clientCertificateProblem } from "./client-identity.ts";
+import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import { createHttpApp, requestListener } from "./http-app.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
@@ -34,10 +34,13 @@ export interface SyncEndpointOptions {
   readonly identifyNode?: ((authorization: string | undefined) => Promise<NodeIdentity>) | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
+  /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
+  readonly peerViews?: { readonly state: () => PeerState; readonly flows: (cursor: string | undefined) => PeerFlows };
 }
 
 interface Peer {
   readonly name: string;
+  readonly certificate?: CertificateExpiry | undefined;
   /** Why the peer's certificate is not acceptable for a sync client. */
   readonly refusal: string | undefined;
   /**
@@ -55,7 +58,7 @@ const MAX_HEAD_BYTES = 8 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade or `/v1/load`. It does not listen or enforce deadlines; `SyncListener` does both.
+ * upgrade, `/v1/load` or a route for replicas. It does not listen or enforce deadlines; `SyncListener` does both.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -86,7 +89,7 @@ export class SyncEndpoint {
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
       const finish = ({ node, refusal }: NodeIdentity): void => {
-        const result = upgrade(request, socket, head, peer.name, node);
+        const result = upgrade(request, socket, head, { peer: peer.name, node, certificate: peer.certificate });
         if ("problem" in result) peer.requestProblem = result.problem;
         else {
           this.#peers.delete(request.socket);
@@ -137,6 +140,7 @@ export class SyncEndpoint {
       const { replicaRule } = certificates.material;
       this.#track(socket, {
         name: peerName(socket),
+        certificate: clientCertificateExpiry(socket),
         refusal: clientCertificateProblem(socket, settings.clientRule),
         isReplica: replicaRule !== undefined && clientCertificateProblem(socket, replicaRule) === undefined,
       });
@@ -145,7 +149,7 @@ export class SyncEndpoint {
   }
 
   #createRoutes(): RequestListener {
-    const { load, logger } = this.#options;
+    const { load, peerViews, logger } = this.#options;
     const app = createHttpApp(logger);
     app.addHook("onRequest", (_, reply, done) => {
       void reply.header("connection", "close");
@@ -162,6 +166,19 @@ export class SyncEndpoint {
         return load(peer.isReplica ? query.reserve : undefined);
       },
     });
+    if (peerViews !== undefined) {
+      const isReplica = (socket: Socket): boolean => this.#peers.get(socket)?.isReplica === true;
+      const forbidden = { error: "A Typha certificate is required" };
+      app.route({
+        ...ROUTES.peerState,
+        handler: async ({ socket }, reply) => (isReplica(socket) ? peerViews.state() : reply.code(403).send(forbidden)),
+      });
+      app.route({
+        ...ROUTES.peerFlows,
+        handler: async ({ socket, query }, reply) =>
+          isReplica(socket) ? peerViews.flows(query.cursor) : reply.code(403).send(forbidden),
+      });
+    }
     app.setNotFoundHandler(({ socket, url }, reply) => {
       const error = `Expected a WebSocket upgrade at ${SYNC_PATH}`;
       const peer = this.#peers.get(socket);

@@ -165,7 +165,7 @@ class Fixture {
   }
 
   #formatProgress(): string {
-    const clients = clientsView(this.server, []).clients;
+    const clients = clientsView(this.server, [{ type: "felix", cache: this.cache }], this.clock.nowMs()).clients;
     const lines = clients.map(({ hostname, sentSequence, appliedSequence, lagMs, duplicate }) => {
       const progress = `sent ${sentSequence} applied ${appliedSequence ?? "none"} lag ${lagMs} ms`;
       return `${hostname} ${progress}${duplicate ? ", duplicate" : ""}`;

@@ -53,6 +53,8 @@ export interface SyncServerOptions {
   readonly metrics: ServerMetrics;
   /** Returns other replicas to suggest to a departing client, best first. By default none are suggested. */
   readonly suggestPeers?: () => readonly string[];
+  readonly onReport?: SessionContext["onReport"];
+  readonly onShed?: SessionContext["onShed"];
 }
 
 /** Reject and goodbye codes for server-side conditions. Messages with these codes suggest other replicas. */
@@ -156,6 +158,8 @@ export class SyncServer {
       isBehind: (hello, revision) => this.#isBehind(hello, revision),
       staleSinceMs: (type) => this.#staleSinceMs(type),
       propagation: (type) => this.propagation(type),
+      onReport: options.onReport ?? (() => {}),
+      onShed: options.onShed ?? (() => {}),
       onStreaming: (session) => this.#onStreaming(session),
       onClosed: (session) => this.#onClosed(session),
     };
@@ -405,6 +409,6 @@ export class SyncServer {
  * Identifies a connection's owner, so that connection slots can be shared fairly among owners. The owner is the
  * authenticated node, or else the remote IP address.
  */
-function ownerOf({ node, peer }: Transport): string {
+export function ownerOf({ node, peer }: Pick<Transport, "node" | "peer">): string {
   return node === undefined ? peer.replace(/:\d+$/, "") : `node ${node}`;
 }

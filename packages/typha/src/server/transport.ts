@@ -1,3 +1,5 @@
+import type { CertificateExpiry } from "./client-identity.ts";
+
 /** A protocol violation at the WebSocket layer, detected before a sync message could be decoded. */
 export type Violation = "message-too-big" | "bad-message";
 
@@ -24,6 +26,8 @@ export interface Transport {
   readonly peer: string;
   /** The client's authenticated node name, or undefined if node identity verification is disabled. */
   readonly node?: string | undefined;
+  /** The client's certificate, or undefined without TLS. */
+  readonly certificate?: CertificateExpiry | undefined;
   start(handlers: TransportHandlers): void;
   /** Writes WebSocket frames in one batch. Calls `done` asynchronously once the kernel has accepted all bytes. */
   write(frames: readonly Buffer[], done: () => void): void;

@@ -30,6 +30,7 @@ class SyncSocket extends WebSocket {
   }
 }
 
+type Client = Pick<Transport, "peer" | "node" | "certificate">;
 type UpgradeResult = { readonly transport: Transport } | { readonly problem: string };
 
 /** Returns a handler for HTTP `upgrade` events. If it reports a problem, it has already sent an HTTP error. */
@@ -37,8 +38,7 @@ export function createWebsocketUpgrader(): (
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
-  peer: string,
-  node: string | undefined,
+  client: Client,
 ) => UpgradeResult {
   const options: ServerOptions<typeof SyncSocket> & Readonly<Record<string, unknown>> = {
     noServer: true,
@@ -58,11 +58,11 @@ export function createWebsocketUpgrader(): (
     WebSocket: SyncSocket,
   };
   const server = new WebSocketServer(options);
-  return (request, socket, head, peer, node) => {
+  return (request, socket, head, client) => {
     let result: UpgradeResult | undefined;
     // `ws` calls the handleUpgrade callback synchronously, because the verifyClient hook is synchronous.
     server.handleUpgrade(request, socket, head, (websocket) => {
-      result = { transport: new WebsocketTransport(websocket, socket, peer, node) };
+      result = { transport: new WebsocketTransport(websocket, socket, client) };
     });
     return result ?? checkUpgrade(request) ?? { problem: "Invalid WebSocket handshake" };
   };
@@ -88,14 +88,16 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
 class WebsocketTransport implements Transport {
   readonly peer: string;
   readonly node: string | undefined;
+  readonly certificate: Client["certificate"];
   readonly #websocket: SyncSocket;
   readonly #socket: Duplex;
 
-  constructor(websocket: SyncSocket, socket: Duplex, peer: string, node: string | undefined) {
+  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, certificate }: Client) {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
     this.node = node;
+    this.certificate = certificate;
     // Errors need no cleanup of their own, because a close event follows every error.
     websocket.on("error", () => {});
   }

@@ -1,0 +1,109 @@
+import { must } from "@bulrush/base";
+import { formatProblem, type Problem } from "@bulrush/convert";
+import type { PeerFlows, PeerState } from "@bulrush/proto/admin";
+import { syncTlsSettings } from "../config/load-typha-config.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
+import { AddressIndex } from "../fleet/address-index.ts";
+import { certificateViews } from "../fleet/certificates.ts";
+import { Fleet } from "../fleet/fleet.ts";
+import { FlowCollector } from "../fleet/flow-collector.ts";
+import type { History } from "../fleet/history.ts";
+import type { TyphaService } from "../rebalance/list-typhas.ts";
+import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
+import type { SessionContext } from "../server/client-session.ts";
+import type { TlsFiles } from "../server/tls-material.ts";
+import type { AdminViews } from "./admin-api.ts";
+import type { Components } from "./views.ts";
+
+interface FleetComponents extends Components {
+  readonly config: TyphaConfig;
+  readonly instance: string;
+  readonly views: AdminViews;
+  readonly history: History;
+  readonly service: TyphaService;
+  readonly isInCluster?: boolean;
+  readonly tlsFiles: () => TlsFiles | undefined;
+}
+
+/** Connects the fleet views to this replica's components. */
+export function createFleet(components: FleetComponents) {
+  const { clock, config, instance, server, settings, pipelines, balancer, nodes, history, views } = components;
+  const addresses = new AddressIndex(
+    must(
+      pipelines.find(({ type }) => type === "felix"),
+      "the felix pipeline",
+    ).cache,
+  );
+  const collector = new FlowCollector(instance, clock, addresses);
+  const propagation = server.propagation("felix");
+  const load = () => ({ streams: server.sessions().length, limit: balancer?.view().limit ?? settings.maxConnections });
+  const local = {
+    state(): PeerState {
+      const clientCertificates = server.sessions().flatMap(({ transport }) => transport.certificate ?? []);
+      const certificates = certificateViews(components.tlsFiles(), clientCertificates);
+      const ageMs = Math.round(Math.max(...pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
+      return {
+        instance,
+        report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },
+        clients: views.clients().clients,
+        objects: objectViews([
+          ...components.datastore.manifestProblems,
+          ...pipelines.flatMap((each) => each.problems()),
+        ]),
+        staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
+      };
+    },
+    flows: (cursor: string | undefined): PeerFlows => ({
+      ...collector.view(cursor),
+      reportingAgents: server.sessions().filter(({ nodeReport }) => nodeReport?.flowLogs === true).length,
+    }),
+  };
+  const onReport: SessionContext["onReport"] = (session, report) => {
+    if (report.type === "flow-report" || report.flowLogs) void addresses.start();
+    if (report.type === "flow-report") collector.add(session, report);
+  };
+  let sampled = 0;
+  return {
+    local,
+    onReport,
+    fleet: new Fleet({
+      clock,
+      instance,
+      name: settings.serverName,
+      tls: syncTlsSettings(config),
+      listReplicas: (signal) => listReplicas(components, signal),
+      local,
+      nodes: () => nodes.agentNodes(),
+    }),
+    /** Returns the current load, and the latency since the previous call. */
+    measure() {
+      const { p50Ms, p99Ms } = propagation.view(sampled);
+      sampled = propagation.added;
+      return { ...load(), p50Ms, p99Ms };
+    },
+  };
+}
+
+async function listReplicas(
+  { config, service, isInCluster }: FleetComponents,
+  signal: AbortSignal,
+): Promise<readonly TyphaReplica[]> {
+  const hasService = isInCluster === true || config.ConnectionRebalancingMode === "kubernetes";
+  if (config.Peers.length === 0 && hasService) return service.list(signal);
+  return [...new Set(config.Peers)].map((address) => ({ id: address, addresses: [address], state: "ready" }));
+}
+
+/** Returns one entry per object or file: its first blocking error, or else its first problem. */
+function objectViews(problems: readonly Problem[]): PeerState["objects"] {
+  const objects = new Map<string, PeerState["objects"][number]>();
+  for (const problem of problems) {
+    const { kind, namespace, name = "", source, severity, enforceable } = problem;
+    const subject =
+      kind === undefined ? (source?.file ?? "datastore") : `${kind} ${namespace ? `${namespace}/` : ""}${name}`.trim();
+    const isRejected = severity === "error" && enforceable !== true;
+    const known = objects.get(subject);
+    if (known === undefined || (isRejected && !known.isRejected))
+      objects.set(subject, { subject, message: formatProblem(problem), isRejected });
+  }
+  return [...objects.values()];
+}

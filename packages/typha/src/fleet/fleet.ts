@@ -1,0 +1,190 @@
+import { abortable, type Clock, compareStrings, messageOf } from "@bulrush/base";
+import {
+  type FleetClientsView,
+  type FleetView,
+  type FlowsView,
+  type PeerFlows,
+  type PeerState,
+  ROUTES,
+} from "@bulrush/proto/admin";
+import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
+import { fetchReplica } from "../server/fetch-replica.ts";
+import type { SyncTlsSettings } from "../server/tls-material.ts";
+import { type Answer, assessFleet } from "./assess-fleet.ts";
+import { FlowTable } from "./flow-table.ts";
+
+export interface FleetOptions {
+  readonly clock: Clock;
+  /** The ID and name of this replica. */
+  readonly instance: string;
+  readonly name: string;
+  readonly tls: SyncTlsSettings | undefined;
+  /** Lists the replicas in any state, possibly including this one. May reject. */
+  readonly listReplicas: (signal: AbortSignal) => Promise<readonly TyphaReplica[]>;
+  readonly local: { readonly state: () => PeerState; readonly flows: (cursor: string | undefined) => PeerFlows };
+  /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
+  readonly nodes: () => readonly string[] | undefined;
+}
+
+/** How long results are reused. Any number of readers causes at most one round of requests in this time. */
+const STATE_TTL_MS = 2000;
+const FLOWS_TTL_MS = 500;
+/** Timeout per request. A list and both addresses of a replica fit in the 10 s that bulrushctl waits. */
+const TIMEOUT_MS = 3000;
+const MAX_ADDRESSES = 2;
+const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
+
+/**
+ * Answers for all replicas by asking each for its local state. It sends requests only while someone reads it.
+ *
+ * ```
+ *  Service or Peers --> replicas --/v1/state--> assessFleet --> view(), clients()
+ *                               \--/v1/flows?cursor--> FlowTable --> flows(cursor)
+ * ```
+ */
+export class Fleet {
+  readonly #options: FleetOptions;
+  readonly #flows: FlowTable;
+  readonly #discover = this.#cached(STATE_TTL_MS, () => this.#listReplicas());
+  readonly #states = this.#cached(STATE_TTL_MS, () => this.#readStates());
+  readonly #flowTotals = this.#cached(FLOWS_TTL_MS, () => this.#pullFlows());
+  /** The last list that succeeded. */
+  #replicas: readonly TyphaReplica[] = [];
+  /** The list entry under which this replica has answered its own request. */
+  #self: { readonly id: string; readonly address: string } | undefined;
+  /** The flow cursor of each replica by address, and of this replica under null. */
+  #cursors = new Map<string | null, string>();
+
+  constructor(options: FleetOptions) {
+    this.#options = options;
+    this.#flows = new FlowTable(`fleet-${options.instance}`);
+  }
+
+  async view(): Promise<FleetView> {
+    return (await this.#states()).view;
+  }
+
+  async clients(): Promise<FleetClientsView> {
+    const { replicas, unreachable } = await this.#states();
+    const clients = replicas.flatMap(
+      ({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [],
+    );
+    return { clients, unreachable };
+  }
+
+  async flows(cursor: string | undefined): Promise<FlowsView> {
+    const totals = await this.#flowTotals();
+    return { ...this.#flows.since(cursor, this.#options.clock.nowMs()), ...totals };
+  }
+
+  async #readStates() {
+    const { clock, local, nodes } = this.#options;
+    const { url: path, schema } = ROUTES.peerState;
+    const { answers, discoveryError } = await this.#askAll<PeerState>(local.state, (address, signal) =>
+      fetchReplica({ ...this.#request(address, signal), path, name: "state", schema: schema.response[200] }),
+    );
+    const named = answers.map((answer) => ({ ...answer, name: answer.value?.report.status.name ?? answer.name }));
+    // Replicas on one host have the same host name.
+    const replicas = named
+      .map((answer) => {
+        const isShared = named.some((other) => other !== answer && other.name === answer.name);
+        return isShared && answer.address !== null ? { ...answer, name: `${answer.name} (${answer.address})` } : answer;
+      })
+      .sort((a, b) => compareStrings(a.name, b.name));
+    const view = assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() });
+    return { replicas, view, unreachable: unreachableNames(replicas, discoveryError) };
+  }
+
+  async #pullFlows(): Promise<Omit<FlowsView, "flows" | "cursor">> {
+    const { url, schema } = ROUTES.peerFlows;
+    const { answers, discoveryError } = await this.#askAll<PeerFlows>(
+      () => this.#options.local.flows(this.#cursors.get(null)),
+      (address, signal) => {
+        const path = `${url}?cursor=${encodeURIComponent(this.#cursors.get(address) ?? "")}`;
+        return fetchReplica({ ...this.#request(address, signal), path, name: "flows", schema: schema.response[200] });
+      },
+    );
+    const totals = { lostPackets: 0, reportingAgents: 0, unreachable: unreachableNames(answers, discoveryError) };
+    this.#cursors = new Map();
+    for (const { address, value } of answers) {
+      if (value === undefined) continue;
+      this.#cursors.set(value.instance === this.#options.instance ? null : address, value.cursor);
+      totals.lostPackets += value.lostPackets;
+      totals.reportingAgents += value.reportingAgents;
+      for (const flow of value.flows)
+        if (this.#flows.get(flow.id)?.packets !== flow.packets) this.#flows.set(flow.id, flow, flow.node);
+    }
+    return totals;
+  }
+
+  #request(address: string, signal: AbortSignal) {
+    return { address, signal, tls: this.#options.tls, maxBytes: MAX_RESPONSE_BYTES };
+  }
+
+  /** Returns one answer per replica, including this one, even if the list has several entries for a replica. */
+  async #askAll<T extends { readonly instance: string }>(
+    askSelf: () => T,
+    ask: (address: string, signal: AbortSignal) => Promise<T>,
+  ): Promise<{ readonly answers: readonly Answer<T>[]; readonly discoveryError: string | undefined }> {
+    const { instance, name } = this.#options;
+    const discoveryError = await this.#discover();
+    const others = this.#replicas.filter(({ id }) => id !== this.#self?.id);
+    const answers = await Promise.all(others.map((replica) => this.#ask(replica, ask)));
+    const seen = new Set([instance]);
+    const distinct = answers.filter(
+      ({ value }) => value === undefined || (!seen.has(value.instance) && seen.add(value.instance)),
+    );
+    return { answers: [{ name, address: this.#self?.address ?? null, value: askSelf() }, ...distinct], discoveryError };
+  }
+
+  async #ask<T extends { readonly instance: string }>(
+    { id, name, addresses, state }: TyphaReplica,
+    ask: (address: string, signal: AbortSignal) => Promise<T>,
+  ): Promise<Answer<T>> {
+    const errors: string[] = [];
+    for (const address of addresses.slice(0, MAX_ADDRESSES)) {
+      try {
+        const value = await this.#withTimeout((signal) => ask(address, signal));
+        if (value.instance === this.#options.instance) this.#self ??= { id, address };
+        return { name: name ?? address, address, value };
+      } catch (error) {
+        errors.push(messageOf(error));
+      }
+    }
+    const [address = id] = addresses;
+    return { name: name ?? address, address, error: errors.join("; "), isTerminating: state === "terminating" };
+  }
+
+  /** Updates `#replicas`, or returns why it could not. */
+  async #listReplicas(): Promise<string | undefined> {
+    try {
+      this.#replicas = await this.#withTimeout(this.#options.listReplicas);
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  async #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const timeout = new AbortController();
+    const cancel = this.#options.clock.after(TIMEOUT_MS, () =>
+      timeout.abort(new Error(`timed out after ${TIMEOUT_MS / 1000} s`)),
+    );
+    try {
+      return await abortable(call(timeout.signal), timeout.signal);
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Shares a call of `load` between all callers until `ttlMs` after it has settled. */
+  #cached<T>(ttlMs: number, load: () => Promise<T>): () => Promise<T> {
+    let result: Promise<T> | undefined;
+    return () => (result ??= load().finally(() => void this.#options.clock.after(ttlMs, () => (result = undefined))));
+  }
+}
+
+function unreachableNames(answers: readonly Answer<unknown>[], discoveryError: string | undefined): string[] {
+  const names = answers.flatMap(({ name, value }) => (value === undefined ? name : []));
+  return discoveryError === undefined ? names : [...names, `unknown replicas (${discoveryError})`];
+}

@@ -1,0 +1,46 @@
+/** An agent's status beyond its acks. The agent sends it on each connection, and again when it changes. */
+export interface NodeReport {
+  readonly type: "node-report";
+  readonly flowLogs: boolean;
+  /** Number of running pods on which policy is not enforced, including those that the ack's report omits. */
+  readonly unprotectedPods: number;
+  /** Policies that failed closed on the node. `policy` has the form `Kind namespace/name` or `Kind name`. */
+  readonly rejected: readonly { readonly policy: string; readonly reason: string }[];
+  /** Number of policies that did not fit in `rejected`. */
+  readonly omitted: number;
+}
+
+/** The packets of one flow that a rule denied or logged since the last report, from any source port. */
+export interface ReportedFlow {
+  readonly verdict: "deny" | "log";
+  readonly direction: "ingress" | "egress";
+  readonly source: string;
+  readonly destination: string;
+  readonly protocol: string;
+  readonly tier: string;
+  readonly policy: string;
+  readonly rule: string;
+  readonly packets: number;
+  /** The destination port. */
+  readonly port?: number;
+}
+
+/** An agent's recent flows. It has no node name and no times: the server uses the connection's identity and its clock. */
+export interface FlowReport {
+  readonly type: "flow-report";
+  readonly flows: readonly ReportedFlow[];
+  /** Sampled packets that the agent has discarded since the last report. */
+  readonly lost: number;
+}
+
+/** Size limits that make every node report fit in a client frame. Lengths are in UTF-16 code units. */
+export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500 } as const;
+
+/** Limits of flow reports. `text` bounds the tier, policy and rule, which come from an NFLOG prefix of that size. */
+export const FLOW_REPORT_LIMITS = { flows: 60, text: 128, packets: 1_000_000, intervalMs: 1000 } as const;
+
+/** Returns a string that is equal for flows that differ only in their packet counts. */
+export function flowKey(flow: Omit<ReportedFlow, "packets">): string {
+  const { verdict, direction, source, destination, protocol, port, tier, policy, rule } = flow;
+  return [verdict, direction, source, destination, protocol, port, tier, policy, rule].join("\n");
+}
