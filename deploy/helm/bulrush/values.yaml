@@ -81,6 +81,12 @@ typha:
     image: registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0
     # Scaling steps as [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
     nodesToReplicas: []
+  # Bounds and multiplier of the connection limit per replica. "bulrushctl limits" recommends values.
+  connectionLimit:
+    lower: 400
+    upper: 10000
+    # 0 uses the number of stream types that nodes open.
+    connectionsPerNode: 0
   podDisruptionBudget:
     enabled: true
   logLevel: INFO
@@ -113,6 +119,8 @@ agent:
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
+  # Report denied and logged flows, for "bulrushctl flows" and the console.
+  flowLogs: false
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
   logLevel: INFO

@@ -247,9 +247,8 @@ test("createTypha() computes the connection limit from replicas and nodes, and r
   while (balance?.peers[0]?.streams !== 1 || !balance.peers[0].acceptsClients || balance.nodes !== 3)
     ({ balance } = await status());
   // If one of the two replicas fails, the other serves all 3 nodes. Adding 20% headroom (rounded down) and one spare
-  // connection gives a limit of 4 connections per syncer type.
-  const { caches } = await fetchJson<CachesView>(first.adminPort, "/api/v1/caches");
-  assert.equal(balance.limit, 4 * caches.length);
+  // connection gives a limit of 4 connections, because the nodes open one type of stream.
+  assert.equal(balance.limit, 4);
   assert.deepEqual([balance.typhas, balance.reason, balance.problem], [2, "fraction+20%", null]);
   assert.deepEqual(
     balance.peers.map(({ address, acceptsClients }) => [address, acceptsClients]),

@@ -222,7 +222,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     serverMetrics,
     instance,
     sessions: () => server.sessions(),
-    syncerTypes: SYNCER_TYPES.length,
     service,
     onLimitChanged: (reason, message) => history.record("limit", reason, message),
     countNodes: () => nodes.count,

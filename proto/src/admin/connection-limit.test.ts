@@ -1,18 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { connectionLimit, type LimitBasis } from "./connection-limit.ts";
+import { connectionLimit } from "./connection-limit.ts";
 import type { ConnectionLimit } from "./schemas.ts";
 
-const FOUR: LimitBasis = { type: "formula", syncerTypes: 4 };
-const THREE: LimitBasis = { type: "formula", syncerTypes: 3 };
-const DEFAULTS = { basis: FOUR, lower: 400, upper: 10_000 };
-const NARROW = { basis: THREE, lower: 11, upper: 101 };
+const DEFAULTS = { syncerTypes: 4, lower: 400, upper: 10_000 };
+const NARROW = { syncerTypes: 3, lower: 11, upper: 101 };
 
 const rows: readonly [
   typhas: number | undefined,
   nodes: number | undefined,
-  settings: { readonly basis: LimitBasis; readonly lower: number; readonly upper: number },
+  settings: { readonly syncerTypes: number; readonly lower: number; readonly upper: number },
   limit: number,
   reason: ConnectionLimit["reason"],
 ][] = [
@@ -41,14 +39,8 @@ const rows: readonly [
   [undefined, undefined, NARROW, 101, "error"],
   [3, 100, { ...NARROW, lower: 200 }, 101, "configured upper limit"],
   // Assuming three streams per node instead of four puts the limit below the actual mean of 400 per replica.
-  [20, 2000, { ...DEFAULTS, basis: THREE, lower: 1 }, 381, "fraction+20%"],
-  // Computed from observed connection counts, the next two limits are 4 + floor(1.2 * 8000 / 19) and ceil(2.5) +
-  // floor(1.2 * 500 / 2).
-  [20, 2000, { ...DEFAULTS, basis: { type: "observed", connections: 8000 } }, 509, "fraction+20%"],
-  [3, 200, { ...DEFAULTS, lower: 1, basis: { type: "observed", connections: 500 } }, 303, "fraction+20%"],
-  [3, 200, { ...DEFAULTS, basis: { type: "observed", connections: 500 } }, 400, "configured lower limit"],
-  [3, 200, { ...DEFAULTS, basis: { type: "observed", connections: undefined } }, 10_000, "error"],
-  [3, 0, { ...DEFAULTS, lower: 1, basis: { type: "observed", connections: 0 } }, 1, "configured lower limit"],
+  [20, 2000, { ...DEFAULTS, syncerTypes: 3, lower: 1 }, 381, "fraction+20%"],
+  [7, 1000, { ...DEFAULTS, syncerTypes: 1, lower: 1 }, 201, "fraction+20%"],
 ];
 for (const [typhas, nodes, settings, limit, reason] of rows) {
   const description = `${typhas ?? "?"} servers, ${nodes ?? "?"} nodes, ${JSON.stringify(settings)}`;
@@ -66,11 +58,9 @@ test("connectionLimit() is at least the mean load per replica unless the upper l
       fc.integer({ min: 1, max: 4 }),
       (typhas, nodes, syncerTypes) => {
         const connections = nodes * syncerTypes;
-        for (const basis of [{ type: "formula", syncerTypes } as const, { type: "observed", connections } as const]) {
-          const { limit } = connectionLimit({ typhas, nodes, basis, lower: 1, upper: Number.MAX_SAFE_INTEGER });
-          assert.ok(Number.isSafeInteger(limit));
-          assert.ok(limit >= connections / typhas, `${limit} for ${connections} on ${typhas}`);
-        }
+        const { limit } = connectionLimit({ typhas, nodes, syncerTypes, lower: 1, upper: Number.MAX_SAFE_INTEGER });
+        assert.ok(Number.isSafeInteger(limit));
+        assert.ok(limit >= connections / typhas, `${limit} for ${connections} on ${typhas}`);
       },
     ),
   );

@@ -1,5 +1,6 @@
-export { connectionLimit, type LimitBasis } from "./connection-limit.ts";
+export { connectionLimit } from "./connection-limit.ts";
 export { type ForecastInputs, forecastLimit } from "./limit-forecast.ts";
+export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
 export { ROUTES } from "./routes.ts";
 export type {
   BalanceView,

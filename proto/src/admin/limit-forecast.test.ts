@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { connectionLimit } from "./connection-limit.ts";
 import { forecastLimit } from "./limit-forecast.ts";
 
-const DEFAULTS = { basis: { type: "formula", syncerTypes: 4 }, lower: 400, upper: 10_000 } as const;
+const DEFAULTS = { syncerTypes: 4, lower: 400, upper: 10_000 } as const;
 
 test("forecastLimit() returns the mean and ratio for typical cluster sizes", () => {
   const table: readonly [typhas: number, nodes: number, mean: number, ratio: number][] = [
@@ -23,7 +23,7 @@ test("forecastLimit() returns the mean and ratio for typical cluster sizes", () 
 
 const rows: readonly [
   title: string,
-  inputs: Omit<Parameters<typeof forecastLimit>[0], "basis" | "lower" | "upper"> &
+  inputs: Omit<Parameters<typeof forecastLimit>[0], "syncerTypes" | "lower" | "upper"> &
     Partial<Parameters<typeof forecastLimit>[0]>,
   codes: readonly string[],
 ][] = [
@@ -35,7 +35,7 @@ const rows: readonly [
   ["no nodes", { typhas: 3, nodes: 0 }, ["no-nodes"]],
   [
     "more connections than the formula assumes",
-    { typhas: 20, nodes: 2000, basis: { type: "formula", syncerTypes: 3 }, lower: 1, connections: 8000 },
+    { typhas: 20, nodes: 2000, syncerTypes: 3, lower: 1, connections: 8000 },
     ["drops-healthy"],
   ],
   ["an upper limit below the mean", { typhas: 3, nodes: 1000, upper: 1000 }, ["rejects"]],
@@ -66,8 +66,7 @@ test("forecastLimit() returns the same limit as connectionLimit()", () => {
     upper: small,
   });
   fc.assert(
-    fc.property(inputs, ({ syncerTypes, ...rest }) => {
-      const all = { ...rest, basis: { type: "formula", syncerTypes } as const };
+    fc.property(inputs, (all) => {
       const { limit, reason } = forecastLimit(all);
       assert.deepEqual({ limit, reason }, connectionLimit(all));
     }),

@@ -5,7 +5,7 @@ import type { LimitForecast, LimitWarning } from "./schemas.ts";
 export interface ForecastInputs extends LimitInputs {
   readonly typhas: number;
   readonly nodes: number;
-  /** Actual number of connections from all nodes to Typha. If omitted, it is derived from the `basis` field. */
+  /** Actual number of connections from all nodes to Typha. If omitted, it is `syncerTypes * nodes`. */
   readonly connections?: number;
 }
 
@@ -14,9 +14,8 @@ export interface ForecastInputs extends LimitInputs {
  * ConnectionRebalanceBelowLimit is off. That setting evens out the load but cannot make up for missing capacity.
  */
 export function forecastLimit(inputs: ForecastInputs): LimitForecast {
-  const { typhas, nodes, basis } = inputs;
-  const assumed = basis.type === "formula" ? basis.syncerTypes * nodes : (basis.connections ?? 0);
-  const connections = inputs.connections ?? assumed;
+  const { typhas, nodes, syncerTypes } = inputs;
+  const connections = inputs.connections ?? syncerTypes * nodes;
   const result = connectionLimit(inputs);
   const mean = typhas > 0 ? connections / typhas : null;
   return {

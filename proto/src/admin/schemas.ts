@@ -19,7 +19,6 @@ export const count: v.GenericSchema<number> = v.pipe(v.number(), v.integer(), v.
 export const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimestamp());
 const syncer = v.picklist(SYNCER_TYPES);
 const syncStatus = v.picklist(["wait-for-ready", "resync", "in-sync"]);
-const limitBasis = v.picklist(["formula", "observed"]);
 
 const protection = v.object({
   workloads: doc(count, "Running local pods, protected or not."),
@@ -128,8 +127,7 @@ const balance = v.object({
   settings: v.object({
     lower: count,
     upper: count,
-    syncerTypes: count,
-    basis: limitBasis,
+    syncerTypes: doc(count, "The multiplier in effect: the stream types that nodes open, or ConnectionsPerNode."),
     rebalanceBelowLimit: v.boolean(),
   }),
   peers: v.array(replica),
@@ -160,9 +158,8 @@ export const forecastQuery = v.object({
   nodes: queryInteger(0),
   lower: v.optional(queryInteger(1), "400"),
   upper: v.optional(queryInteger(1), "10000"),
-  syncerTypes: v.optional(queryInteger(1), "4"),
-  basis: v.optional(limitBasis, "formula"),
-  connections: v.exactOptional(doc(queryInteger(0), "Actual connections. Required if basis is observed.")),
+  syncerTypes: v.optional(queryInteger(1), "1"),
+  connections: v.exactOptional(doc(queryInteger(0), "Actual connections. Defaults to syncerTypes times nodes.")),
 });
 
 const limitWarning = v.object({
@@ -213,6 +210,12 @@ export const serverLoad = v.object({
   instance: doc(v.string(), "Random per process, so that a replica can recognize its own response."),
   streams: count,
   types: v.optional(doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Streams by syncer type.")),
+  nodeTypes: v.optional(
+    doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Nodes by syncer type, without tools."),
+  ),
+  syncerTypes: v.optional(
+    doc(v.pipe(count, v.maxValue(16)), "The stream types per node that this replica has counted."),
+  ),
   limit: connectionLimit.entries.limit,
   acceptsClients: doc(v.boolean(), "The replica is in sync and not shutting down."),
 });

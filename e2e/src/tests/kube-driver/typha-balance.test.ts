@@ -102,11 +102,11 @@ function defineTests(): void {
         async () => {
           const { balance, ready, health } = await fetchStatus(firstPorts);
           assert.ok(ready, health);
-          // The connection limit for 3 nodes and 2 replicas is 4 * (1 + floor(1.2 * 3 / 1)) = 16.
+          // The connection limit for 3 nodes and 2 replicas is 1 * (1 + floor(1.2 * 3 / 1)) = 4.
           const { limit, reason, typhas, nodes, problem } = balance ?? {};
           assert.deepEqual(
             { limit, reason, typhas, nodes, problem },
-            { limit: 16, reason: "fraction+20%", typhas: 2, nodes: 3, problem: null },
+            { limit: 4, reason: "fraction+20%", typhas: 2, nodes: 3, problem: null },
           );
           const peers = balance?.peers.map(({ address, streams, acceptsClients }) => ({
             address,
@@ -120,7 +120,7 @@ function defineTests(): void {
         first.whileRunning,
       );
       const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${firstPorts.admin}`, "-o", "json"]);
-      assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 16, limits.err);
+      assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 4, limits.err);
       const check = await runCli(["tls-check", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`], "", {
         ...felix,
         ...typha,

@@ -5,9 +5,9 @@ import { formatCount } from "../data/format.ts";
 import { fetchJson } from "../data/use-polled.ts";
 import { Stats } from "../components/stats.tsx";
 
-type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections" | "basis", string>>;
+type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections", string>>;
 
-const FIELDS: readonly (readonly [name: Exclude<keyof Inputs, "basis">, label: string])[] = [
+const FIELDS: readonly (readonly [name: keyof Inputs, label: string])[] = [
   ["typhas", "Ready Typhas"],
   ["nodes", "Nodes"],
   ["lower", "Lower limit"],
@@ -89,9 +89,8 @@ function inputsOf({ balance, connections }: StatusView): Inputs {
     nodes: String(balance?.nodes ?? 100),
     lower: String(balance?.settings.lower ?? 400),
     upper: String(balance?.settings.upper ?? 10_000),
-    syncerTypes: String(balance?.settings.syncerTypes ?? 4),
+    syncerTypes: String(balance?.settings.syncerTypes ?? 1),
     connections: balance === null ? "" : total,
-    basis: balance?.settings.basis ?? "formula",
   };
 }
 
@@ -132,17 +131,6 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
             />
           </label>
         ))}
-        <label>
-          Basis
-          <select
-            name="basis"
-            value={inputs.basis}
-            onChange={({ currentTarget }) => setInputs({ ...inputs, basis: currentTarget.value })}
-          >
-            <option value="formula">formula (nodes)</option>
-            <option value="observed">observed (connections)</option>
-          </select>
-        </label>
       </form>
       <div aria-live="polite">
         {problem !== undefined && <p class="notice bad">{problem}</p>}

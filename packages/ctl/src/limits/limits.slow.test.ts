@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import { connectionLimit, type LimitForecast } from "@bulrush/proto/admin";
 import { seededRandom } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
+import { runTypha } from "../testing/running-typha.ts";
 
 async function limits(...argv: readonly (string | number)[]): Promise<LimitForecast> {
   const { code, out, err } = await runCli(["limits", ...argv.map(String), "-o", "json"]);
@@ -18,10 +18,13 @@ test("limits prints the connection limit and its derivation", async () => {
   assert.equal(
     out,
     [
-      "limit   804 connections per Typha (fraction+20%)",
-      "total   4000 connections on 7 Typhas",
-      "mean    571.4 per Typha",
-      "slack   a Typha may have 1.41 times the mean",
+      "limit   400 connections per Typha (configured lower limit)",
+      "total   1000 connections on 7 Typhas",
+      "mean    142.9 per Typha",
+      "slack   a Typha may have 2.80 times the mean",
+      "inputs  nodes 1000, streams per node 1, bounds 400 to 10000",
+      "",
+      "These replicas and bounds survive the loss of one Typha.",
       "",
     ].join("\n"),
   );
@@ -31,7 +34,7 @@ test("limits warns when the limit never triggers rebalancing or would drop healt
   const twoReplicas = await runCli(["limits", "--nodes", "50", "--typhas", "2"]);
   assert.match(
     twoReplicas.out,
-    /^warning: One replica can have all 200 connections without exceeding the limit of 400$/m,
+    /^warning: One replica can have all 50 connections without exceeding the limit of 400$/m,
   );
   const low = await limits("--nodes", 2000, "--typhas", 20, "--syncer-types", 3, "--connections", 8240);
   assert.deepEqual([low.limit, low.reason], [400, "configured lower limit"]);
@@ -47,30 +50,17 @@ test("limits matches the server's calculation for 10,000 random inputs", async (
   for (let i = 0; i < 10_000; i++) {
     const [typhas, nodes, syncerTypes] = [upTo(40), upTo(8000), 1 + upTo(4)];
     const [lower, upper] = [1 + upTo(1000), 1 + upTo(12_000)];
-    const isObserved = random() < 0.3;
-    const connections = upTo(40_000);
-    const basis = isObserved
-      ? ({ type: "observed", connections } as const)
-      : ({ type: "formula", syncerTypes } as const);
     const argv: (string | number)[] = ["--nodes", nodes, "--typhas", typhas, "--lower", lower, "--upper", upper];
-    argv.push(
-      "--syncer-types",
-      syncerTypes,
-      ...(isObserved ? ["--basis", "observed", "--connections", connections] : []),
-    );
+    argv.push("--syncer-types", syncerTypes);
     const { limit, reason } = await limits(...argv);
-    assert.deepEqual({ limit, reason }, connectionLimit({ typhas, nodes, basis, lower, upper }), argv.join(" "));
+    assert.deepEqual({ limit, reason }, connectionLimit({ typhas, nodes, syncerTypes, lower, upper }), argv.join(" "));
   }
 });
 
 const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [
-  [["--typhas", "3"], /'--nodes <N>' not specified/],
-  [["--nodes", "3"], /'--typhas <T>' not specified/],
   [["--nodes", "3", "--typhas", "-1"], /--typhas -1 is not a whole number of at least 0/],
   [["--nodes", "1.5", "--typhas", "1"], /--nodes 1\.5 is not a whole number/],
   [["--nodes", "3", "--typhas", "1", "--lower", "0"], /--lower 0 is not a whole number of at least 1/],
-  [["--nodes", "3", "--typhas", "1", "--basis", "guess"], /--basis guess is neither/],
-  [["--nodes", "3", "--typhas", "1", "--basis", "observed"], /needs --connections/],
   [["3", "--nodes", "3", "--typhas", "1"], /takes no arguments: 3/],
 ];
 for (const [argv, message] of invalidCases) {
@@ -81,42 +71,30 @@ for (const [argv, message] of invalidCases) {
   });
 }
 
-/** Starts a fake Typha admin API that reports the given rebalancing status, and returns its URL. */
-async function serveStatus(t: TestContext, balance: object | null): Promise<string> {
-  const server = createServer((_, response) => {
-    response.end(JSON.stringify({ connections: { streaming: 600 }, balance }));
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => server.close());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
+const NODES = {
+  "nodes.yaml": ["a", "b", "c"]
+    .map((name) => `{apiVersion: v1, kind: Node, metadata: {name: ${name}}}`)
+    .join("\n---\n"),
+};
 
-const SETTINGS = { lower: 400, upper: 10_000, syncerTypes: 4, basis: "formula", rebalanceBelowLimit: true };
-
-test("limits --admin reads unspecified inputs from a running Typha", async (t) => {
-  const peers = [{ address: "a:1", streams: 400, limit: 804, acceptsClients: true }];
-  const url = await serveStatus(t, { typhas: 7, nodes: 1000, problem: null, settings: SETTINGS, peers });
-  const current = await limits("--admin", url);
-  assert.deepEqual([current.limit, current.reason, current.connections], [804, "fraction+20%", 1000]);
-  const overridden = await limits("--admin", url, "--typhas", 3, "--lower", 5000);
-  // The computed connection limit is 4 * (1 + floor(1.2 * 1000 / 2)) = 2,404, which is below the lower limit.
-  assert.deepEqual([overridden.limit, overridden.reason], [5000, "configured lower limit"]);
+test("limits reads unspecified inputs from a running Typha, and recommends Helm values", async (t) => {
+  const typha = await runTypha(t, NODES, { TYPHA_MAXCONNECTIONSUPPERLIMIT: "2" });
+  typha.connectAgent("a");
+  await waitFor("the agent is counted", async () =>
+    assert.equal((await limits("--admin", typha.admin)).connections, 1),
+  );
+  const { out, err } = await runCli(["limits", "--admin", typha.admin, "--lower", "1"]);
+  assert.match(err, /Rebalancing is disabled/);
+  // One remaining replica needs 1 + floor(1.2 * 3) connections.
+  assert.match(out, /^Helm values: --set typha.replicas=2 --set typha.connectionLimit.upper=4$/m);
+  assert.equal((await limits("--admin", typha.admin, "--nodes", 1000)).connections, 1000);
 });
 
-test("limits --admin reports why a running Typha cannot provide the inputs", async (t) => {
-  const none = await runCli(["limits", "--admin", await serveStatus(t, null)]);
-  assert.equal(none.code, 1);
-  assert.match(
-    none.err,
-    /does not calculate a connection limit: its TYPHA_CONNECTIONREBALANCINGMODE is not kubernetes/,
-  );
-  const withoutCounts = {
-    typhas: null,
-    nodes: 3,
-    problem: "403: endpointslices is forbidden",
-    settings: SETTINGS,
-    peers: [],
-  };
-  const forbidden = await runCli(["limits", "--admin", await serveStatus(t, withoutCounts)]);
-  assert.match(forbidden.err, /cannot count Typhas and nodes: 403: endpointslices is forbidden/);
+test("limits reports why a running Typha cannot provide the inputs", async (t) => {
+  const typha = await runTypha(t, NODES, { TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes" });
+  await waitFor("Typha is ready", async () => {
+    const { code, err } = await runCli(["limits", "--admin", typha.admin]);
+    assert.equal(code, 1);
+    assert.match(err, /cannot count Typhas and nodes: No Kubernetes API is configured/);
+  });
 });

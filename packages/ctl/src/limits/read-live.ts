@@ -1,4 +1,4 @@
-import type { StatusView } from "@bulrush/proto/admin";
+import { type FleetView, ROUTES } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
 import type { AdminClient } from "../fleet/admin-client.ts";
 
@@ -6,27 +6,33 @@ import type { AdminClient } from "../fleet/admin-client.ts";
 export interface LiveInputs {
   readonly typhas: number;
   readonly nodes: number;
-  /** Total client connections across all Typhas; undefined if any replica has not reported its count. */
+  /** Total client connections across all Typhas; undefined if a replica does not respond. */
   readonly connections: number | undefined;
-  readonly lower: number;
+  /** The lower limit and the multiplier are absent if rebalancing is disabled. */
+  readonly lower?: number;
   readonly upper: number;
-  readonly syncerTypes: number;
-  readonly basis: "formula" | "observed";
+  readonly syncerTypes?: number;
 }
 
-/** Reads the connection limit inputs from the first Typha. Throws CTL_INPUT if that Typha cannot provide them. */
-export async function readLiveInputs([admin]: readonly AdminClient[]): Promise<LiveInputs> {
-  if (admin === undefined) throw inputError("No Typha admin URL is configured; set --admin");
-  const { balance, connections } = await admin.get<StatusView>("/api/v1/status");
-  if (balance === null)
-    throw inputError(
-      `${admin.url} does not calculate a connection limit: its TYPHA_CONNECTIONREBALANCINGMODE is not kubernetes`,
-    );
-  const { typhas, nodes, problem, settings, peers } = balance;
+/** Reads the connection limit inputs of the whole fleet from one Typha. Throws CTL_INPUT if they are unknown. */
+export async function readLiveInputs(admin: AdminClient): Promise<LiveInputs> {
+  const fleet = await admin.get<FleetView>(ROUTES.fleet.url);
+  const reports = fleet.typhas.flatMap(({ report }) => report ?? []);
+  const ready = reports.filter(({ status }) => status.ready);
+  // During a rollout, the newest replica has the settings that will remain.
+  const status = ready
+    .map((report) => report.status)
+    .toSorted((a, b) => a.startedAt.localeCompare(b.startedAt))
+    .at(-1);
+  if (status === undefined)
+    throw inputError("Cannot read the limits: no Typha is ready. Set --nodes and --typhas to plan without a cluster");
+  const { balance } = status;
+  const { typhas, nodes } = balance ?? { typhas: ready.length, nodes: fleet.agents.expected };
   if (typhas === null || nodes === null)
-    throw inputError(`${admin.url} cannot count Typhas and nodes: ${problem ?? "the node list is not in sync yet"}`);
-  const peerCounts = peers.map(({ streams }) => streams);
-  const isKnown = peerCounts.every((streams) => streams !== null);
-  const total = peerCounts.reduce<number>((sum, streams) => sum + (streams ?? 0), connections.streaming);
-  return { typhas, nodes, connections: isKnown ? total : undefined, ...settings };
+    throw inputError(
+      `Typha ${status.name} cannot count Typhas and nodes: ${balance?.problem ?? "the node list is not in sync yet"}`,
+    );
+  const connections =
+    reports.length === fleet.typhas.length ? reports.reduce((sum, { streams }) => sum + streams, 0) : undefined;
+  return { typhas, nodes, connections, upper: status.connections.limit, ...balance?.settings };
 }

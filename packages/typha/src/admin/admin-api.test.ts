@@ -271,18 +271,16 @@ test("serveAdminApi() forecasts the connection limit and validates the query", a
   const api = await serve(OPTIONS);
   const forecast = (query: string): Promise<JsonResponse> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
   // If one of the 7 replicas fails, the other 6 share 1,000 nodes. With 20% headroom and one spare connection, each
-  // needs 201 connections per syncer type. The limit for 4 syncer types is therefore 804 connections.
-  const { code, body } = await forecast("typhas=7&nodes=1000");
+  // needs 201 connections.
+  const { code, body } = await forecast("typhas=7&nodes=1000&lower=1");
   const { limit, reason, connections, mean } = body as Record<string, unknown>;
-  assert.deepEqual([code, limit, reason, connections], [200, 804, "fraction+20%", 4000]);
-  assert.equal(Math.round(Number(mean)), 571);
+  assert.deepEqual([code, limit, reason, connections], [200, 201, "fraction+20%", 1000]);
+  assert.equal(Math.round(Number(mean)), 143);
   assert.equal(((await forecast("typhas=3&nodes=1000&lower=5000")).body as { limit: number }).limit, 5000);
   const bad: readonly (readonly [string, RegExp])[] = [
     ["nodes=3", /typhas: required/],
     ["typhas=1&nodes=-3", /nodes: must be an integer from 0/],
     ["typhas=1&nodes=3&lower=0", /lower: must be an integer from 1/],
-    ["typhas=1&nodes=3&basis=guess", /basis: .*formula/],
-    ["typhas=1&nodes=3&basis=observed", /connections: required/],
     ["typhas=1&typhas=2&nodes=3", /typhas: must be/],
   ];
   for (const [query, message] of bad) {

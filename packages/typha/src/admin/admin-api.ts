@@ -130,15 +130,7 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.flows, handler: ({ query }) => views.fleet.flows(query.cursor) });
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
-  app.route({
-    ...ROUTES.forecast,
-    handler: async ({ query }, reply) => {
-      const { basis: type, syncerTypes, connections } = query;
-      if (type === "observed" && connections === undefined)
-        return reply.code(400).send({ error: "connections: required when basis is observed" });
-      return forecastLimit({ ...query, basis: type === "observed" ? { type, connections } : { type, syncerTypes } });
-    },
-  });
+  app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });
   app.route({
     ...ROUTES.compare,
     bodyLimit: MAX_COMPARE_BYTES,

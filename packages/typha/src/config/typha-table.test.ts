@@ -165,7 +165,18 @@ const ROWS: readonly Row[] = [
     enumType(["none", "kubernetes"], "none"),
     "none",
   ],
-  ["ConnectionLimitBasis", enumType(["formula", "observed"], "formula"), "formula"],
+  [
+    "ConnectionsPerNode",
+    {
+      valid: [
+        ["0", 0],
+        ["16", 16],
+      ],
+      invalid: ["-1", "17"],
+      none: 0,
+    },
+    0,
+  ],
   ["ConnectionRebalanceBelowLimit", BOOL, true],
   ["ConnectionDropIntervalSecs", SECONDS, 1],
   ["ShutdownTimeoutSecs", SECONDS, 300],

@@ -141,10 +141,10 @@ export const TYPHA_TABLE = {
     default: "none",
     doc: "`kubernetes` computes a connection limit from the numbers of ready replicas and nodes, and sheds excess connections to other replicas. With `none`, only `MaxConnectionsUpperLimit` applies.",
   },
-  ConnectionLimitBasis: {
-    type: oneOf(["formula", "observed"]),
-    default: "formula",
-    doc: "How the limit estimates connections per node. `formula` assumes one per syncer type. `observed` uses the actual connections of all replicas.",
+  ConnectionsPerNode: {
+    type: int({ min: 0, max: 16 }),
+    default: 0,
+    doc: "Multiplier of the connection limit. 0 uses the number of stream types that nodes open.",
   },
   ConnectionRebalanceBelowLimit: {
     type: bool(),

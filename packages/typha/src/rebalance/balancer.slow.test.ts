@@ -11,7 +11,6 @@ const SETTINGS: BalancerSettings = {
   lower: 400,
   upper: 10_000,
   syncerTypes: 4,
-  basis: "formula",
   rebalanceBelowLimit: true,
   dropIntervalMs: 1000,
   pollIntervalMs: 30_000,
@@ -130,8 +129,7 @@ test("Balancer converges after random scaling events and moves under 1% of strea
   let movedTwice = 0;
   const settings = fc.record({
     lower: fc.constantFrom(1, 400),
-    syncerTypes: fc.integer({ min: 3, max: 4 }),
-    basis: fc.constantFrom("formula" as const, "observed" as const),
+    syncerTypes: fc.constantFrom(3, 4, undefined),
     dropIntervalMs: fc.constantFrom(300, 1000),
   });
   const fleets = fc.record({

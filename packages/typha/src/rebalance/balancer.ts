@@ -1,26 +1,20 @@
 import { assert, type CancelTimer, type Clock, messageOf } from "@bulrush/base";
-import {
-  type BalanceView,
-  type ConnectionLimit,
-  connectionLimit,
-  type LimitBasis,
-  type ServerLoad,
-} from "@bulrush/proto/admin";
+import { type BalanceView, type ConnectionLimit, connectionLimit, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
 import { PeerTable } from "./peer-table.ts";
 import { pickTargets, planShed, type ShedPlan, type ShedTarget, type TypeCounts } from "./plan-shed.ts";
 import { RecentlyShed } from "./recently-shed.ts";
 import { Reservations } from "./reservations.ts";
+import { StreamTypes } from "./stream-types.ts";
 import type { TyphaEndpoint } from "./typha-endpoints.ts";
 
 export interface BalancerSettings {
   readonly lower: number;
   /** Hard connection limit. The sync server rejects further clients. */
   readonly upper: number;
-  /** Number of syncer types served. Each node is assumed to open one connection per type. */
-  readonly syncerTypes: number;
-  readonly basis: LimitBasis["type"];
+  /** Overrides the number of stream types that nodes open. Undefined to count them. */
+  readonly syncerTypes: number | undefined;
   readonly rebalanceBelowLimit: boolean;
   /** Interval between client disconnects while rebalancing, before up to 10% jitter is added. */
   readonly dropIntervalMs: number;
@@ -34,6 +28,8 @@ export interface BalancedStream {
   readonly clientId: string;
   /** The stream's syncer type. */
   readonly type: string;
+  /** The node that opened the stream. Undefined for a tool. */
+  readonly node?: string | undefined;
   /** Unix time at which the client connected. */
   readonly connectedAtMs: number;
   goodbye(reason: string, peers: readonly string[], cause: "limit" | "imbalance"): void;
@@ -91,10 +87,11 @@ const MAX_SUGGESTED_PEERS = 3;
  *
  * ```
  *   listTyphas, countNodes --poll--> connectionLimit --+
+ *                         StreamTypes --^              |
  *   fetchLoad of each peer --10 s--> PeerTable --------+--tick--> planShed --> goodbye with suggested peers
  *                                     ^------------------ recordSent ----------------'
  * ```
- * A failure to count replicas never lowers the limit, and no client is sent to an unresponsive replica.
+ * A failure to count replicas or stream types never lowers the limit, and no client is sent to an unresponsive replica.
  *
  * Invariant: each of the three loops has at most one pending timer, and none after `stop`.
  */
@@ -103,6 +100,7 @@ export class Balancer {
   readonly #peers: PeerTable;
   readonly #recent: RecentlyShed = new RecentlyShed();
   readonly #reservations: Reservations = new Reservations();
+  readonly #streamTypes = new StreamTypes();
   readonly #stopping = new AbortController();
   readonly #cancels = new Map<string, CancelTimer>();
   #typhas: number | undefined = undefined;
@@ -149,6 +147,8 @@ export class Balancer {
       instance,
       streams: all.length + this.#reservations.count(clock.nowMs(), all),
       types: Object.fromEntries(types),
+      nodeTypes: countNodeTypes(all),
+      syncerTypes: this.#streamTypes.counted,
       limit: this.#ownLimit(),
       acceptsClients: acceptsClients() && !this.#stopping.signal.aborted,
     };
@@ -170,13 +170,13 @@ export class Balancer {
   /** Returns the current connection limit, its inputs and the peers' load, for the admin API. */
   view(): BalanceView {
     const { clock } = this.#options;
-    const { lower, upper, syncerTypes, basis, rebalanceBelowLimit } = this.#options.settings;
+    const { lower, upper, rebalanceBelowLimit } = this.#options.settings;
     return {
       ...this.#limit,
       typhas: this.#typhas ?? null,
       nodes: this.#nodes ?? null,
       problem: this.#problem ?? null,
-      settings: { lower, upper, syncerTypes, basis, rebalanceBelowLimit },
+      settings: { lower, upper, syncerTypes: this.#syncerTypes(), rebalanceBelowLimit },
       peers: this.#peers.list(clock.monotonicMs()).map(({ address, load }) => ({
         address,
         streams: load?.streams ?? null,
@@ -210,12 +210,9 @@ export class Balancer {
 
   #updateLimit(): void {
     const { settings, logger, metrics } = this.#options;
-    const { lower, upper, syncerTypes } = settings;
-    const basis: LimitBasis =
-      settings.basis === "formula"
-        ? { type: "formula", syncerTypes }
-        : { type: "observed", connections: this.#totalStreams() };
-    const limit = connectionLimit({ typhas: this.#typhas, nodes: this.#nodes, basis, lower, upper });
+    const { lower, upper } = settings;
+    const syncerTypes = this.#syncerTypes();
+    const limit = connectionLimit({ typhas: this.#typhas, nodes: this.#nodes, syncerTypes, lower, upper });
     const { limit: before, reason } = this.#limit;
     this.#limit = limit;
     metrics.setLimit(limit.limit, this.#typhas, this.#nodes);
@@ -230,10 +227,14 @@ export class Balancer {
     );
   }
 
-  /** Returns the number of client streams on all Typha replicas, or undefined if any replica's load is unknown. */
-  #totalStreams(): number | undefined {
-    const others = this.#peers.total(this.#options.clock.monotonicMs());
-    return others === undefined ? undefined : others + this.#options.streams().length;
+  #syncerTypes(): number {
+    return this.#options.settings.syncerTypes ?? this.#streamTypes.multiplier;
+  }
+
+  #countStreamTypes(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const others = this.#typhas === undefined ? [undefined] : this.#peers.list(nowMs).map(({ load }) => load);
+    this.#streamTypes.update([{ nodeTypes: countNodeTypes(this.#options.streams()) }, ...others], nowMs);
   }
 
   async #pollLoads(): Promise<void> {
@@ -242,7 +243,8 @@ export class Balancer {
     if (this.#stopping.signal.aborted) return;
     this.#rounding = random();
     this.#reportReconnects();
-    if (settings.basis === "observed") this.#updateLimit();
+    this.#countStreamTypes();
+    this.#updateLimit();
     const intervalMs = Math.min(LOAD_POLL_INTERVAL_MS, settings.pollIntervalMs);
     this.#schedule("load", intervalMs * (1 + 0.1 * random()), () => void this.#pollLoads());
   }
@@ -410,6 +412,14 @@ export class Balancer {
 /** Picks up to three replicas to suggest in a goodbye or reject message. `random` returns a number in [0, 1). */
 export function pickPeers(targets: readonly ShedTarget[], random: () => number): readonly string[] {
   return pickTargets(targets, MAX_SUGGESTED_PEERS, random);
+}
+
+function countNodeTypes(streams: readonly BalancedStream[]): Record<string, number> {
+  const byType = Map.groupBy(
+    streams.filter(({ node }) => node !== undefined),
+    ({ type }) => type,
+  );
+  return Object.fromEntries([...byType].map(([type, group]) => [type, new Set(group.map(({ node }) => node)).size]));
 }
 
 function countTypes(streams: readonly BalancedStream[]): TypeCounts {

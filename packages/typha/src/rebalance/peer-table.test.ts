@@ -17,10 +17,13 @@ function tableOf(...ids: readonly string[]): PeerTable {
 
 test("PeerTable recognizes and excludes the local replica", () => {
   const table = tableOf("a", "b");
-  assert.equal(table.total(0), undefined);
+  assert.equal(table.list(0).length, 2);
   table.recordLoad("a", "a:1", load("own", 7), 0);
   table.recordLoad("b", "b:1", load("other", 9), 0);
-  assert.equal(table.total(0), 9);
+  assert.deepEqual(
+    table.list(0).map(({ load }) => load?.streams),
+    [9],
+  );
   table.setEndpoints(["a", "b", "c"].map((id) => ({ id, addresses: [`${id}:1`] })));
   assert.deepEqual(
     table.pollTargets().map(({ id }) => id),
@@ -57,9 +60,9 @@ test("PeerTable omits peers that are unresponsive, not accepting clients or stal
   assert.equal(table.available(25_001).length, 0);
   table.recordLoad("b", "b:1", load("other", 9, { acceptsClients: false }), 30_000);
   assert.equal(table.available(30_000).length, 0);
-  assert.equal(table.total(30_000), 9);
+  assert.equal(table.list(30_000)[0]?.load?.streams, 9);
   table.markUnreachable("b");
-  assert.equal(table.total(30_000), undefined);
+  assert.equal(table.list(30_000)[0]?.load, undefined);
 });
 
 test("PeerTable tries the last working address first", () => {

@@ -99,19 +99,6 @@ export class PeerTable {
     });
   }
 
-  /**
-   * Returns the number of client streams on the other Typha replicas, or undefined if any replica's load is unknown.
-   */
-  total(nowMs: number): number | undefined {
-    let sum = 0;
-    for (const entry of this.#entries.values()) {
-      const load = freshLoad(entry, nowMs);
-      if (load === undefined) return undefined;
-      sum += load.streams;
-    }
-    return sum;
-  }
-
   list(nowMs: number): readonly { readonly address: string; readonly load: ServerLoad | undefined }[] {
     return [...this.#entries.values()].map((entry) => ({ address: entry.address, load: freshLoad(entry, nowMs) }));
   }

@@ -1,4 +1,5 @@
 import type { Clock } from "@bulrush/base";
+import { isToolClient } from "@bulrush/proto";
 import type { Logger, Metrics } from "@bulrush/service";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
@@ -18,8 +19,6 @@ export interface TyphaBalancerOptions {
   readonly serverMetrics: ServerMetrics;
   readonly instance: string;
   readonly sessions: () => readonly ClientSession[];
-  /** Number of syncer types served. */
-  readonly syncerTypes: number;
   readonly service: TyphaService;
   readonly countNodes: () => number | undefined;
   readonly acceptsClients: () => boolean;
@@ -36,8 +35,7 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): Balancer | u
     settings: {
       lower: Math.max(1, config.MaxConnectionsLowerLimit),
       upper: Math.max(1, config.MaxConnectionsUpperLimit),
-      syncerTypes: options.syncerTypes,
-      basis: config.ConnectionLimitBasis === "observed" ? "observed" : "formula",
+      syncerTypes: config.ConnectionsPerNode > 0 ? config.ConnectionsPerNode : undefined,
       rebalanceBelowLimit: config.ConnectionRebalanceBelowLimit,
       dropIntervalMs: ms(config.ConnectionDropIntervalSecs, 1000),
       pollIntervalMs: ms(config.K8sServicePollIntervalSecs, 30_000),
@@ -63,6 +61,7 @@ function balancedStream(session: ClientSession): BalancedStream | undefined {
   return {
     clientId: hello.clientId,
     type: hello.syncer,
+    node: isToolClient(hello) ? undefined : hello.hostname,
     connectedAtMs,
     goodbye: (reason, peers, cause) => session.handOver(reason, peers, cause),
   };

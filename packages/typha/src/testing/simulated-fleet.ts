@@ -161,6 +161,7 @@ export class SimulatedFleet {
   streamOf(client: SimClient, server: SimServer): BalancedStream {
     return {
       clientId: client.id,
+      node: client.id,
       type: client.type,
       connectedAtMs: client.connectedAtMs,
       goodbye: (_reason, peers) => {

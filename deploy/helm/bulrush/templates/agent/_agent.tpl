@@ -110,6 +110,9 @@ resources:
   valueFrom:
     secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
 {{- end }}
+{{- if .Values.agent.flowLogs }}
+- {name: FELIX_FLOWLOGSLOCALREPORTER, value: Enabled}
+{{- end }}
 {{- if .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
 {{- end }}

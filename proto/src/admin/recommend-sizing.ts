@@ -1,0 +1,33 @@
+import { unclampedLimit } from "./connection-limit.ts";
+import type { ForecastInputs } from "./limit-forecast.ts";
+
+/** Replicas and bounds with which the remaining replicas can serve every connection if one fails. */
+export interface Sizing {
+  readonly typhas: number;
+  readonly lower: number;
+  readonly upper: number;
+  /** The Helm values that differ from the inputs, by path. Empty if nothing needs to change. */
+  readonly helmValues: Readonly<Record<string, number>>;
+}
+
+/**
+ * Recommends a sizing that keeps each input if it is sufficient. The replicas are at least those of the chart's
+ * `typha.replicas: auto`. Returns undefined for fewer than two nodes, because each replica needs its own node.
+ */
+export function recommendSizing(inputs: ForecastInputs): Sizing | undefined {
+  const { nodes, syncerTypes, connections = 0 } = inputs;
+  if (nodes < 2) return undefined;
+  const typhas = Math.max(inputs.typhas, nodes < 5 ? 2 : Math.max(3, Math.floor(nodes / 200) + 2));
+  const formula = unclampedLimit(syncerTypes, nodes, typhas - 1);
+  // The formula falls short if there are more connections than the nodes account for.
+  const isShort = connections > formula * (typhas - 1);
+  const needed = isShort ? unclampedLimit(1, connections, typhas - 1) : formula;
+  const upper = Math.max(inputs.upper, needed);
+  const lower = Math.min(upper, isShort ? Math.max(inputs.lower, needed) : inputs.lower);
+  const helmValues = {
+    ...(typhas !== inputs.typhas && { "typha.replicas": typhas }),
+    ...(lower !== inputs.lower && { "typha.connectionLimit.lower": lower }),
+    ...(upper !== inputs.upper && { "typha.connectionLimit.upper": upper }),
+  };
+  return { typhas, lower, upper, helmValues };
+}
