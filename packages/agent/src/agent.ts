@@ -17,6 +17,7 @@ import { AgentHealth } from "./report/agent-health.ts";
 import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.ts";
 import { ProtectionLog } from "./report/protection-log.ts";
 import { RejectedPolicies } from "./report/rejected-policies.ts";
+import { nodeReport, reportedFlow } from "./report/typha-reports.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import { type RestartableSource, restartableSource } from "./source/restartable-source.ts";
 import type { RestoredState, SourceFactory } from "./source/source.ts";
@@ -421,7 +422,7 @@ export class Agent {
       },
       onFlushed: (messages) => {
         this.#metrics.onFlushed(messages);
-        this.rejected.update("graph", this.#driver.rejections());
+        if (this.rejected.update("graph", this.#driver.rejections())) this.#reportNode();
       },
       onStatus: (status) => {
         this.#metrics.onStatus(status);
@@ -453,6 +454,13 @@ export class Agent {
     };
   }
 
+  #reportNode(): void {
+    const { FlowLogsLocalReporter, ShadowMode } = this.#options.settings.current.values;
+    if (ShadowMode) return;
+    const problems = this.#health.dataplaneStatus?.protection.problems ?? [];
+    this.#source.reportNode?.(nodeReport(FlowLogsLocalReporter === "Enabled", problems, this.rejected.list()));
+  }
+
   #isInputStale(): boolean {
     return !this.#source.report().connected || this.#driver.status !== "in-sync";
   }
@@ -472,7 +480,9 @@ export class Agent {
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);
         this.#source.reportProtection?.(protectionReport(protection));
+        this.#reportNode();
       },
+      onFlows: ({ flows, lost }) => this.#source.reportFlows?.(flows.map(reportedFlow), lost),
       onApplied: (sequence) => this.#source.ack(sequence),
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);

@@ -12,11 +12,19 @@ import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions,
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
 import type { SessionStream } from "./session.ts";
+import { ReportSender } from "./report-sender.ts";
 import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
 import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
-import { type Ping, revisionNumber, type Welcome, type ProtectionReport } from "@bulrush/proto";
+import {
+  type Ping,
+  revisionNumber,
+  type Welcome,
+  type ProtectionReport,
+  type NodeReport,
+  type ReportedFlow,
+} from "@bulrush/proto";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
@@ -72,6 +80,7 @@ class Client implements SyncClient {
   };
   readonly #delivery: Delivery;
   readonly #acks: AckSender;
+  readonly #reports: ReportSender;
   readonly #state: StateTracker;
   readonly #clientId: string;
   readonly #abort = new AbortController();
@@ -124,6 +133,7 @@ class Client implements SyncClient {
       synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
     this.#acks = new AckSender(this.#stream.acks, options.clock, options.ackIntervalMs ?? 100);
+    this.#reports = new ReportSender(clock);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
       callbacks: this.#wrapCallbacks(),
@@ -154,6 +164,7 @@ class Client implements SyncClient {
     this.#race?.stop();
     this.#link?.close();
     this.#acks.disconnect();
+    this.#reports.disconnect();
     this.#staleTimer.stop();
     this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
@@ -167,6 +178,14 @@ class Client implements SyncClient {
 
   reportProtection(report: ProtectionReport): void {
     this.#acks.reportProtection(report);
+  }
+
+  reportNode(report: NodeReport): void {
+    this.#reports.reportNode(report);
+  }
+
+  reportFlows(flows: readonly ReportedFlow[], lost: number): void {
+    this.#reports.reportFlows(flows, lost);
   }
 
   ack(sequence: number): void {
@@ -287,7 +306,7 @@ class Client implements SyncClient {
     tls: TLSMaterial | undefined,
     outcome: { won(): void; failed(error: Error): void },
   ): Link {
-    const { clock, syncer, hostname, info } = this.#options;
+    const { clock, syncer, hostname, info, programVersion } = this.#options;
     const link: Link = new Link({
       address,
       tls,
@@ -295,6 +314,7 @@ class Client implements SyncClient {
       syncer,
       hostname,
       info,
+      programVersion,
       stream: this.#stream,
       clientId: this.#clientId,
       dialTimeoutMs: this.#options.dialTimeoutMs ?? 10_000,
@@ -347,7 +367,9 @@ class Client implements SyncClient {
     this.#staleTimer.stop();
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
-    this.#acks.connect((ack) => link.ack(ack));
+    this.#reports.disconnect();
+    this.#acks.connect((ack) => link.send(ack));
+    if (welcome.acceptsReports === true) this.#reports.connect(link);
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
       this.#log?.info("Moved to another sync server", {
@@ -387,6 +409,7 @@ class Client implements SyncClient {
       this.#stream.needsFullSnapshot = true;
     }
     this.#acks.disconnect();
+    this.#reports.disconnect();
     this.#staleTimer.stop();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.

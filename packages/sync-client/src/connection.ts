@@ -109,6 +109,11 @@ export class Connection {
     });
   }
 
+  /** Whether a message is still waiting for the socket. */
+  get isWriting(): boolean {
+    return this.#cancelWrites.size > 0;
+  }
+
   /**
    * Opens the TLS socket and records handshake completion, to distinguish a rejected certificate from a network error.
    */

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { Ack, Delta, Ping, ServerMessage, SyncerType, Welcome } from "@bulrush/proto";
+import type { ClientMessage, Delta, Ping, ServerMessage, SyncerType, Welcome } from "@bulrush/proto";
 import { Connection } from "./connection.ts";
 import type { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
@@ -17,6 +17,7 @@ export interface LinkOptions {
   readonly syncer: SyncerType;
   readonly hostname: string;
   readonly info: string;
+  readonly programVersion?: string | undefined;
   readonly clientId: string;
   /**
    * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
@@ -100,8 +101,12 @@ export class Link {
     return this.#openSinceMs === undefined ? undefined : this.#options.clock.monotonicMs() - this.#openSinceMs;
   }
 
-  ack(ack: Ack): void {
-    this.#connection.send(ack);
+  get isWriting(): boolean {
+    return this.#connection.isWriting;
+  }
+
+  send(message: ClientMessage): void {
+    this.#connection.send(message);
   }
 
   pause(): void {

@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { ProtectionReport, SyncerType } from "@bulrush/proto";
+import type { ProtectionReport, SyncerType, NodeReport, ReportedFlow } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
@@ -30,8 +30,10 @@ export interface SyncClientOptions {
   readonly tls?: TLSSource;
   /** The name of this host's Node resource. */
   readonly hostname: string;
-  /** The client's program name and version, for the server's log. */
+  /** The client's program name, for the server's log. */
   readonly info: string;
+  /** The program's version, in at most 64 printable ASCII characters. */
+  readonly programVersion?: string;
   readonly syncer: SyncerType;
   readonly callbacks: SyncClientCallbacks;
   readonly clock: Clock;
@@ -150,4 +152,8 @@ export interface SyncClient {
    * a changed report is sent without waiting for the next update.
    */
   reportProtection(report: ProtectionReport): void;
+  /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server that accepts reports receives it. */
+  reportNode(report: NodeReport): void;
+  /** Queues flows and a count of `lost` packets for the server. Flows that exceed the queue count as lost. */
+  reportFlows(flows: readonly ReportedFlow[], lost: number): void;
 }

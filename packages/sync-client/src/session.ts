@@ -46,6 +46,7 @@ export interface SessionOptions {
   readonly syncer: SyncerType;
   readonly hostname: string;
   readonly info: string;
+  readonly programVersion?: string | undefined;
   readonly clientId: string;
   send(message: ClientMessage): void;
   /** Called with the server's valid welcome message before the client changes any state. Throw to reject the server. */
@@ -85,7 +86,7 @@ export class Session {
 
   /** Sends the hello. Call once, when the connection is open. */
   start(): void {
-    const { syncer, hostname, info, clientId } = this.#options;
+    const { syncer, hostname, info, programVersion, clientId } = this.#options;
     const { buffer, position, needsFullSnapshot, newestRevision } = this.#stream;
     const digests = needsFullSnapshot ? undefined : buffer.digests();
     this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
@@ -103,6 +104,7 @@ export class Session {
       ...(position !== undefined && { resume: position }),
       ...(digests !== undefined && { digests }),
       ...(revision !== undefined && { revision }),
+      ...(programVersion !== undefined && { programVersion }),
     };
     this.#options.send(hello);
   }

@@ -1,7 +1,7 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import { parseArgs } from "node:util";
 import { runDaemon } from "../src/daemon/run-daemon.ts";
-import { VERSION } from "../src/version.ts";
+import { programVersion } from "@bulrush/service";
 
 const HELP = `Usage: bulrush-typha [--config-file PATH]
 
@@ -62,5 +62,5 @@ function readArguments(): Arguments {
 
 const args = readArguments();
 if (args.help === true) console.log(HELP);
-else if (args.version === true) console.log(VERSION);
+else if (args.version === true) console.log(programVersion());
 else process.exit(await runDaemon({ env: process.env, configFile: args["config-file"] }));

@@ -53,7 +53,11 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
       listeners: [recordWorkloadScope(config, logger), ...Object.values(controllers)],
       async startDataplane(values, events) {
-        worker = await startDataplaneWorker({ config: values }, { ...events, onFlows: (batch) => flows.add(batch) });
+        const onFlows: typeof events.onFlows = (batch) => {
+          flows.add(batch);
+          events.onFlows?.(batch);
+        };
+        worker = await startDataplaneWorker({ config: values }, { ...events, onFlows });
         return worker;
       },
       attach: () => ({

@@ -33,19 +33,21 @@ export class RejectedPolicies {
     return [...this.#current.graph, ...this.#current.dataplane];
   }
 
-  /** Replaces the list of policies that one stage of the agent has rejected, and logs the changes. */
-  update(stage: Stage, next: readonly Rejection[]): void {
+  /** Replaces the list of policies that one stage of the agent has rejected, and logs the changes. Returns whether it changed. */
+  update(stage: Stage, next: readonly Rejection[]): boolean {
     const old = this.#current[stage];
-    if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return;
+    if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return false;
     this.#current[stage] = next;
     for (const rejection of bounded(without(next, old)))
       this.#logger.warn("Policy failed closed", { policy: idOf(rejection), reason: rejection.reason });
     for (const rejection of bounded(without(old, next)))
       this.#logger.info("Policy is no longer rejected", { policy: idOf(rejection) });
+    return true;
   }
 }
 
-function idOf({ kind, namespace, name }: Rejection): string {
+/** Returns `Kind namespace/name`, or `Kind name` for a global policy. */
+export function idOf({ kind, namespace, name }: Rejection): string {
   return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
 }
 

@@ -31,6 +31,8 @@ export function restartableSource(create: SourceFactory, callbacks: SourceCallba
       if (sequence >= offset) source.ack(sequence - offset);
     },
     reportProtection: (report) => source.reportProtection?.(report),
+    reportNode: (report) => source.reportNode?.(report),
+    reportFlows: (flows, lost) => source.reportFlows?.(flows, lost),
     report: () => source.report(),
     async restart(whileStopped) {
       await source.stop();

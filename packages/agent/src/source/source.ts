@@ -1,5 +1,5 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
-import type { ProtectionReport } from "@bulrush/proto";
+import type { ProtectionReport, NodeReport, ReportedFlow } from "@bulrush/proto";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
 export interface RestoredState {
@@ -39,6 +39,10 @@ export interface Source {
   ack(sequence: number): void;
   /** Tells Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly. */
   reportProtection?(report: ProtectionReport): void;
+  /** Tells Typha about the node's rejected policies and flow log setting. Absent like `reportProtection`. */
+  reportNode?(report: NodeReport): void;
+  /** Queues denied and logged flows for Typha. Absent like `reportProtection`. */
+  reportFlows?(flows: readonly ReportedFlow[], lost: number): void;
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;
 }

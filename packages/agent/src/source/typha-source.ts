@@ -2,7 +2,7 @@ import { assert, type Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import { SHADOW_AGENT_INFO } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import { type Logger, programVersion } from "@bulrush/service";
 import {
   addressServers,
   createSyncClient,
@@ -54,6 +54,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
       info: config.ShadowMode ? SHADOW_AGENT_INFO : "bulrush-agent",
+      programVersion: programVersion(),
       syncer,
       callbacks,
       clock,
@@ -73,6 +74,8 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       },
       ack: (sequence) => client.ack(sequence),
       reportProtection: (report) => client.reportProtection(report),
+      reportNode: (report) => client.reportNode(report),
+      reportFlows: (flows, lost) => client.reportFlows(flows, lost),
       report: () => describe(client.state()),
     };
   };

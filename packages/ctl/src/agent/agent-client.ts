@@ -3,7 +3,7 @@ import { messageOf } from "@bulrush/base";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 
-const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
+export const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
 const TIMEOUT_MS = 60_000;
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 

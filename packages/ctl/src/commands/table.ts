@@ -114,8 +114,8 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "flows",
-    summary: "Show connections denied or logged on this node",
-    load: async () => (await import("../agent/flows.ts")).flows,
+    summary: "Show denied and logged connections across the cluster",
+    load: async () => (await import("../flows/flows.ts")).flows,
   },
   {
     name: "staged",
@@ -129,7 +129,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "limits",
-    summary: "Calculate Typha's connection limit for a cluster size",
+    summary: "Check Typha's connection limit and recommend a sizing",
     load: async () => (await import("../limits/limits.ts")).limits,
   },
   {

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
-import type { HealthAggregator } from "@bulrush/service";
+import { type HealthAggregator, programVersion } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
 import { formatTimestamp } from "../pipeline/kind-status.ts";
@@ -11,9 +11,10 @@ import type { NodeCounter } from "../rebalance/node-counter.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { SyncServerSettings } from "../server/settings.ts";
 import type { SyncServer } from "../server/sync-server.ts";
-import { VERSION } from "../version.ts";
 import type { AdminViews } from "./admin-api.ts";
 import { compareWith } from "./compare.ts";
+
+const VERSION = programVersion();
 
 export interface Components {
   readonly clock: Clock;

@@ -16,11 +16,11 @@ import {
   type SignalSource,
   startMetrics,
   extendConnectTimeout,
+  programVersion,
 } from "@bulrush/service";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
 import { fastifyRouter } from "../server/http-app.ts";
-import { VERSION } from "../version.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
 import { datastoreConfig, readSettings, servicesConfig } from "./read-settings.ts";
 
@@ -99,7 +99,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const settings = Object.fromEntries(
     [...loaded.origins].map(([name, { source, text }]) => [name, `${text} (${source})`]),
   );
-  logger.info("Starting", { version: VERSION, datastore: datastore.type, settings });
+  logger.info("Starting", { version: programVersion(), datastore: datastore.type, settings });
 
   const { signals = process } = options;
   const removeSignalHandler = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });

@@ -1,9 +1,7 @@
 import { readFileSync } from "node:fs";
 
-/** The version of this package. */
-export const VERSION: string = readVersion();
-
-function readVersion(): string {
+/** Returns the version of Bulrush, which all of its packages share. */
+export function programVersion(): string {
   // package.json is one level above src, and two levels above dist/src.
   for (const path of ["../package.json", "../../package.json"]) {
     try {

@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { get } from "node:https";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { openDatastore } from "@bulrush/datastore";
+import type { ReportedFlow } from "@bulrush/proto";
+import type { FleetClientsView, FleetView, FlowsView } from "@bulrush/proto/admin";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { startTestTypha } from "../testing/index.ts";
+import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
+
+const TLS = {
+  TYPHA_SERVERKEYFILE: certificateFile("server.key"),
+  TYPHA_SERVERCERTFILE: certificateFile("server.crt"),
+  TYPHA_CAFILE: certificateFile("ca.crt"),
+  TYPHA_CLIENTCN: "typha-client",
+};
+const FLOW: ReportedFlow = {
+  verdict: "deny",
+  direction: "ingress",
+  source: "10.0.0.2",
+  destination: "10.0.0.1",
+  protocol: "tcp",
+  tier: "t",
+  policy: "p",
+  rule: "r",
+  packets: 1,
+};
+
+async function start(t: TestContext, directory: string, serverName: string, peers: readonly number[] = []) {
+  const clock = systemClock({ keepAlive: true });
+  const open = () => openDatastore({ type: "file", directory, debounceMs: 1 }, { clock });
+  const TYPHA_PEERS = peers.map((port) => `127.0.0.1:${port}`).join();
+  const started = await startTestTypha({ openDatastore: open, serverName }, { ...TLS, TYPHA_PEERS });
+  t.after(() => started.typha.stop());
+  await waitFor("Typha is ready", () => assert.ok(started.health.summary().ready));
+  const query = async <T>(path: string) =>
+    (await (await fetch(`http://127.0.0.1:${started.adminPort}/api/v1/${path}`)).json()) as T;
+  return { ...started, query };
+}
+
+async function connect(port: number, node: string) {
+  const client = dial(port, clientTls("client-cn"), { ...testHello(node), programVersion: "1.2.3" });
+  await client.next("welcome");
+  return client;
+}
+
+function writePod(directory: string, name: string): void {
+  const pod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { namespace: "shop", name },
+    spec: { nodeName: "a", containers: [{ name: "c", image: "i" }] },
+    status: { phase: "Running", podIP: "10.0.0.1" },
+  };
+  writeFileSync(join(directory, "pod.json"), JSON.stringify(pod));
+}
+
+test("a Typha reports the clients of its peers, and does not blame the agents of a stopped peer", async (t) => {
+  const directory = tempDirectory();
+  for (const name of ["a", "b"])
+    writeFileSync(join(directory, `${name}.yaml`), `{apiVersion: v1, kind: Node, metadata: {name: ${name}}}`);
+  const other = await start(t, directory, "other");
+  const own = await start(t, directory, "own", [other.port]);
+  await connect(other.port, "a");
+  const view = await own.query<FleetView>("fleet");
+  assert.deepEqual(
+    view.typhas.map(({ name, report }) => [name, report?.streams, report?.certificates.map(({ role }) => role).join()]),
+    [
+      ["other", 1, "server,ca,client"],
+      ["own", 0, "server,ca"],
+    ],
+  );
+  assert.deepEqual(
+    view.problems.filter(({ kind }) => kind === "AgentMissing").map(({ subject }) => subject),
+    ["b"],
+  );
+  const { clients } = await own.query<FleetClientsView>("fleet/clients");
+  assert.deepEqual(
+    clients.map(({ hostname, typha, version }) => [hostname, typha, version]),
+    [["a", "other", "1.2.3"]],
+  );
+
+  await other.typha.stop();
+  await waitFor("the stopped replica is reported", async () => {
+    const { problems, agents } = await own.query<FleetView>("fleet");
+    assert.deepEqual([problems[0]?.kind, agents.missing, agents.unknown], ["TyphaUnreachable", 0, 2]);
+  });
+});
+
+test("many readers cause one request to a peer that never responds", async (t) => {
+  let connections = 0;
+  const silent = createServer((socket) => void (connections++, socket.on("error", () => {}).resume())).listen(
+    0,
+    "127.0.0.1",
+  );
+  await once(silent, "listening");
+  t.after(() => silent.close());
+  const own = await start(t, tempDirectory(), "own", [(silent.address() as AddressInfo).port]);
+  const views = await Promise.all(Array.from({ length: 30 }, () => own.query<FleetView>("fleet")));
+  for (const { problems } of views) assert.match(problems[0]?.message ?? "", /does not respond .* timed out/);
+  assert.equal(connections, 1);
+});
+
+test("the routes for replicas accept no other certificate", async (t) => {
+  const { port } = await start(t, tempDirectory(), "own");
+  for (const path of ["/v1/state", "/v1/flows"])
+    for (const [name, status] of [
+      ["server", 200],
+      ["client-cn", 403],
+      [undefined, 403],
+    ] as const) {
+      const [response] = await once(
+        get({ host: "127.0.0.1", port, path, agent: false, ...clientTls(name) }),
+        "response",
+      );
+      assert.equal(response.resume().statusCode, status, `${path} with ${name}`);
+    }
+});
+
+test("flows of a peer are named as of their time, and a node cannot report for another node's pod", async (t) => {
+  const directory = tempDirectory();
+  writePod(directory, "first");
+  const other = await start(t, directory, "other");
+  const own = await start(t, directory, "own", [other.port]);
+  const [a, b] = [await connect(other.port, "a"), await connect(own.port, "b")];
+  const expectFlows = (...expected: string[]) =>
+    waitFor("the flows arrive", async () => {
+      const { flows } = await own.query<FlowsView>("flows");
+      assert.deepEqual(flows.map(({ node, destination }) => `${node} ${destination.name}`).sort(), expected);
+    });
+  for (const client of [a, b]) client.send({ type: "flow-report", flows: [FLOW], lost: 0 });
+  await expectFlows("a first", "b null");
+  writePod(directory, "second");
+  for (const [name, exists] of [
+    ["first", false],
+    ["second", true],
+  ] as const)
+    await a.when(
+      (message) =>
+        message.type === "delta" &&
+        message.kvs.some(({ path, value }) => path.includes(name) && (value !== undefined) === exists),
+    );
+  a.send({ type: "flow-report", flows: [FLOW], lost: 0 });
+  await expectFlows("a first", "a second", "b null");
+
+  a.send({ type: "flow-report", flows: [{ ...FLOW, rule: "\u001b[2J" }], lost: 0 });
+  b.send({ type: "flow-report", flows: Array.from({ length: 61 }, () => FLOW), lost: 0 });
+  assert.deepEqual(
+    [(await a.next("goodbye")).code, (await b.next("goodbye")).code],
+    ["bad-message", "message-too-big"],
+  );
+});
