@@ -329,6 +329,12 @@ spec:
               value: "5473"
             - name: TYPHA_CONNECTIONREBALANCINGMODE
               value: kubernetes
+            - name: TYPHA_MAXCONNECTIONSLOWERLIMIT
+              value: "400"
+            - name: TYPHA_MAXCONNECTIONSUPPERLIMIT
+              value: "10000"
+            - name: TYPHA_CONNECTIONSPERNODE
+              value: "0"
             - name: TYPHA_K8SNAMESPACE
               value: kube-system
             - name: TYPHA_K8SSERVICENAME

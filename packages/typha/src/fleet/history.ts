@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { type CancelTimer, type Clock, printable } from "@bulrush/base";
 import type { BalanceEvent, ReplicaReport } from "@bulrush/proto/admin";
 
 type Sample = ReplicaReport["history"][number];
@@ -31,7 +31,7 @@ export class History {
   }
 
   record(kind: BalanceEvent["kind"], reason: string, message: string): void {
-    this.#events.push({ at: this.#now(), kind, reason, message });
+    this.#events.push({ at: this.#now(), kind, reason, message: printable(message) });
     const isSameKind = (event: BalanceEvent): boolean => event.kind === kind;
     if (this.#events.filter(isSameKind).length > MAX_EVENTS) this.#events.splice(this.#events.findIndex(isSameKind), 1);
   }
