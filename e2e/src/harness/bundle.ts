@@ -9,3 +9,18 @@ export async function buildBundle(): Promise<string> {
   await execa(process.execPath, [join(REPOSITORY, "scripts/bundle.ts"), directory]);
   return directory;
 }
+
+/**
+ * Packs bulrushctl and installs the tarball in an empty directory, without its optional native addon. Returns the path
+ * of the executable.
+ */
+export async function installPackedCtl(): Promise<string> {
+  const directory = tempDirectory();
+  const { stdout: tarball } = await execa(process.execPath, [
+    join(REPOSITORY, "scripts/bundle.ts"),
+    "--pack-ctl",
+    directory,
+  ]);
+  await execa("npm", ["install", "--prefix", directory, "--omit=optional", "--no-audit", "--no-fund", tarball]);
+  return join(directory, "node_modules/.bin/bulrushctl");
+}

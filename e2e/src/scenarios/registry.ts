@@ -9,6 +9,7 @@ import { datastoreDegraded } from "./datastore-degraded/scenario.ts";
 import { datastoreSame } from "./datastore-same/scenario.ts";
 import { direct } from "./direct.ts";
 import { domainNames } from "./domain-names.ts";
+import { fleet } from "./fleet.ts";
 import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
@@ -62,6 +63,7 @@ export const SCENARIOS: readonly Scenario[] = [
   operations,
   soak,
   realCluster,
+  fleet,
   conformance,
   migration,
 ];

@@ -3,3 +3,6 @@ export const ADMIN_AUDIENCE = "bulrush-admin";
 
 /** Name of the chart's ServiceAccount and ClusterRole that may only read the admin API. */
 export const ADMIN_SERVICE_ACCOUNT = "bulrush-viewer";
+
+/** The sessionStorage key of the console's bearer token. `bulrushctl console` sets it to sign a tab in. */
+export const CONSOLE_TOKEN_KEY = "bulrush-token";

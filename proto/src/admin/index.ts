@@ -19,7 +19,7 @@ export type {
   ServerLoad,
   StatusView,
 } from "./schemas.ts";
-export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "./auth.ts";
+export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT, CONSOLE_TOKEN_KEY } from "./auth.ts";
 export type {
   BalanceEvent,
   DeniedFlowView,

@@ -1,4 +1,4 @@
-const KEY = "bulrush-token";
+import { CONSOLE_TOKEN_KEY as KEY } from "@bulrush/proto/admin";
 
 /** Keeps the admin API token until the tab closes. A cookie would also be sent to every other port of localhost. */
 export function saveToken(token: string): void {

@@ -8,7 +8,7 @@ export interface CommandEntry {
   /** One-line imperative summary shown in the list of commands. */
   readonly summary: string;
   /** The heading under which the help lists the command. */
-  readonly group?: string;
+  readonly group: string;
   load(): Promise<Command>;
 }
 

@@ -11,7 +11,10 @@ const SPECS: readonly OptionSpec[] = [
 
 async function parse(argv: readonly string[]): Promise<Arguments> {
   const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
-  const result = await parseCommandLine(["run", ...argv], [{ name: "run", summary: "", load: async () => command }]);
+  const result = await parseCommandLine(
+    ["run", ...argv],
+    [{ name: "run", group: "", summary: "", load: async () => command }],
+  );
   assert.ok("args" in result);
   return result.args;
 }
@@ -69,3 +72,12 @@ test("names a missing required option", async () => {
   const args = await parse([]);
   assert.throws(() => args.required("file"), { code: "CTL_USAGE", message: /'-f, --file <PATH>' not specified/ });
 });
+
+for (const line of ["--context run -f x run", "--context=run -fx run", "-f x run --context run"])
+  test(`accepts options before the command: ${line}`, async () => {
+    const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
+    const entries = [{ name: "run", group: "", summary: "", load: async () => command }];
+    const result = await parseCommandLine(line.split(" "), entries);
+    assert.ok("args" in result);
+    assert.deepEqual([result.args.get("context"), result.args.get("file"), result.args.positionals], ["run", "x", []]);
+  });

@@ -3,6 +3,7 @@ import { usageError } from "../errors.ts";
 import { VERSION } from "../version.ts";
 import { KUBECONFIG_OPTIONS, optionsOf } from "./cluster-options.ts";
 import type { Arguments, Command, CommandEntry, OptionSpec } from "./command.ts";
+import { suggest } from "./suggest.ts";
 
 export const PROGRAM = "bulrushctl";
 
@@ -33,6 +34,8 @@ export async function parseCommandLine(
   words: readonly string[],
   entries: readonly CommandEntry[],
 ): Promise<Invocation> {
+  // The completion scripts call `bulrushctl complete -- WORD...`.
+  if (words[0] === "complete" && words[1] === "--") return { help: await suggest(words.slice(2), entries) };
   const argv = commandFirst(words);
   let help = "";
   let invocation: Invocation | undefined;
@@ -41,7 +44,7 @@ export async function parseCommandLine(
     .description("Validate, explain and manage Calico and Kubernetes network policy, and inspect a Bulrush fleet.")
     .version(VERSION, "--version", "Show the version.")
     .helpOption("-h, --help", "Show this help.")
-    .commandsGroup("Other commands:")
+    .commandsGroup("Other:")
     .helpCommand("help [command]", "Show the options and examples of a command")
     .addHelpText("after", EXIT_CODES)
     .enablePositionalOptions()
@@ -50,8 +53,7 @@ export async function parseCommandLine(
   for (const spec of KUBECONFIG_OPTIONS) program.addOption(toOption(spec));
   const selected = argv[0] === "help" ? argv[1] : argv[0];
   for (const entry of entries) {
-    const parser = program.command(entry.name).summary(entry.summary);
-    if (entry.group !== undefined) parser.helpGroup(`${entry.group}:`);
+    const parser = program.command(entry.name).summary(entry.summary).helpGroup(`${entry.group}:`);
     if (entry.name !== selected) continue;
     const command = await entry.load();
     describe(parser, command).action(() => {

@@ -27,7 +27,9 @@ export async function selectedNamespace(args: Arguments, io: CommandIo): Promise
   const given = args.get("namespace");
   if (given) return given;
   const config = datastoreConfigFromEnvironment(io.env);
-  return (config.type === "kubernetes" ? await contextNamespace(config) : undefined) ?? "default";
+  if (config.type !== "kubernetes") return "default";
+  // A command that needs the kubeconfig reports its errors when it connects.
+  return (await contextNamespace(config).catch(() => undefined)) ?? "default";
 }
 
 /** Awaits an API request. @throws CtlError "Failed to OPERATION: reason". */

@@ -5,9 +5,16 @@ import type { Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
-import { FILE_OPTION, NAMESPACE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
+import {
+  FILE_OPTION,
+  CONTEXT_NAMESPACE_OPTION,
+  readManifests,
+  reportProblems,
+  requiredPaths,
+} from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
@@ -27,7 +34,7 @@ export const apply: Command = {
   ],
   options: [
     FILE_OPTION,
-    NAMESPACE_OPTION,
+    CONTEXT_NAMESPACE_OPTION,
     { name: "dry-run", doc: "Print the planned changes without writing them." },
     outputOption(FORMATS, "text"),
   ],
@@ -44,7 +51,7 @@ export const apply: Command = {
 
 async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(requiredPaths(args), io, args.get("namespace"));
+  const input = await readManifests(requiredPaths(args), io, args.get("namespace"), await selectedNamespace(args, io));
   const { validations, problems } = validateManifests(input);
   // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
   await reportProblems(

@@ -68,7 +68,7 @@ async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<reado
   const [text, ...names] = args.positionals;
   if (paths.length > 0) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const { resources } = await readManifests(paths, io, args.get("namespace"));
+    const { resources } = await readManifests(paths, io, args.get("namespace"), await selectedNamespace(args, io));
     if (resources.length === 0) throw inputError(`"${paths.join(", ")}" contains no resources`);
     const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
     return groups.toReversed().map((group) => group.map(resourceIdOf));

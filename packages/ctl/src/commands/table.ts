@@ -1,160 +1,198 @@
 import type { CommandEntry } from "../cli/command.ts";
 
+const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> = {
+  Fleet: [
+    {
+      name: "status",
+      summary: "Show the health of all Typhas and agents",
+      load: async () => (await import("../fleet/status.ts")).status,
+    },
+    {
+      name: "console",
+      summary: "Open the web console",
+      load: async () => (await import("../console/console.ts")).consoleCommand,
+    },
+    {
+      name: "flows",
+      summary: "Show denied and logged connections across the cluster",
+      load: async () => (await import("../flows/flows.ts")).flows,
+    },
+    {
+      name: "wait",
+      summary: "Wait until every node enforces the given manifests",
+      load: async () => (await import("../fleet/wait.ts")).wait,
+    },
+    {
+      name: "clients",
+      summary: "List Typha's clients and their sync status",
+      load: async () => (await import("../fleet/clients.ts")).clients,
+    },
+    {
+      name: "lag",
+      summary: "Show propagation latency and lagging clients",
+      load: async () => (await import("../fleet/lag.ts")).lag,
+    },
+    {
+      name: "limits",
+      summary: "Check Typha's connection limit and recommend a sizing",
+      load: async () => (await import("../limits/limits.ts")).limits,
+    },
+    {
+      name: "diagnostics",
+      summary: "Write a support bundle without secrets",
+      load: async () => (await import("../diagnostics/diagnostics.ts")).diagnostics,
+    },
+  ],
+  Policy: [
+    {
+      name: "validate",
+      summary: "Validate manifests and report errors by file and field",
+      load: async () => (await import("./validate.ts")).validate,
+    },
+    {
+      name: "explain",
+      summary: "Show whether a connection is allowed and which rule decides",
+      load: async () => (await import("./explain.ts")).explain,
+    },
+    {
+      name: "test",
+      summary: "Test policy against a file of expected verdicts",
+      load: async () => (await import("./test.ts")).testCommand,
+    },
+    {
+      name: "diff",
+      summary: "Show which connections a policy change would allow or deny",
+      load: async () => (await import("./diff.ts")).diff,
+    },
+    {
+      name: "rules",
+      summary: "Map rule numbers to their source in manifests",
+      load: async () => (await import("./rules.ts")).rules,
+    },
+    {
+      name: "selector",
+      summary: "Match, format or identify a label selector",
+      load: async () => (await import("./selector.ts")).selector,
+    },
+  ],
+  Resources: [
+    {
+      name: "get",
+      summary: "List resources in the datastore",
+      load: async () => (await import("./get.ts")).get,
+    },
+    {
+      name: "apply",
+      summary: "Create or replace resources in the datastore",
+      load: async () => (await import("./apply.ts")).apply,
+    },
+    {
+      name: "delete",
+      summary: "Delete resources from the datastore",
+      load: async () => (await import("./delete.ts")).deleteCommand,
+    },
+  ],
+  "Node (this host, or --node NAME)": [
+    {
+      name: "endpoints",
+      summary: "List this node's endpoints and their policies",
+      load: async () => (await import("../agent/endpoints.ts")).endpoints,
+    },
+    {
+      name: "drift",
+      summary: "Show drift between the desired and actual kernel state",
+      load: async () => (await import("../agent/drift.ts")).drift,
+    },
+    {
+      name: "counters",
+      summary: "Show per-rule packet counters on this node",
+      load: async () => (await import("./counters.ts")).counters,
+    },
+    {
+      name: "dns",
+      summary: "List the addresses that this node has learned from DNS",
+      load: async () => (await import("./dns.ts")).dns,
+    },
+    {
+      name: "staged",
+      summary: "Show connections on this node that staged policies would affect",
+      load: async () => (await import("../agent/staged.ts")).staged,
+    },
+    {
+      name: "shadow",
+      summary: "Show connections on this node that an agent in shadow mode would deny",
+      load: async () => (await import("../agent/shadow.ts")).shadow,
+    },
+  ],
+  "Installation and migration": [
+    {
+      name: "preflight",
+      summary: "Check whether a cluster or node is ready to migrate from Calico",
+      load: async () => (await import("../preflight/preflight.ts")).preflight,
+    },
+    {
+      name: "check-install",
+      summary: "Check that Typha and the agent on every node are ready",
+      load: async () => (await import("../install/check-install.ts")).checkInstall,
+    },
+    {
+      name: "initialize",
+      summary: "Create the ClusterInformation and built-in tiers in a datastore",
+      load: async () => (await import("./initialize.ts")).initialize,
+    },
+    {
+      name: "migrate",
+      summary: "Copy all resources from one datastore to another",
+      load: async () => (await import("./migrate.ts")).migrate,
+    },
+    {
+      name: "tunnel-addresses",
+      summary: "Assign a node's tunnel addresses from the IP pools",
+      load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
+    },
+    {
+      name: "cleanup-nodes",
+      summary: "Run bulrush-agent cleanup on every node after an uninstall",
+      load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
+    },
+    {
+      name: "tls-check",
+      summary: "Check the TLS certificates of agents and Typha",
+      load: async () => (await import("../tls/tls-check.ts")).tlsCheck,
+    },
+  ],
+  Internals: [
+    {
+      name: "convert",
+      summary: "Convert manifests to internal key-value pairs",
+      load: async () => (await import("./convert.ts")).convert,
+    },
+    {
+      name: "calc",
+      summary: "Show the calculation graph's dataplane messages for one host",
+      load: async () => (await import("./calc.ts")).calc,
+    },
+    {
+      name: "render",
+      summary: "Show the nftables ruleset of one host",
+      load: async () => (await import("./render.ts")).render,
+    },
+    {
+      name: "watch",
+      summary: "Stream updates from Typha",
+      load: async () => (await import("../stream/watch.ts")).watch,
+    },
+  ],
+  Other: [
+    {
+      name: "completion",
+      summary: "Print a shell completion script",
+      load: async () => (await import("../cli/completion.ts")).completion,
+    },
+  ],
+};
+
 /** All subcommands, in the order that the help lists them. */
-export const COMMANDS: readonly CommandEntry[] = [
-  {
-    name: "validate",
-    summary: "Validate manifests and report errors by file and field",
-    load: async () => (await import("./validate.ts")).validate,
-  },
-  {
-    name: "convert",
-    summary: "Convert manifests to internal key-value pairs",
-    load: async () => (await import("./convert.ts")).convert,
-  },
-  {
-    name: "selector",
-    summary: "Match, format or identify a label selector",
-    load: async () => (await import("./selector.ts")).selector,
-  },
-  {
-    name: "calc",
-    summary: "Show the calculation graph's dataplane messages for one host",
-    load: async () => (await import("./calc.ts")).calc,
-  },
-  {
-    name: "render",
-    summary: "Show the nftables ruleset of one host",
-    load: async () => (await import("./render.ts")).render,
-  },
-  {
-    name: "explain",
-    summary: "Show whether a connection is allowed and which rule decides",
-    load: async () => (await import("./explain.ts")).explain,
-  },
-  {
-    name: "rules",
-    summary: "Map rule numbers to their source in manifests",
-    load: async () => (await import("./rules.ts")).rules,
-  },
-  {
-    name: "test",
-    summary: "Test policy against a file of expected verdicts",
-    load: async () => (await import("./test.ts")).testCommand,
-  },
-  {
-    name: "diff",
-    summary: "Show which connections a policy change would allow or deny",
-    load: async () => (await import("./diff.ts")).diff,
-  },
-  {
-    name: "get",
-    summary: "List resources in the datastore",
-    load: async () => (await import("./get.ts")).get,
-  },
-  {
-    name: "apply",
-    summary: "Create or replace resources in the datastore",
-    load: async () => (await import("./apply.ts")).apply,
-  },
-  {
-    name: "delete",
-    summary: "Delete resources from the datastore",
-    load: async () => (await import("./delete.ts")).deleteCommand,
-  },
-  {
-    name: "initialize",
-    summary: "Create the ClusterInformation and built-in tiers in a datastore",
-    load: async () => (await import("./initialize.ts")).initialize,
-  },
-  {
-    name: "preflight",
-    summary: "Check whether a cluster or node is ready to migrate from Calico",
-    load: async () => (await import("../preflight/preflight.ts")).preflight,
-  },
-  {
-    name: "check-install",
-    summary: "Check that Typha and the agent on every node are ready",
-    load: async () => (await import("../install/check-install.ts")).checkInstall,
-  },
-  {
-    name: "cleanup-nodes",
-    summary: "Run bulrush-agent cleanup on every node after an uninstall",
-    load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
-  },
-  {
-    name: "migrate",
-    summary: "Copy all resources from one datastore to another",
-    load: async () => (await import("./migrate.ts")).migrate,
-  },
-  {
-    name: "tunnel-addresses",
-    summary: "Assign a node's tunnel addresses from the IP pools",
-    load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
-  },
-  {
-    name: "counters",
-    summary: "Show per-rule packet counters on this node",
-    load: async () => (await import("./counters.ts")).counters,
-  },
-  {
-    name: "dns",
-    summary: "List the addresses that this node has learned from DNS",
-    load: async () => (await import("./dns.ts")).dns,
-  },
-  {
-    name: "endpoints",
-    summary: "List this node's endpoints and their policies",
-    load: async () => (await import("../agent/endpoints.ts")).endpoints,
-  },
-  {
-    name: "drift",
-    summary: "Show drift between the desired and actual kernel state",
-    load: async () => (await import("../agent/drift.ts")).drift,
-  },
-  {
-    name: "flows",
-    summary: "Show denied and logged connections across the cluster",
-    load: async () => (await import("../flows/flows.ts")).flows,
-  },
-  {
-    name: "staged",
-    summary: "Show connections on this node that staged policies would affect",
-    load: async () => (await import("../agent/staged.ts")).staged,
-  },
-  {
-    name: "shadow",
-    summary: "Show connections on this node that an agent in shadow mode would deny",
-    load: async () => (await import("../agent/shadow.ts")).shadow,
-  },
-  {
-    name: "limits",
-    summary: "Check Typha's connection limit and recommend a sizing",
-    load: async () => (await import("../limits/limits.ts")).limits,
-  },
-  {
-    name: "clients",
-    summary: "List Typha's clients and their sync status",
-    load: async () => (await import("../fleet/clients.ts")).clients,
-  },
-  {
-    name: "lag",
-    summary: "Show propagation latency and lagging clients",
-    load: async () => (await import("../fleet/lag.ts")).lag,
-  },
-  {
-    name: "wait",
-    summary: "Wait until every node enforces the given manifests",
-    load: async () => (await import("../fleet/wait.ts")).wait,
-  },
-  {
-    name: "watch",
-    summary: "Stream updates from Typha",
-    load: async () => (await import("../stream/watch.ts")).watch,
-  },
-  {
-    name: "tls-check",
-    summary: "Check the TLS certificates of agents and Typha",
-    load: async () => (await import("../tls/tls-check.ts")).tlsCheck,
-  },
-];
+export const COMMANDS: readonly CommandEntry[] = Object.entries(GROUPS).flatMap(([group, entries]) =>
+  entries.map((entry) => ({ ...entry, group })),
+);

@@ -33,7 +33,8 @@ export const clients: Command = {
 
 async function runClients(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const connected = await fetchClients(await adminClients(args, io), syncerOf(args));
+  const syncer = syncerOf(args);
+  const connected = await fetchClients(await adminClients(args, io), syncer);
   const sorted = connected.toSorted((a, b) => compareText(keyOf(a), keyOf(b)));
   if (format !== "text") {
     await printItems(io.out, format, sorted);

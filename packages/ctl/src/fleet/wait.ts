@@ -4,8 +4,16 @@ import { hashValue } from "@bulrush/proto";
 import type { ClientsView, CompareResponse, ComparedKV, CompareRequest, NodesView } from "@bulrush/proto/admin";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
 import { usageError } from "../errors.ts";
-import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
+import {
+  affectsEnforcement,
+  CONTEXT_NAMESPACE_OPTION,
+  FILE_OPTION,
+  readManifests,
+  reportProblems,
+  requiredPaths,
+} from "../input/manifests.ts";
 import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
 import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
 
@@ -43,6 +51,7 @@ export const wait: Command = {
   ],
   options: [
     FILE_OPTION,
+    CONTEXT_NAMESPACE_OPTION,
     ...ADMIN_OPTIONS,
     {
       name: "nodes",
@@ -62,7 +71,9 @@ export const wait: Command = {
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
-  const { updates } = await readManifestPaths(requiredPaths(args), io);
+  const namespace = await selectedNamespace(args, io);
+  const { updates, problems } = await readManifests(requiredPaths(args), io, args.get("namespace"), namespace);
+  await reportProblems(problems.filter(affectsEnforcement), io);
   const kvs = updates.map(toCompared);
   if (kvs.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
   const nodes = args

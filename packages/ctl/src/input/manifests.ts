@@ -26,6 +26,12 @@ export const NAMESPACE_OPTION: OptionSpec = {
   doc: "Namespace of the manifests that do not name one. Default: default.",
 };
 
+/** -n for the commands that act on a cluster. */
+export const CONTEXT_NAMESPACE_OPTION: OptionSpec = {
+  ...NAMESPACE_OPTION,
+  doc: "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",
+};
+
 /** The result of loading and converting manifests. */
 export interface ManifestInput {
   readonly resources: readonly ManifestResource[];
@@ -59,15 +65,17 @@ export function convertManifests(
  * Loads and converts manifests exactly as a file datastore does, without the assumptions of `readAnalysisState`.
  *
  * @param namespace The value of -n. As in kubectl, a manifest must not name another namespace.
+ * @param defaultNamespace The namespace of the manifests that name none.
  * @throws DatastoreError if a path cannot be read, or CTL_INPUT if a manifest is in another namespace.
  */
 export async function readManifests(
   paths: readonly string[],
   io: CommandIo,
   namespace?: string,
+  defaultNamespace: string | undefined = namespace,
 ): Promise<ManifestInput> {
   const loaded = [];
-  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace }));
+  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace: defaultNamespace }));
   const resources = loaded.flatMap((result) => result.resources);
   for (const {
     resource: { kind, metadata },

@@ -1,0 +1,71 @@
+/** Tests bulrushctl as a user installs it: from the npm tarball, here without its optional native addon. */
+import assert from "node:assert/strict";
+import { existsSync, globSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+import { before, test } from "node:test";
+import { execa } from "execa";
+import { installPackedCtl } from "../../harness/bundle.ts";
+import { REPOSITORY } from "../../harness/paths.ts";
+
+let executable = "";
+before(async () => {
+  executable = await installPackedCtl();
+});
+
+/** Runs a program in the directory of the test manifests, with only Node.js and bulrushctl added to the PATH. */
+function run(program: string, args: readonly string[], input = "") {
+  const env = { PATH: [dirname(executable), dirname(process.execPath), "/usr/bin", "/bin"].join(delimiter) };
+  return execa(program, args, { cwd: join(REPOSITORY, "packages/ctl/testdata"), env, extendEnv: false, input, reject: false });
+}
+
+test("the installation contains no native code", () => {
+  assert.deepEqual(globSync("**/*.node", { cwd: join(executable, "../..") }), []);
+});
+
+const commands: readonly [line: string, output: RegExp][] = [
+  ["--version", /^\d+\.\d+\.\d+$/],
+  ["--help", /^Fleet:\n {2}status /m],
+  ["validate -f shop", /valid/],
+  ["explain -f shop --from shop/web --to shop/db --port 5432", /allow/i],
+  ["test policy-tests/shop.yaml", /passed/],
+  ["diff --against shop -f shop", /no flow changes/i],
+  ["connectivity -f shop", /shop\/db/],
+  ["convert -f shop", /\/calico\/v1\//],
+  ["calc -f shop --hostname node-1", /in-?sync/i],
+  ["render -f shop --hostname node-1", /table ip calico/],
+  ["selector format a=='b'", /a == "b"/],
+  ["rules -f shop", /shop/],
+  ["limits --nodes 1000 --typhas 7", /limit/],
+  ["counters --help", /--node/],
+  ["console --help", /--no-browser/],
+  ["diagnostics --help", /--max-nodes/],
+];
+for (const [line, output] of commands)
+  test(`bulrushctl ${line} works without native code`, async () => {
+    const { exitCode, stdout, stderr } = await run("bulrushctl", line.split(" "));
+    assert.equal(exitCode, 0, stderr);
+    assert.match(stdout, output);
+  });
+
+test("an older Node.js gets an error that names the required version", async () => {
+  const older = `Object.defineProperty(process.versions, "node", { value: "22.1.0" })`;
+  const { exitCode, stderr } = await run("node", [`--import=data:text/javascript,${older}`, executable, "--version"]);
+  assert.equal(exitCode, 2);
+  assert.match(stderr, /^error: bulrushctl requires Node\.js 24 or newer/);
+});
+
+const BASH_COMPLETION = "/usr/share/bash-completion/bash_completion";
+const completions: readonly [typed: string, completed: string][] = [
+  ["diagn", "diagnostics"],
+  ["--context prod drift --no", "--context prod drift --node"],
+  ["status -o ya", "status -o yaml"],
+  ["validate -f shop/pol", "validate -f shop/policy.yaml"],
+];
+
+test("Bash completes commands, options, formats and files", { skip: !existsSync(BASH_COMPLETION) && "bash-completion is not installed" }, async () => {
+  const setup = `source ${BASH_COMPLETION}; source <(bulrushctl completion bash)\n`;
+  // After Tab, Ctrl-A moves to the start of the line, so that the line is printed instead of run.
+  const keys = completions.map(([typed]) => `bulrushctl ${typed}\t\x01echo \n`).join("");
+  const { stdout, stderr } = await run("bash", ["--norc", "-i"], setup + keys);
+  assert.deepEqual(stdout.split("\n"), completions.map(([, completed]) => `bulrushctl ${completed}`), stderr);
+});

@@ -1,0 +1,33 @@
+import { KUBECONFIG_OPTIONS, optionsOf } from "./cluster-options.ts";
+import type { CommandEntry } from "./command.ts";
+
+export const SHELLS: readonly string[] = ["bash", "zsh", "fish"];
+
+/** Cobra's shell completion directives, which end every response. */
+const ALLOW_FILES = ":0\n";
+const NO_FILES = ":4\n";
+
+/**
+ * Answers a completion script's request. `words` are the arguments up to the cursor; the last one may be empty.
+ * Returns one `VALUE<tab>DESCRIPTION` line per suggestion, and a directive.
+ */
+export async function suggest(words: readonly string[], entries: readonly CommandEntry[]): Promise<string> {
+  const [current = "", previous] = words.toReversed();
+  const isValue = (index: number): boolean =>
+    /^(?:--context|--kubeconfig|--namespace|-n)$/.test(words[index - 1] ?? "");
+  const name = words.slice(0, -1).find((word, index) => !word.startsWith("-") && !isValue(index));
+  const entry = entries.find((candidate) => candidate.name === name);
+  const options = entry === undefined ? KUBECONFIG_OPTIONS : optionsOf(await entry.load());
+  const offer = (suggestions: readonly (readonly [value: string, description?: string])[]): string =>
+    suggestions
+      .filter(([value]) => value.startsWith(current))
+      .map(([value, description = ""]) => `${value}\t${description.split(/\.(?: |$)/)[0]}\n`)
+      .join("") + NO_FILES;
+
+  const pending = options.find((option) => previous === `--${option.name}` || previous === `-${option.short}`);
+  if (pending?.value !== undefined)
+    return /PATH|FILE/.test(pending.value) ? ALLOW_FILES : offer(pending.choices?.map((choice) => [choice]) ?? []);
+  if (current.startsWith("-")) return offer(options.map((option) => [`--${option.name}`, option.doc]));
+  if (name === undefined || name === "help") return offer(entries.map((each) => [each.name, each.summary]));
+  return name === "completion" ? offer(SHELLS.map((shell) => [shell])) : ALLOW_FILES;
+}

@@ -1,0 +1,86 @@
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { pipeline } from "node:stream/promises";
+import { messageOf } from "@bulrush/base";
+import { CONSOLE_TOKEN_KEY } from "@bulrush/proto/admin";
+import { inputError } from "../errors.ts";
+import type { AdminClient } from "../fleet/admin-client.ts";
+
+const HOST = "127.0.0.1";
+const MAX_CONNECTIONS = 64;
+const SIGN_IN_PATH = "/sign-in";
+/** Moves the session key from the URL fragment, which browsers never send, to the console's token storage. */
+const SIGN_IN_SCRIPT = `sessionStorage.setItem("${CONSOLE_TOKEN_KEY}", location.hash.slice(1)); location.replace("/");`;
+/** Response headers that describe the connection to Typha, and are not forwarded (RFC 9110, section 7.6.1). */
+const HOP_BY_HOP = new Set(["connection", "keep-alive", "transfer-encoding"]);
+
+export interface ConsoleProxy {
+  readonly server: Server;
+  /** The address that signs a browser tab in. It contains the session key. */
+  readonly signInUrl: string;
+}
+
+/**
+ * Serves a Typha's console on loopback. The Kubernetes token stays in this process. The browser gets a random session
+ * key instead, which every API request must carry, so other local users and web origins can read no cluster data.
+ *
+ * @param port 0 selects a free port.
+ * @throws CtlError CTL_INPUT if the port is in use.
+ */
+export async function startConsoleProxy(typha: AdminClient, port: number): Promise<ConsoleProxy> {
+  const key = randomBytes(32).toString("base64url");
+  const server = createServer((request, response) => {
+    handle(typha, key, request, response).catch((error: unknown) => {
+      if (response.headersSent) response.destroy();
+      else sendError(response, 502, messageOf(error));
+    });
+  });
+  server.maxConnections = MAX_CONNECTIONS;
+  await once(server.listen(port, HOST), "listening").catch((error: unknown) => {
+    throw inputError(`Cannot listen on ${HOST}:${port}: ${messageOf(error)}. Set another --port.`, error);
+  });
+  return { server, signInUrl: `http://${HOST}:${(server.address() as AddressInfo).port}${SIGN_IN_PATH}#${key}` };
+}
+
+async function handle(
+  typha: AdminClient,
+  key: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  // The Host check prevents DNS rebinding.
+  if (!/^(?:127\.0\.0\.1|localhost)(?::\d+)?$/.test(request.headers.host ?? ""))
+    return sendError(response, 403, "The Host header must be 127.0.0.1 or localhost");
+  if (request.method !== "GET") return sendError(response, 405, "The console only sends GET requests");
+  const { pathname, search } = new URL(request.url ?? "/", `http://${HOST}`);
+  if (pathname === SIGN_IN_PATH) {
+    const policy = `default-src 'none'; script-src 'sha256-${sha256(SIGN_IN_SCRIPT).toString("base64")}'; frame-ancestors 'none'`;
+    response.writeHead(200, { "content-type": "text/html", "content-security-policy": policy });
+    response.end(`<!doctype html><title>Bulrush</title><script>${SIGN_IN_SCRIPT}</script>`);
+    return;
+  }
+  const hasKey = timingSafeEqual(sha256(request.headers.authorization ?? ""), sha256(`Bearer ${key}`));
+  if (!hasKey && !isStaticFile(pathname))
+    return sendError(response, 401, "Open the address that bulrushctl console printed");
+  const upstream = await typha.open(pathname + search);
+  const headers = Object.entries(upstream.headers).filter(([name]) => !HOP_BY_HOP.has(name));
+  response.writeHead(upstream.statusCode ?? 502, Object.fromEntries(headers));
+  await pipeline(upstream, response);
+}
+
+/** Accepts plain file names only, so that no other spelling of an API path, such as `/%61pi/`, passes without the key. */
+function isStaticFile(pathname: string): boolean {
+  return (
+    pathname === "/" || /^\/(?!api\/)(?:[\w-]+\/)*[\w.-]+\.(?:html|js|css|map|svg|png|ico|woff2|txt)$/i.test(pathname)
+  );
+}
+
+function sha256(text: string): Buffer {
+  return createHash("sha256").update(text).digest();
+}
+
+function sendError(response: ServerResponse, status: number, error: string): void {
+  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify({ error }));
+}

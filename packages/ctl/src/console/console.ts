@@ -1,0 +1,67 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import open from "open";
+import type { Arguments, Command } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError, usageError } from "../errors.ts";
+import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
+import { startConsoleProxy } from "./console-proxy.ts";
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+export const consoleCommand: Command = {
+  usage: ["console [-n NAMESPACE] [--port PORT] [--no-browser]"],
+  description: [
+    "Serve the web console on this machine's loopback interface and open it in a browser, already signed in. Runs until interrupted. If its Typha stops, it continues with another replica.",
+    "The printed address contains a session key that is valid until the command exits. Do not share it.",
+  ],
+  options: [
+    { name: "port", value: "PORT", doc: "Local port. Default: any free port." },
+    { name: "no-browser", doc: "Only print the address." },
+    ...ADMIN_OPTIONS,
+  ],
+  examples: [
+    { description: "Open the console of the current cluster", command: "bulrushctl console" },
+    {
+      description: "Serve it on a fixed port, for an SSH tunnel",
+      command: "bulrushctl console --port 8080 --no-browser",
+    },
+  ],
+  run: runConsole,
+};
+
+async function runConsole(args: Arguments, io: CommandIo): Promise<number> {
+  const port = args.get("port") ?? "0";
+  if (!/^\d+$/.test(port) || Number(port) > 65_535) throw usageError(`--port ${port} is not a port number`);
+  const typha = anyTypha(args, io);
+  // Report missing permissions here instead of in the browser.
+  await typha.get("/api/v1/status");
+  const { statusCode } = (await typha.open("/")).resume();
+  if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
+
+  const { server, signInUrl } = await startConsoleProxy(typha, Number(port));
+  const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
+  const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+  try {
+    await io.err.write(`Serving the console of ${typha.url}. Press Ctrl-C to stop. Sign in at:\n`);
+    await io.err.flush();
+    await io.out.write(`${signInUrl}\n`);
+    await io.out.flush();
+    if (!args.has("no-browser")) await openBrowser(signInUrl, directory);
+    await stopped;
+    return 0;
+  } finally {
+    server.close().closeAllConnections();
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+/** Opens the URL through a private file, as Jupyter does, because every local user can read a browser's arguments. */
+async function openBrowser(url: string, directory: string): Promise<void> {
+  const file = join(directory, "console.html");
+  await writeFile(file, `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">`, { mode: 0o600 });
+  // Without a browser, the user opens the printed address.
+  await open(pathToFileURL(file).href).catch(() => {});
+}

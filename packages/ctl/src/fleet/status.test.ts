@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { FleetView } from "@bulrush/proto/admin";
+import { waitFor } from "@bulrush/testkit";
+import { runCli } from "../testing/run-cli.ts";
+import { runTypha } from "../testing/running-typha.ts";
+
+const manifest = (kind: string, name: string, spec = {}): string =>
+  JSON.stringify({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
+
+test("status is healthy until an agent stops and a policy is rejected, and then names both", async (t) => {
+  const typha = await runTypha(t, { "node.json": manifest("Node", "node-a") });
+  const agent = typha.connectAgent("node-a");
+  const expect = (code: number, ...patterns: RegExp[]): Promise<void> =>
+    waitFor(`exit code ${code}`, async () => {
+      const result = await runCli(["status", "--admin", typha.admin]);
+      assert.equal(result.code, code, result.out + result.err);
+      for (const pattern of patterns) assert.match(result.out, pattern);
+    });
+  await expect(0, /^Bulrush is healthy\n/, /1 of 1 connected, 0 missing/, /^typha-1 +ready +1 +10000 /m);
+  await agent.stop();
+  typha.write("bad.json", manifest("GlobalNetworkPolicy", "mistyped", { selector: "app ==" }));
+  await expect(1, /^Bulrush is unhealthy\n/, /AgentMissing: .*node-a/, /ObjectRejected: .*mistyped/, /1 rejected/);
+});
+
+test("status shows a few problems of each kind, and all of them in the other formats", async (t) => {
+  const names = Array.from({ length: 8 }, (_, i) => `node-${i}`);
+  const typha = await runTypha(t, Object.fromEntries(names.map((name) => [`${name}.json`, manifest("Node", name)])));
+  const status = async (...args: string[]): Promise<string> => (await runCli([...args, "status", "--admin", typha.admin])).out;
+  await waitFor("the nodes", async () => assert.match(await status(), /and 5 more/));
+  assert.equal((await status("-o", "wide")).match(/AgentMissing/g)?.length, names.length);
+  assert.equal((JSON.parse(await status("-ojson")) as FleetView).agents.missing, names.length);
+});
+
+test("status is unhealthy if no Typha responds, and uses a later replica that does", async (t) => {
+  const dead = ["status", "--admin", "http://127.0.0.1:1", "-o", "json"];
+  const { code, out } = await runCli(dead);
+  const { healthy, problems } = JSON.parse(out) as FleetView;
+  assert.deepEqual([code, healthy, problems[0]?.kind], [1, false, "FleetUnknown"]);
+  assert.match((await runCli([...dead, "--admin", (await runTypha(t)).admin])).out, /"name": "typha-1"/);
+});
+
+test("without options, status uses the local Typha unless a cluster is named", async (t) => {
+  const env = { TYPHA_ADMINPORT: new URL((await runTypha(t)).admin).port };
+  assert.match((await runCli(["status"], "", env)).out, /typha-1/);
+  const named = await runCli(["--kubeconfig", "/nonexistent", "status"], "", env);
+  assert.deepEqual([named.code, named.out], [1, ""]);
+  assert.match(named.err, /no kubeconfig at \/nonexistent/);
+  const { code, err } = await runCli(["status"], "", { TYPHA_ADMINPORT: "1" });
+  assert.equal(code, 1);
+  assert.match(err, /there is no kubeconfig .* nothing listens at http:\/\/localhost:1\./);
+});
