@@ -19,17 +19,19 @@ export interface DemoArguments {
 
 export const DEMO_HELP = `Usage: npm start -- [--once] [-f PATH] [-o json] [--datastore file|kubernetes|etcdv3]
 
-Run a small cluster on this machine, with one Typha and one agent per node. Each Node and Pod in the manifests becomes
-a network namespace, and each pod listens on its containerPorts. The demo tests every connection between pods, prints
-a connectivity table and compares it with 'bulrushctl explain'. Edit a manifest to see the updated table and the
-propagation latency. The Typha console is served at http://localhost:9097/, or on a free port if 9097 is in use.
+Run a small cluster on this machine, with two Typhas and one agent per node. Each Node, Pod and workload in the manifests
+becomes a network namespace, and each pod listens on its containerPorts. The demo tests every connection between pods,
+prints a connectivity table and compares it with 'bulrushctl explain'. Edit a manifest to see the updated table and the
+propagation latency. Type 1 or 2 and press Enter to stop or start that Typha. The console is served at
+http://localhost:9097/, or on a free port if 9097 is in use.
 
-The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled.
+The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled. If
+namespaces are not available, only the Typhas and the console run, and the verdicts are computed, not probed.
 
 Options:
   -f, --file PATH     Read manifests from this file or directory. Default: the sample in e2e/demo.
-      --once          Print one table and exit. The exit code is 0 if all connections match 'explain'.
-  -o, --output json   Print the results as JSON. The last line is {"flows":[...]}.
+      --once          Print one table and exit. The exit code is 0 if there are connections and all match 'explain'.
+  -o, --output json   Print the results as JSON. The last line is {"probed":true,"flows":[...]}.
       --datastore T   Use the file (default), kubernetes or etcdv3 datastore. The last two start a real kube-apiserver
                       or etcd, populated from the manifests, and require 'npm run setup:kube'.
   -h, --help          Show this help.

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { tempDirectory } from "@bulrush/testkit";
+import type { FleetView } from "@bulrush/proto/admin";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import { parseDemoArguments } from "./arguments.ts";
 import { checkSample, runDemo, runDemoWithEnv, lastFlows, MAIN } from "./testing.ts";
@@ -64,14 +65,46 @@ test("demo accepts a single file and reports skipped pods and invalid manifests"
   rmSync(directory, { recursive: true });
   assert.equal(status, 0, stderr);
   const names = lastFlows(stdout).map(({ from, to, verdict }) => `${from} ${to} ${verdict}`);
-  assert.deepEqual(names, ["default/one default/two allow", "default/two default/one allow"]);
-  assert.match(stderr, /Skipping default\/waiting: it is not scheduled/);
+  const pods = ["default/one", "default/two", "default/waiting"];
+  assert.deepEqual(names.sort(), pods.flatMap((from) => pods.flatMap((to) => (from === to ? [] : `${from} ${to} allow`))));
   assert.match(stderr, /Skipping default\/done/);
   assert.match(stderr, /Skipping default\/twin: its address 10\.65\.9\.1 is already used by default\/one/);
   assert.match(stderr, /Nonsense/);
 });
 
-test("demo reports the effect and latency of a manifest edit, and exits with 0 on SIGTERM", async () => {
+test("demo probes Deployments, and fails if the manifests have nothing to test", () => {
+  const directory = tempDirectory();
+  const policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: { name: closed, namespace: shop }\n";
+  writeFileSync(join(directory, "policy.yaml"), `${policy}spec: { podSelector: { matchLabels: { app: db } } }\n`);
+  const empty = runDemo("--once", "-f", directory);
+  assert.equal(empty.status, 1);
+  assert.match(empty.stderr, /Nothing to test/);
+  for (const app of ["web", "db"]) {
+    const containers = [{ name: app, image: app, ports: [{ containerPort: 80 }] }];
+    const spec = { selector: { matchLabels: { app } }, template: { metadata: { labels: { app } }, spec: { containers } } };
+    const deployment = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: app, namespace: "shop" }, spec };
+    writeFileSync(join(directory, `${app}.json`), JSON.stringify(deployment));
+  }
+  const { status, stdout, stderr } = runDemo("--once", "-o", "json", "-f", directory);
+  rmSync(directory, { recursive: true });
+  assert.equal(status, 0, stderr);
+  const names = lastFlows(stdout).map(({ from, to, verdict }) => `${from} ${to} ${verdict}`);
+  assert.deepEqual(names.sort(), ["shop/db shop/web allow", "shop/web shop/db deny"]);
+});
+
+test("demo without namespaces runs the Typhas and says that the verdicts are computed", () => {
+  // The limit applies only to the new user namespace, in which the kernel then refuses to create another.
+  const script = 'ip link set lo up && echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"';
+  const demo = [process.execPath, "--conditions=bulrush-source", MAIN, "--once", "-o", "json"];
+  const args = ["--user", "--map-root-user", "--net", "sh", "-c", script, "sh", ...demo];
+  const { status, stdout, stderr } = spawnSync("unshare", args, { encoding: "utf8", timeout: 120_000 });
+  assert.equal(status, 0, stderr);
+  assert.match(stderr, /Namespaces are not available[\s\S]*typha-2 serves no agent[\s\S]*40 flows computed, not probed/);
+  assert.partialDeepStrictEqual(JSON.parse(stdout), { probed: false });
+  checkSample(lastFlows(stdout));
+});
+
+test("demo moves the agents when a Typha stops, reports the effect of an edit, and exits with 0 on SIGTERM", async () => {
   const directory = tempDirectory();
   cpSync(SAMPLE, directory, { recursive: true });
   const child = spawn(process.execPath, ["--conditions=bulrush-source", MAIN, "-o", "json", "-f", directory]);
@@ -95,16 +128,30 @@ test("demo reports the effect and latency of a manifest edit, and exits with 0 o
   after(() => {
     child.kill("SIGKILL");
   });
-  await waitForOutput(/Edit a file/, 0);
+  await waitForOutput(/Ctrl-C exits/, 0);
   const url = /Typha console: (\S+)/.exec(stderr)?.[1] ?? "";
   assert.match(await (await fetch(url)).text(), /<script type="module" src="console\.js">/);
-  const status = (await (await fetch(`${url}api/v1/status`)).json()) as { connections: { streaming: number } };
-  assert.ok(status.connections.streaming >= 2, "the agents of both nodes are connected");
+  const fleet = async (): Promise<FleetView> => (await (await fetch(`${url}api/v1/fleet`)).json()) as FleetView;
+  await waitFor("both Typhas report a healthy fleet", async () => {
+    assert.partialDeepStrictEqual(await fleet(), { healthy: true, problems: [], agents: { connected: 2 } });
+    assert.deepEqual((await fleet()).typhas.map(({ name }) => name).sort(), ["typha-1", "typha-2"]);
+  });
+  for (const [line, expected] of [
+    ["1", /typha-1 is stopped; typha-2 serves elm, oak/],
+    ["2", /typha-2 is the last running Typha/],
+    ["1", /typha-1 serves no agent; typha-2 serves elm, oak/],
+    ["2", /typha-1 serves elm, oak; typha-2 is stopped/],
+  ] as const) {
+    const offset = stderr.length;
+    child.stdin.write(`${line}\n`);
+    await waitForOutput(expected, offset);
+    await waitFor("the console shows both agents", async () => (await fleet()).agents.connected === 2);
+  }
   const outputOffset = stderr.length;
   const file = join(directory, "30-shop-policy.yaml");
   writeFileSync(file, readFileSync(file, "utf8").replace("role == 'backend'", "role == 'nobody'"));
   await waitForOutput(
-    /Applied the change on all nodes in \d+ ms[\s\S]*shop\/api -> shop\/db .* no longer connects[\s\S]*Edit a file/,
+    /Applied the change on all nodes in \d+ ms[\s\S]*shop\/api -> shop\/db .* no longer connects[\s\S]*Ctrl-C exits/,
     outputOffset,
   );
   const flows = lastFlows(stdout);

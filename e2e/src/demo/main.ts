@@ -1,54 +1,75 @@
-import { mkdirSync } from "node:fs";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { formatProblem } from "@bulrush/convert";
-import { formatAddress } from "@bulrush/ip";
+import { createInterface } from "node:readline";
+import { messageOf } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
-import { ADMIN_PORT } from "../harness/lab/cluster.ts";
-import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
+import { formatAddress } from "@bulrush/ip";
+import { isInsideLab, labProblem, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { describeFlow } from "../harness/lab/matrix.ts";
-import { LabSession, type RefreshResult, type ProbedFlow } from "../harness/lab/session.ts";
+import type { ProbedFlow } from "../harness/lab/session.ts";
 import { DEMO_HELP, type DemoArguments, parseDemoArguments } from "./arguments.ts";
-import { consoleUrl, startLabRelay, startHostRelay } from "./console-forward.ts";
-import { ManifestSource } from "./manifest-source.ts";
-import { openStore, checkDatastoreBinaries } from "./open-store.ts";
+import { consoleUrl, startDemoRelay, startHostRelay } from "./console-forward.ts";
+import { TYPHA_NAMES } from "./control-plane.ts";
+import { DemoCluster } from "./demo-cluster.ts";
+import { ManifestWatcher } from "./manifest-watcher.ts";
+import { checkDatastoreBinaries } from "./open-store.ts";
 import { flowsAsJson, renderTable } from "./table.ts";
 
 /**
  * Runs the demo cluster for `npm start`.
  * ```
- *  start -> create namespaces -> wait for acks -> probe and explain flows -> print table ── --once ──> exit
- *                  ^                                                              │
- *                  └────────────────────── a manifest changed ────────────────────┘
+ *  start -> load manifests -> wait for acks -> probe and explain flows -> print table ── --once ──> exit
+ *                 ^                 ^                                          │
+ *                 │                 └──── the user stops or starts a Typha ────┤
+ *                 └─────────────────────────── a manifest changed ─────────────┘
  * ```
  */
-const WORK_DIR = "/run/bulrush";
+const HAS_KERNEL = isInsideLab();
 
 function progress(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
-function printCluster({ plan, manifests, problems }: RefreshResult): void {
-  for (const problem of manifests.problems) progress(`  ! ${formatProblem(problem)}`);
+async function load(cluster: DemoCluster): Promise<void> {
+  const { notes, plan, problems } = await cluster.load();
+  for (const note of notes) progress(`  ${note}`);
   for (const problem of problems) progress(`  ! ${problem}`);
   for (const { pod, reason } of plan.skipped) progress(`  Skipping ${pod}: ${reason}`);
   const hosts = plan.hosts.map((host) => `${host.name} (${host.addresses.map(formatAddress).join(", ")})`);
-  progress(`${plan.pods.length} pods on ${hosts.join(" and ")}`);
+  if (plan.pods.length > 0) progress(`${plan.pods.length} pods on ${hosts.join(" and ")}`);
 }
 
-/** Prints the connectivity table and a summary. Returns the number of flows whose result differs from `explain`. */
-function printResults(flows: readonly ProbedFlow[], options: DemoArguments): number {
+function printAgents(served: ReadonlyMap<string, readonly string[]>): void {
+  const describe = (name: string): string => {
+    const hosts = served.get(name);
+    return hosts === undefined ? `${name} is stopped` : `${name} serves ${hosts.join(", ") || "no agent"}`;
+  };
+  progress(TYPHA_NAMES.map(describe).join("; "));
+}
+
+/** Prints the connectivity table and a summary. Returns true if there are flows and all of them match `explain`. */
+function printResults(flows: readonly ProbedFlow[], options: DemoArguments): boolean {
+  if (options.json) process.stdout.write(`${flowsAsJson(flows, HAS_KERNEL)}\n`);
+  if (flows.length === 0) {
+    progress("Nothing to test: the manifests need two pods or workloads, and a containerPort on one of them");
+    return false;
+  }
+  if (!options.json) process.stdout.write(`\n${renderTable(flows, { color: process.stdout.isTTY })}\n\n`);
   const mismatches = flows.filter((flow) => flow.connects !== flow.explained);
-  if (options.json) process.stdout.write(`${flowsAsJson(flows)}\n`);
-  else if (flows.length > 0) process.stdout.write(`\n${renderTable(flows, { color: process.stdout.isTTY })}\n\n`);
   const allowed = flows.filter((flow) => flow.connects).length;
+  const counts = `${allowed} allowed, ${flows.length - allowed} denied`;
   progress(
-    `${flows.length} flows tested: ${allowed} allowed, ${flows.length - allowed} denied; ${flows.length - mismatches.length} match explain`,
+    HAS_KERNEL
+      ? `${flows.length} flows tested: ${counts}; ${flows.length - mismatches.length} match explain`
+      : `${flows.length} flows computed, not probed: ${counts}`,
   );
   for (const flow of mismatches)
     progress(
       `  ! ${describeFlow(flow)} ${flow.connects ? "connects" : "does not connect"}, but explain reports: ${flow.reason}`,
     );
-  return mismatches.length;
+  return mismatches.length === 0;
 }
 
 function printChanges(before: readonly ProbedFlow[], after: readonly ProbedFlow[]): void {
@@ -74,71 +95,123 @@ function printConsoleLinks(url: string, flows: readonly ProbedFlow[]): void {
   progress(`  why ${describeFlow(denied)} does not connect: ${url}#/explain?${query.toString()}`);
 }
 
-async function runDemo(options: DemoArguments, signal: AbortSignal): Promise<number> {
-  mkdirSync(WORK_DIR, { recursive: true });
-  const source = new ManifestSource(options.path, WORK_DIR);
-  const startedMs = performance.now();
-  progress(`Reading ${options.isSample ? relative(process.cwd(), options.path) || options.path : options.path}`);
-  const url = consoleUrl();
-  const consoleDir = join(WORK_DIR, "console");
-  if (url !== undefined) {
-    await buildConsole(consoleDir);
-    startLabRelay(ADMIN_PORT);
-  }
-  const session = await LabSession.start({
-    workDir: WORK_DIR,
-    manifestDir: source.directory,
-    ...(url !== undefined && { typhaEnv: { TYPHA_CONSOLEDIR: consoleDir } }),
-    openStore: () => openStore(options.datastore, source.directory),
-  });
-  if (options.datastore !== "file") progress(`Started the ${options.datastore} datastore; loading the manifests`);
-  try {
-    printCluster(await session.refresh());
-    progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-    let flows = await session.probeAll();
-    const mismatches = printResults(flows, options);
-    if (options.once) return mismatches === 0 ? 0 : 1;
-    if (url !== undefined) printConsoleLinks(url, flows);
-    for (;;) {
-      progress(`Edit a file under ${options.path} and save it. Press Ctrl-C to exit.`);
-      const savedMs = await source.nextChange(signal);
-      const refreshed = await session.refresh();
-      printCluster(refreshed);
-      progress(`Applied the change on all nodes in ${Math.max(0, Math.round(refreshed.appliedAtMs - savedMs))} ms`);
-      const next = await session.probeAll();
-      printResults(next, options);
-      printChanges(flows, next);
-      flows = next;
+/** Stops or starts the Typha whose number the user typed, and reports where the agents went. */
+async function toggleTypha(cluster: DemoCluster, line: string): Promise<void> {
+  const name = TYPHA_NAMES[Number(line) - 1];
+  if (name === undefined) return;
+  const result = await cluster.controlPlane.toggle(name);
+  if (result === "last") return progress(`${name} is the last running Typha. Start the other one first.`);
+  progress(`${result === "started" ? "Started" : "Stopped"} ${name}`);
+  printAgents(await cluster.waitForSync());
+}
+
+/** Handles manifest edits and typed commands, one at a time, until `signal` aborts. */
+async function interact(cluster: DemoCluster, watcher: ManifestWatcher, first: readonly ProbedFlow[], options: DemoArguments, signal: AbortSignal): Promise<never> {
+  const lines = createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
+  // Without a terminal, the input ends at once and only edits remain.
+  const nextLine = (): Promise<string> => lines.next().then(({ done, value }) => (done ? new Promise<never>(() => {}) : value));
+  let line = nextLine();
+  let change = watcher.nextChange(signal);
+  let flows = first;
+  for (;;) {
+    progress(`Edit ${options.path} and save, or type 1 or 2 and Enter to stop or start that Typha. Ctrl-C exits.`);
+    const event = await Promise.race([line, change]);
+    if (typeof event === "string") {
+      await toggleTypha(cluster, event);
+      line = nextLine();
+      continue;
     }
-  } catch (error) {
-    if (signal.aborted) return 0;
-    throw error;
-  } finally {
-    await session.stop();
+    await load(cluster);
+    await cluster.waitForSync();
+    const elapsedMs = Math.max(0, Math.round(Date.now() - event));
+    progress(`Applied the change on ${HAS_KERNEL ? "all nodes" : "the Typhas"} in ${elapsedMs} ms`);
+    const next = await cluster.flows();
+    printResults(next, options);
+    printChanges(flows, next);
+    flows = next;
+    change = watcher.nextChange(signal);
   }
 }
 
-const options = parseDemoArguments(process.argv.slice(2));
-if (options === "help") {
-  process.stdout.write(DEMO_HELP);
-} else if ("error" in options) {
-  process.stderr.write(`${options.error}\n\n${DEMO_HELP}`);
-  process.exitCode = 2;
-} else if (checkDatastoreBinaries(options.datastore) !== undefined) {
-  process.stderr.write(`${checkDatastoreBinaries(options.datastore)}\n`);
-  process.exitCode = 2;
-} else if (isInsideLab()) {
-  prepareLab();
+async function runDemo(options: DemoArguments, workDir: string, signal: AbortSignal): Promise<number> {
+  const { datastore, path } = options;
+  const watcher = new ManifestWatcher(path);
+  const startedMs = performance.now();
+  progress(`Reading ${options.isSample ? relative(process.cwd(), path) || path : path}`);
+  const url = consoleUrl();
+  const consoleDir = join(workDir, "console");
+  if (url !== undefined) await buildConsole(consoleDir);
+  const typhaEnv = url === undefined ? {} : { TYPHA_CONSOLEDIR: consoleDir };
+  const cluster = await DemoCluster.start({ path, workDir, datastore, typhaEnv, hasKernel: HAS_KERNEL });
+  const run = async (): Promise<number> => {
+    await startDemoRelay(() => cluster.controlPlane.adminAddress());
+    if (datastore !== "file") progress(`Started the ${datastore} datastore; loading the manifests`);
+    await load(cluster);
+    printAgents(await cluster.waitForSync());
+    if (HAS_KERNEL) progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+    const flows = await cluster.flows();
+    const isPassed = printResults(flows, options);
+    if (options.once) return isPassed ? 0 : 1;
+    if (url !== undefined) printConsoleLinks(url, flows);
+    return interact(cluster, watcher, flows, options, signal);
+  };
   try {
-    process.exitCode = await runDemo(options, labSignal());
+    return await Promise.race([run(), once(signal, "abort").then(() => (options.once ? 1 : 0))]);
   } catch (error) {
-    progress(`The demo failed: ${(error as Error).message}`);
-    process.exitCode = 1;
+    if (signal.aborted) return options.once ? 1 : 0;
+    throw error;
+  } finally {
+    await cluster.stop();
   }
-  // Exit explicitly, because sockets left open by a failed startup would keep the process alive.
-  process.exit();
-} else {
-  const stopRelay = options.once ? () => {} : await startHostRelay();
-  process.exitCode = await runInsideLab();
-  stopRelay();
 }
+
+/** Runs the demo in this process, which is either in the lab or on a machine without namespaces. */
+async function runHere(options: DemoArguments): Promise<number> {
+  if (HAS_KERNEL) prepareLab();
+  const workDir = mkdtempSync(join(HAS_KERNEL ? "/run" : tmpdir(), "bulrush-demo-"));
+  const controller = new AbortController();
+  for (const name of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(name, () => controller.abort());
+  try {
+    return await runDemo(options, workDir, HAS_KERNEL ? labSignal() : controller.signal);
+  } catch (error) {
+    progress(`The demo failed: ${messageOf(error)}`);
+    return 1;
+  } finally {
+    rmSync(workDir, { recursive: true, force: true });
+  }
+}
+
+async function main(args: readonly string[]): Promise<number> {
+  const options = parseDemoArguments(args);
+  if (options === "help") {
+    process.stdout.write(DEMO_HELP);
+    return 0;
+  }
+  if ("error" in options) {
+    progress(`${options.error}\n\n${DEMO_HELP}`);
+    return 2;
+  }
+  if (HAS_KERNEL) return runHere(options);
+  const namespaceProblem = labProblem();
+  const usageProblem =
+    namespaceProblem !== undefined && options.datastore !== "file"
+      ? `--datastore ${options.datastore} requires namespaces, which are not available (${namespaceProblem})`
+      : checkDatastoreBinaries(options.datastore);
+  if (usageProblem !== undefined) {
+    progress(usageProblem);
+    return 2;
+  }
+  const stopRelay = options.once ? () => {} : await startHostRelay();
+  try {
+    if (namespaceProblem === undefined) return await runInsideLab();
+    progress(`Namespaces are not available (${namespaceProblem}).`);
+    progress("Only the Typhas and the console will run. Without agents and pods, the verdicts are computed, not probed.");
+    return await runHere(options);
+  } finally {
+    stopRelay();
+  }
+}
+
+process.exitCode = await main(process.argv.slice(2));
+// Exit explicitly, because standard input and the sockets of a failed startup would keep the process alive.
+process.stdout.write("", () => process.exit());

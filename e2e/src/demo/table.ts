@@ -60,9 +60,10 @@ function headerCell(
   return i > 0 && columns.get(keys[i - 1] ?? "")?.pod === pod ? "" : pod;
 }
 
-/** Formats the flows for `-o json`. */
-export function flowsAsJson(flows: readonly ProbedFlow[]): string {
+/** Formats the flows for `-o json`. `probed` is false if the verdicts are computed. */
+export function flowsAsJson(flows: readonly ProbedFlow[], probed: boolean): string {
   return JSON.stringify({
+    probed,
     flows: flows.map(({ from, to, protocol, port, connects, explained }) => ({
       from: from.name,
       to: to.name,

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync } from "node:fs";
 import { Socket } from "node:net";
@@ -20,6 +20,13 @@ const CONTROL_PIPE_FD = 3;
 
 /** Options of unshare(1) for a PID namespace whose processes are all killed when its PID 1 exits. */
 export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-child=SIGKILL"];
+const LAB_NAMESPACES = ["--user", "--map-root-user", "--net", "--mount", ...PID_NAMESPACE];
+
+/** Returns the reason why this machine cannot create a lab, or undefined if it can. */
+export function labProblem(): string | undefined {
+  const { error, status, stderr } = spawnSync("unshare", [...LAB_NAMESPACES, "true"], { encoding: "utf8" });
+  return status === 0 ? undefined : (error?.message ?? stderr.trim());
+}
 
 /**
  * Runs a Node program in new user, network, mount and PID namespaces. The machine's network and mounts are unaffected,
@@ -28,8 +35,7 @@ export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-chil
  * `unshare` ignores signals while it waits, so use {@link stopLab} to stop the program.
  */
 function spawnInsideLab(args: readonly string[]): ChildProcess {
-  const namespaces = ["--user", "--map-root-user", "--net", "--mount", ...PID_NAMESPACE];
-  const child = spawn("unshare", [...namespaces, process.execPath, ...args], {
+  const child = spawn("unshare", [...LAB_NAMESPACES, process.execPath, ...args], {
     stdio: ["inherit", "inherit", "inherit", "pipe"],
     env: { ...process.env, [LAB_ENV_VARIABLE]: "1" },
   });

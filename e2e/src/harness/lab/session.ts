@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { must } from "@bulrush/base";
 import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
@@ -10,11 +11,15 @@ import { allFlows, type PodFlow } from "./matrix.ts";
 import { FABRIC_ADDRESS } from "./network.ts";
 import type { LabPlan } from "./plan.ts";
 
-/** A flow with its observed result (`connects`), and the result that `explain` predicts (`explained`) and why. */
-export interface ProbedFlow extends PodFlow {
-  readonly connects: boolean;
+/** A flow with the result that `explain` predicts, and why. */
+interface ExplainedFlow extends PodFlow {
   readonly explained: boolean;
   readonly reason: string;
+}
+
+/** A flow with its predicted and its observed result. */
+export interface ProbedFlow extends ExplainedFlow {
+  readonly connects: boolean;
 }
 
 export interface RefreshResult {
@@ -92,30 +97,31 @@ export class LabSession {
     return this.probeFlows(allFlows(this.plan.pods));
   }
 
-  async probeFlows(flows: readonly PodFlow[]): Promise<ProbedFlow[]> {
-    const verdicts = flows.map((flow) => this.evaluator.explainPodFlow(flow));
-    const results = await this.cluster.prober.run(
-      flows.map((flow, i) => {
-        const from = this.cluster.network.pod(flow.from.name);
-        if (from === undefined) throw new Error(`The lab has no pod ${flow.from.name}`);
-        const expect = verdicts[i]?.verdict === "allow";
-        return { from: from.namespace, to: flow.address, protocol: flow.protocol, port: flow.port, expect };
-      }),
-    );
-    return flows.map((flow, i) => {
-      const verdict = verdicts[i];
-      const side = verdict?.egress?.verdict === "deny" ? verdict.egress : (verdict?.ingress ?? verdict?.egress);
-      return {
-        ...flow,
-        connects: results[i] === true,
-        explained: verdict?.verdict === "allow",
-        reason: side?.why ?? "",
-      };
-    });
+  probeFlows(flows: readonly PodFlow[]): Promise<ProbedFlow[]> {
+    return probeFlows(this.cluster, explainFlows(this.evaluator, flows));
   }
 
   async stop(): Promise<void> {
     await this.#observer?.stop();
     await this.cluster.stop();
   }
+}
+
+export function explainFlows(evaluator: FlowEvaluator, flows: readonly PodFlow[]): ExplainedFlow[] {
+  return flows.map((flow) => {
+    const { egress, ingress, verdict } = evaluator.explainPodFlow(flow);
+    const side = egress?.verdict === "deny" ? egress : (ingress ?? egress);
+    return { ...flow, explained: verdict === "allow", reason: side?.why ?? "" };
+  });
+}
+
+/** Probes the flows with real packets. Throws if the lab lacks a flow's source pod. */
+export async function probeFlows({ network, prober }: LabCluster, flows: readonly ExplainedFlow[]): Promise<ProbedFlow[]> {
+  const results = await prober.run(
+    flows.map(({ address, explained, from, port, protocol }) => {
+      const { namespace } = must(network.pod(from.name), `the pod ${from.name}`);
+      return { from: namespace, to: address, protocol, port, expect: explained };
+    }),
+  );
+  return flows.map((flow, i) => ({ ...flow, connects: results[i] === true }));
 }

@@ -19,6 +19,8 @@ export interface SyncObserverOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: TlsFiles;
+  /** The name in Typha's list of clients. */
+  readonly name?: string;
 }
 
 /** Removes the EndpointSlices of the Services that no rule names. Independent of Typha's own filter. */
@@ -58,7 +60,7 @@ export class SyncObserver {
   constructor(options: SyncObserverOptions) {
     const tls = must(tlsFromParameters(clientTlsParameters(options.tls)), "TLS");
     const servers = [{ host: options.host, port: options.port }];
-    const client = { servers, tls, hostname: "lab-follower", backoffInitialMs: 50, backoffMaxMs: 250 };
+    const client = { servers, tls, hostname: options.name ?? "lab-follower", backoffInitialMs: 50, backoffMaxMs: 250 };
     this.#client = startTestClient(client, {
       onUpdates: (updates) => {
         for (const { path, value } of updates) {
