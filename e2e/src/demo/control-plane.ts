@@ -117,7 +117,7 @@ export class ControlPlane {
       env: {
         ...env,
         ...typhaTlsEnv(tls.server),
-        HOSTNAME: name,
+        TYPHA_REPLICANAME: name,
         TYPHA_SERVERHOST: HOST,
         TYPHA_SERVERPORT: String(syncPort),
         TYPHA_ADMINPORT: String(adminPort),

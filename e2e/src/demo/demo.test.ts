@@ -66,7 +66,10 @@ test("demo accepts a single file and reports skipped pods and invalid manifests"
   assert.equal(status, 0, stderr);
   const names = lastFlows(stdout).map(({ from, to, verdict }) => `${from} ${to} ${verdict}`);
   const pods = ["default/one", "default/two", "default/waiting"];
-  assert.deepEqual(names.sort(), pods.flatMap((from) => pods.flatMap((to) => (from === to ? [] : `${from} ${to} allow`))));
+  assert.deepEqual(
+    names.sort(),
+    pods.flatMap((from) => pods.flatMap((to) => (from === to ? [] : `${from} ${to} allow`))),
+  );
   assert.match(stderr, /Skipping default\/done/);
   assert.match(stderr, /Skipping default\/twin: its address 10\.65\.9\.1 is already used by default\/one/);
   assert.match(stderr, /Nonsense/);
@@ -81,7 +84,10 @@ test("demo probes Deployments, and fails if the manifests have nothing to test",
   assert.match(empty.stderr, /Nothing to test/);
   for (const app of ["web", "db"]) {
     const containers = [{ name: app, image: app, ports: [{ containerPort: 80 }] }];
-    const spec = { selector: { matchLabels: { app } }, template: { metadata: { labels: { app } }, spec: { containers } } };
+    const spec = {
+      selector: { matchLabels: { app } },
+      template: { metadata: { labels: { app } }, spec: { containers } },
+    };
     const deployment = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: app, namespace: "shop" }, spec };
     writeFileSync(join(directory, `${app}.json`), JSON.stringify(deployment));
   }
@@ -99,7 +105,10 @@ test("demo without namespaces runs the Typhas and says that the verdicts are com
   const args = ["--user", "--map-root-user", "--net", "sh", "-c", script, "sh", ...demo];
   const { status, stdout, stderr } = spawnSync("unshare", args, { encoding: "utf8", timeout: 120_000 });
   assert.equal(status, 0, stderr);
-  assert.match(stderr, /Namespaces are not available[\s\S]*typha-2 serves no agent[\s\S]*40 flows computed, not probed/);
+  assert.match(
+    stderr,
+    /Namespaces are not available[\s\S]*typha-2 serves no agent[\s\S]*40 flows computed, not probed/,
+  );
   assert.partialDeepStrictEqual(JSON.parse(stdout), { probed: false });
   checkSample(lastFlows(stdout));
 });

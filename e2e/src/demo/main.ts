@@ -106,10 +106,17 @@ async function toggleTypha(cluster: DemoCluster, line: string): Promise<void> {
 }
 
 /** Handles manifest edits and typed commands, one at a time, until `signal` aborts. */
-async function interact(cluster: DemoCluster, watcher: ManifestWatcher, first: readonly ProbedFlow[], options: DemoArguments, signal: AbortSignal): Promise<never> {
+async function interact(
+  cluster: DemoCluster,
+  watcher: ManifestWatcher,
+  first: readonly ProbedFlow[],
+  options: DemoArguments,
+  signal: AbortSignal,
+): Promise<never> {
   const lines = createInterface({ input: process.stdin, terminal: false })[Symbol.asyncIterator]();
   // Without a terminal, the input ends at once and only edits remain.
-  const nextLine = (): Promise<string> => lines.next().then(({ done, value }) => (done ? new Promise<never>(() => {}) : value));
+  const nextLine = (): Promise<string> =>
+    lines.next().then(({ done, value }) => (done ? new Promise<never>(() => {}) : value));
   let line = nextLine();
   let change = watcher.nextChange(signal);
   let flows = first;
@@ -205,7 +212,9 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     if (namespaceProblem === undefined) return await runInsideLab();
     progress(`Namespaces are not available (${namespaceProblem}).`);
-    progress("Only the Typhas and the console will run. Without agents and pods, the verdicts are computed, not probed.");
+    progress(
+      "Only the Typhas and the console will run. Without agents and pods, the verdicts are computed, not probed.",
+    );
     return await runHere(options);
   } finally {
     stopRelay();

@@ -116,7 +116,10 @@ export function explainFlows(evaluator: FlowEvaluator, flows: readonly PodFlow[]
 }
 
 /** Probes the flows with real packets. Throws if the lab lacks a flow's source pod. */
-export async function probeFlows({ network, prober }: LabCluster, flows: readonly ExplainedFlow[]): Promise<ProbedFlow[]> {
+export async function probeFlows(
+  { network, prober }: LabCluster,
+  flows: readonly ExplainedFlow[],
+): Promise<ProbedFlow[]> {
   const results = await prober.run(
     flows.map(({ address, explained, from, port, protocol }) => {
       const { namespace } = must(network.pod(from.name), `the pod ${from.name}`);

@@ -116,6 +116,10 @@ export const TYPHA_TABLE = {
     default: "kubernetes.io/os != 'windows'",
     doc: "Calico selector for the Nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent.",
   },
+  ReplicaName: {
+    type: text(),
+    doc: "Name of this replica in the fleet views and the agents' logs. Defaults to the host name.",
+  },
   Peers: {
     type: listOf(authority({ ipv6: true })),
     doc: "Sync addresses of the replicas that the fleet views cover. May include this replica. Defaults to the endpoints of Typha's Service in a cluster, and otherwise to this replica alone.",

@@ -125,7 +125,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     openKubernetes: async () => openTransport(servicesConfig(options.env, datastore), clock),
     isInCluster:
       datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in options.env),
-    serverName: hostname(),
+    serverName: config.ReplicaName || hostname(),
     onInSync: tuneForSteadyState,
   });
   shutdown.onStop("typha", () => typha.stop());
