@@ -125,7 +125,7 @@ export class ControlPlane {
         TYPHA_SHUTDOWNTIMEOUTSECS: "5",
       },
     });
-    const observer = new SyncObserver({ host: HOST, port: syncPort, tls: tls.client, name: `${name}-observer` });
+    const observer = new SyncObserver({ host: HOST, port: syncPort, tls: tls.client, name: `demo/${name}` });
     replica.running = { program, observer };
   }
 

@@ -15,7 +15,7 @@ export interface SyncTls {
 }
 
 export function issueSyncTls(authorityName?: string): SyncTls {
-  const authority = new CertificateAuthority(authorityName);
+  const authority = new CertificateAuthority(authorityName, 365);
   const server = authority.issue({ commonName: SERVER_NAME });
   return { authority, server, client: authority.issue({ commonName: CLIENT_NAME }) };
 }

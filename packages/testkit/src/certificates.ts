@@ -32,15 +32,18 @@ export class CertificateAuthority {
   readonly directory: string = tempDirectory();
   readonly caFile: string = join(this.directory, "ca.pem");
   readonly ca: Buffer;
+  readonly #days: number;
   #serial = 0;
 
-  constructor(name = "Bulrush test CA") {
+  /** @param days The lifetime of the certificates that it issues. Its own certificate lasts one day longer. */
+  constructor(name = "Bulrush test CA", days = 1) {
+    this.#days = days;
     this.#openssl(
       "req",
       "-x509",
       ...NEW_KEY,
       "-days",
-      "2",
+      String(days + 1),
       "-subj",
       `/CN=${name}`,
       "-keyout",
@@ -64,7 +67,16 @@ export class CertificateAuthority {
     const extensions = ["basicConstraints=CA:FALSE", "extendedKeyUsage=serverAuth,clientAuth"];
     if (names.length > 0) extensions.push(`subjectAltName=${names.join(",")}`);
     writeFileSync(join(this.directory, "extensions"), extensions.join("\n"));
-    const issuer = ["-CA", "ca.pem", "-CAkey", "ca.key", "-set_serial", serial, "-days", isExpired ? "-1" : "1"];
+    const issuer = [
+      "-CA",
+      "ca.pem",
+      "-CAkey",
+      "ca.key",
+      "-set_serial",
+      serial,
+      "-days",
+      isExpired ? "-1" : String(this.#days),
+    ];
     this.#openssl("x509", "-req", "-in", "request", ...issuer, "-extfile", "extensions", "-out", certFile);
 
     const { ca, caFile } = this;

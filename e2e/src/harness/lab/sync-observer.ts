@@ -19,7 +19,7 @@ export interface SyncObserverOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: TlsFiles;
-  /** The name in Typha's list of clients. */
+  /** The name in Typha's list of clients. A name with a slash does not count as an agent. */
   readonly name?: string;
 }
 
