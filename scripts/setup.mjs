@@ -24,7 +24,11 @@ const PROGRAMS = {
   sysctl: "procps",
   unshare: "util-linux",
 };
-const E2E_PROGRAMS = { ...PROGRAMS, chromium: "chromium", "/usr/share/bash-completion/bash_completion": "bash-completion" };
+const E2E_PROGRAMS = {
+  ...PROGRAMS,
+  chromium: "chromium",
+  "/usr/share/bash-completion/bash_completion": "bash-completion",
+};
 const VM_PROGRAMS = {
   ...PROGRAMS,
   depmod: "kmod",

@@ -12,7 +12,9 @@ import { execa } from "execa";
 import { installPackedCtl } from "../../harness/bundle.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 
-test("bulrushctl console signs a browser in without putting the key in its arguments", { skip: skipWithoutBrowser() }, async (t) => {
+test("bulrushctl console signs a browser in without putting the key in its arguments", {
+  skip: skipWithoutBrowser(),
+}, async (t) => {
   const [site, directory, bin] = [tempDirectory(), tempDirectory(), tempDirectory()];
   await buildConsole(site);
   const open = () => openDatastore({ type: "file", directory }, { clock: systemClock({ keepAlive: true }) });
@@ -30,10 +32,15 @@ test("bulrushctl console signs a browser in without putting the key in its argum
   const page = await launchPage();
   t.after(() => page.browser().close());
   await page.goto(url);
-  await waitFor("the overview", async () => assert.match(String(await page.evaluate("document.body.innerText")), /typha-1/));
+  await waitFor("the overview", async () =>
+    assert.match(String(await page.evaluate("document.body.innerText")), /typha-1/),
+  );
   command.kill("SIGINT");
   const { exitCode, stdout } = await command;
   assert.equal(exitCode, 0);
   const key = new URL(stdout).hash.slice(1);
-  assert.deepEqual([url.includes(key), page.url().includes(key), existsSync(fileURLToPath(url))], [false, false, false]);
+  assert.deepEqual(
+    [url.includes(key), page.url().includes(key), existsSync(fileURLToPath(url))],
+    [false, false, false],
+  );
 });

@@ -15,7 +15,13 @@ before(async () => {
 /** Runs a program in the directory of the test manifests, with only Node.js and bulrushctl added to the PATH. */
 function run(program: string, args: readonly string[], input = "") {
   const env = { PATH: [dirname(executable), dirname(process.execPath), "/usr/bin", "/bin"].join(delimiter) };
-  return execa(program, args, { cwd: join(REPOSITORY, "packages/ctl/testdata"), env, extendEnv: false, input, reject: false });
+  return execa(program, args, {
+    cwd: join(REPOSITORY, "packages/ctl/testdata"),
+    env,
+    extendEnv: false,
+    input,
+    reject: false,
+  });
 }
 
 test("the installation contains no native code", () => {
@@ -62,10 +68,16 @@ const completions: readonly [typed: string, completed: string][] = [
   ["validate -f shop/pol", "validate -f shop/policy.yaml"],
 ];
 
-test("Bash completes commands, options, formats and files", { skip: !existsSync(BASH_COMPLETION) && "bash-completion is not installed" }, async () => {
+test("Bash completes commands, options, formats and files", {
+  skip: !existsSync(BASH_COMPLETION) && "bash-completion is not installed",
+}, async () => {
   const setup = `source ${BASH_COMPLETION}; source <(bulrushctl completion bash)\n`;
   // After Tab, Ctrl-A moves to the start of the line, so that the line is printed instead of run.
   const keys = completions.map(([typed]) => `bulrushctl ${typed}\t\x01echo \n`).join("");
   const { stdout, stderr } = await run("bash", ["--norc", "-i"], setup + keys);
-  assert.deepEqual(stdout.split("\n"), completions.map(([, completed]) => `bulrushctl ${completed}`), stderr);
+  assert.deepEqual(
+    stdout.split("\n"),
+    completions.map(([, completed]) => `bulrushctl ${completed}`),
+    stderr,
+  );
 });

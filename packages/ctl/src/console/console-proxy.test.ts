@@ -14,12 +14,20 @@ test("the console proxy serves the API only with the session key and a loopback 
   const { hash, hostname, port } = new URL(signInUrl);
   const authorization = `Bearer ${hash.slice(1)}`;
   const statusOf = async (path: string, headers: Record<string, string>): Promise<number | undefined> => {
-    const [response] = (await once(get({ hostname, port, path, headers, agent: false }), "response")) as [IncomingMessage];
+    const [response] = (await once(get({ hostname, port, path, headers, agent: false }), "response")) as [
+      IncomingMessage,
+    ];
     return response.resume().statusCode;
   };
   assert.equal(hostname, "127.0.0.1");
   assert.equal(await statusOf("/api/v1/status", { authorization }), 200);
   assert.equal(await statusOf("/api/v1/status", { authorization, host: "attacker.example" }), 403);
-  const spellings = ["/api/v1/status", "/%61pi/v1/status", "/x/../api/v1/status", "/api/v1/status?a.js", "/api/v1/snapshot/a.js"];
+  const spellings = [
+    "/api/v1/status",
+    "/%61pi/v1/status",
+    "/x/../api/v1/status",
+    "/api/v1/status?a.js",
+    "/api/v1/snapshot/a.js",
+  ];
   for (const path of spellings) assert.equal(await statusOf(path, { authorization: "Bearer guess" }), 401, path);
 });

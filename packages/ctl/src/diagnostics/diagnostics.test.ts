@@ -23,7 +23,8 @@ test("diagnostics writes a private archive without secrets, and records a Typha 
   assert.match(err, /^\[1\/8\] status\.json$/m);
   assert.equal(statSync(file).mode & 0o777, 0o600);
 
-  const read = (pattern: string): string => execFileSync("tar", ["-xzOf", file, "--wildcards", pattern], { encoding: "utf8" });
+  const read = (pattern: string): string =>
+    execFileSync("tar", ["-xzOf", file, "--wildcards", pattern], { encoding: "utf8" });
   assert.match(read("*/status.json"), /"name": "typha-1"/);
   assert.match(read("*/settings.json"), /"vxlanPort": 8472/);
   assert.match(read("*/summary.json"), /ECONNREFUSED/);

@@ -26,7 +26,8 @@ test("status is healthy until an agent stops and a policy is rejected, and then 
 test("status shows a few problems of each kind, and all of them in the other formats", async (t) => {
   const names = Array.from({ length: 8 }, (_, i) => `node-${i}`);
   const typha = await runTypha(t, Object.fromEntries(names.map((name) => [`${name}.json`, manifest("Node", name)])));
-  const status = async (...args: string[]): Promise<string> => (await runCli([...args, "status", "--admin", typha.admin])).out;
+  const status = async (...args: string[]): Promise<string> =>
+    (await runCli([...args, "status", "--admin", typha.admin])).out;
   await waitFor("the nodes", async () => assert.match(await status(), /and 5 more/));
   assert.equal((await status("-o", "wide")).match(/AgentMissing/g)?.length, names.length);
   assert.equal((JSON.parse(await status("-ojson")) as FleetView).agents.missing, names.length);
