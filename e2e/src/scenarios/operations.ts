@@ -19,6 +19,8 @@ const DIRECTORY = "/run/operations";
 /** Bounds of the connection limit that the scenario configures. */
 const LOWER_LIMIT = 4;
 const UPPER_LIMIT = 10;
+/** Raises the computed limit to the upper limit, the only one at which Typha rejects clients. */
+const CONNECTIONS_PER_NODE = 4;
 const OBSERVE_MS = { quick: 1000, full: 30_000 } as const;
 
 /**
@@ -88,6 +90,7 @@ class Operator {
         ...TYPHA_ENV,
         TYPHA_MAXCONNECTIONSLOWERLIMIT: String(LOWER_LIMIT),
         TYPHA_MAXCONNECTIONSUPPERLIMIT: String(UPPER_LIMIT),
+        TYPHA_CONNECTIONSPERNODE: String(CONNECTIONS_PER_NODE),
       });
     });
     this.#options.progress("drained each Typha without losing updates or changing a ruleset");
@@ -113,7 +116,7 @@ class Operator {
    * the web console's API predicts the same limit.
    */
   async #forecast(): Promise<number> {
-    const flags = ["--lower", LOWER_LIMIT, "--upper", UPPER_LIMIT].map(String);
+    const flags = ["--lower", LOWER_LIMIT, "--upper", UPPER_LIMIT, "--syncer-types", CONNECTIONS_PER_NODE].map(String);
     let limit = 0;
     // Retry, because the command fails until Typha has read the replica and node counts from the API server.
     await this.#fixture.until("every Typha has discovered the replica and node counts", async () => {
@@ -122,7 +125,7 @@ class Operator {
       return code === 0 ? undefined : err;
     });
     const { typhas } = this.#fixture;
-    const query = `nodes=${NODES.length}&typhas=${typhas.length}&lower=${LOWER_LIMIT}&upper=${UPPER_LIMIT}`;
+    const query = `nodes=${NODES.length}&typhas=${typhas.length}&lower=${LOWER_LIMIT}&upper=${UPPER_LIMIT}&syncerTypes=${CONNECTIONS_PER_NODE}`;
     const response = await this.#fixture.queryTypha(must(typhas[0], "a Typha"), `/api/v1/forecast?${query}`);
     const consoleLimit = (response as { readonly limit: number }).limit;
     if (consoleLimit !== limit)

@@ -155,7 +155,10 @@ export class LimitsFixture {
   async waitForDiscovery(): Promise<void> {
     await this.advanceUntil(`${this.typhas} Typhas and ${this.#nodes} nodes are discovered`, async () => {
       const statuses = await this.statuses();
-      return statuses.every(({ balance }) => balance?.typhas === this.typhas && balance.nodes === this.#nodes);
+      return statuses.every(
+        ({ balance }) =>
+          balance?.typhas === this.typhas && balance.nodes === this.#nodes && balance.settings.syncerTypes === 1,
+      );
     });
   }
 

@@ -14,17 +14,18 @@ interface Step {
   readonly nodes: number;
 }
 
+// Each client stands for one node, so no step has fewer nodes than clients.
 const FULL_STEPS: readonly Step[] = [
-  { action: "join", nodes: 50 },
+  { action: "join", nodes: 300 },
   { action: "nodes", nodes: 1000 },
   { action: "join", nodes: 1000 },
   { action: "leave", nodes: 1000 },
-  { action: "nodes", nodes: 50 },
+  { action: "nodes", nodes: 300 },
 ];
 const QUICK_STEPS: readonly Step[] = [
-  { action: "join", nodes: 20 },
-  { action: "nodes", nodes: 60 },
-  { action: "leave", nodes: 60 },
+  { action: "join", nodes: 60 },
+  { action: "nodes", nodes: 180 },
+  { action: "leave", nodes: 180 },
 ];
 
 async function run({ quick, progress }: ScenarioOptions): Promise<ScenarioFigures> {

@@ -46,7 +46,7 @@ interface DataplaneInstance {
  *
  * Replay needs a second copy of the desired state in memory; its strings are shared with the graph.
  *
- * Invariants: `#state` holds the messages sent to `#active`. Apart from logs, only the events of `#active` and a fatal
+ * Invariants: `#state` holds the messages sent to `#active`. Apart from logs and flows, only the events of `#active` and a fatal
  * error of `#replacement` are forwarded. All other instances are stopped. `#endpointStatuses` holds the endpoint
  * statuses that were forwarded and not yet removed.
  */
@@ -265,8 +265,9 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   #eventsOf(id: number): DataplaneEvents {
-    const { onApplied, onFatal, onLog, onStatus } = this.#events;
+    const { onApplied, onFatal, onFlows, onLog, onStatus } = this.#events;
     return {
+      onFlows: (batch) => onFlows?.(batch),
       onStatus: (status) => {
         if (id !== this.#active.id) return;
         this.#status = status;
