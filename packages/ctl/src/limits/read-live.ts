@@ -27,7 +27,9 @@ export async function readLiveInputs(admin: AdminClient): Promise<LiveInputs> {
   if (status === undefined)
     throw inputError("Cannot read the limits: no Typha is ready. Set --nodes and --typhas to plan without a cluster");
   const { balance } = status;
-  const { typhas, nodes } = balance ?? { typhas: ready.length, nodes: fleet.agents.expected };
+  // A new replica first counts before it is in sync, and counts again only after its poll interval.
+  const hasCounted = balance !== null && (balance.nodes !== null || balance.typhas === null);
+  const { typhas, nodes } = hasCounted ? balance : { typhas: ready.length, nodes: fleet.agents.expected };
   if (typhas === null || nodes === null)
     throw inputError(
       `Typha ${status.name} cannot count Typhas and nodes: ${balance?.problem ?? "the node list is not in sync yet"}`,
