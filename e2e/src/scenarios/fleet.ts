@@ -76,14 +76,14 @@ async function install({ cluster }: Operator): Promise<void> {
     image: { repository: REGISTRY },
     typha: {
       replicas: 1,
+      connectionLimit: { lower: 1 },
       // Only the limit may move a connection.
       extraEnv: env({
-        TYPHA_MAXCONNECTIONSLOWERLIMIT: 1,
         TYPHA_CONNECTIONREBALANCEBELOWLIMIT: false,
         ETCD_PASSWORD: PLANTED_PASSWORD,
       }),
     },
-    agent: { extraEnv: env({ FELIX_FLOWLOGSLOCALREPORTER: "Enabled" }) },
+    agent: { flowLogs: true },
   });
   const chart = join(REPOSITORY, "deploy/helm/bulrush");
   await cluster.controlPlane.run([

@@ -155,6 +155,11 @@ describe("endpoints", () => {
     await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(report) });
     const named = await runCli(["endpoints", "shop/db", "--socket", SOCKET, "-o", "json"]);
     assert.deepEqual(JSON.parse(named.out), { ...report, endpoints: [pod] });
+    for (const args of [["db"], []])
+      assert.equal(
+        (await runCli(["endpoints", ...args, "-n", "shop", "--socket", SOCKET, "-o", "json"])).out,
+        named.out,
+      );
     const none = await runCli(["endpoints", "shop/web", "--socket", SOCKET]);
     assert.deepEqual([none.code, none.out], [1, ""]);
     assert.match(none.err, /no endpoint "shop\/web" \(agent is in-sync: all is written\)/);

@@ -10,13 +10,23 @@ import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 const FORMATS = ["text", "json", "yaml"] as const;
 
 export const endpoints: Command = {
-  usage: ["endpoints [NAME...] [--node NAME | --socket PATH] [-o FORMAT]"],
+  usage: ["endpoints [NAME...] [-n NAMESPACE] [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "List the local agent's pods and host endpoints with their interface, addresses, status and policies in evaluation order. A pod is down if its interface is missing, down or not yet configured. A host endpoint is down if its interface is down, and in error if it matches no interface. The first line shows the dataplane state: in-sync when the kernel is up to date, or retrying after a failed write.",
     "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected.",
     "This command shows the state that the node has received; `explain --live` uses the datastore instead. NAME is namespace/pod or the name of a host endpoint. Exits with 1 if the node has no such endpoint.",
   ],
-  options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
+  options: [
+    {
+      name: "namespace",
+      short: "n",
+      value: "NAMESPACE",
+      doc: "List only this namespace's pods. NAME can then be a pod's name alone.",
+    },
+    { name: "all-namespaces", short: "A", doc: "List all endpoints. This is the default." },
+    SOCKET_OPTION,
+    outputOption(FORMATS, "text"),
+  ],
   examples: [
     { description: "Show the policies that apply to a pod", command: "bulrushctl endpoints shop/web" },
     {
@@ -31,11 +41,14 @@ export const endpoints: Command = {
 async function runEndpoints(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const report = await queryAgent<HostReport>(args, "/api/v1/endpoints");
-  const { positionals } = args;
+  const prefix = args.has("namespace") && !args.has("all-namespaces") ? `${args.get("namespace")}/` : "";
+  const positionals = args.positionals.map((name) => (name.startsWith(prefix) ? name : prefix + name));
   for (const name of positionals)
     if (!report.endpoints.some((endpoint) => endpoint.name === name))
       throw inputError(`The local agent has no endpoint "${name}" (agent is ${report.phase}: ${report.reason})`);
-  const shown = report.endpoints.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
+  const shown = report.endpoints.filter(({ name }) =>
+    positionals.length === 0 ? name.startsWith(prefix) : positionals.includes(name),
+  );
   if (format !== "text") await printValue(io.out, format, { ...report, endpoints: shown });
   else {
     await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);

@@ -1,8 +1,9 @@
-import { messageOf, printable } from "@bulrush/base";
+import { messageOf, printable, systemClock } from "@bulrush/base";
 import type { FleetProblem, FleetView } from "@bulrush/proto/admin";
 import type { V1Pod } from "@kubernetes/client-node";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
 import { AGENT_PODS, type Installation, listPods } from "../cluster/installation.ts";
 import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
 import { usageError } from "../errors.ts";
@@ -40,8 +41,9 @@ export type FleetStatus = FleetView | Pick<FleetView, "healthy" | "problems" | "
 async function runStatus(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
-  const typhas = await findTyphas(args, io);
-  const fleet = await readStatus(typhas, args, io);
+  const clock = systemClock({ keepAlive: false });
+  const typhas = await withProgress(io.err, clock, () => "Looking for Typha", findTyphas(args, io));
+  const fleet = await withProgress(io.err, clock, () => "Waiting for Typha", readStatus(typhas, args, io));
   if (format === "json" || format === "yaml") await printValue(io.out, format, fleet);
   else {
     const health = fleet.healthy ? io.out.style("green", "healthy") : io.out.style("red", "unhealthy");

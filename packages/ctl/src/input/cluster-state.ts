@@ -5,6 +5,7 @@ import type { Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
 import { inputError, usageError } from "../errors.ts";
 import { affectsEnforcement, reportProblems } from "./manifests.ts";
 import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints } from "./repository.ts";
@@ -65,13 +66,15 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
       },
     },
   });
+  const reasons = (): string[] =>
+    syncer.report().flatMap(({ kind, reason }) => (reason === undefined ? [] : [`${kind}: ${reason}`]));
+  const describe = (): string => `Reading the datastore: ${updatesByPath.size} keys so far. ${reasons()[0] ?? ""}`;
   const cancel = clock.after(TIMEOUT_MS, () => {
-    const reasons = syncer.report().flatMap(({ kind, reason }) => (reason === undefined ? [] : [`${kind}: ${reason}`]));
-    inSync.reject(inputError(`Timed out reading the datastore after ${TIMEOUT_MS / 1000} s. ${reasons.join("; ")}`));
+    inSync.reject(inputError(`Timed out reading the datastore after ${TIMEOUT_MS / 1000} s. ${reasons().join("; ")}`));
   });
   try {
     syncer.start();
-    await inSync.promise;
+    await withProgress(io.err, clock, describe, inSync.promise);
     await reportProblems(syncer.problems().filter(affectsEnforcement), io);
     return { updates: [...updatesByPath.values()], resources: [], problems: [] };
   } finally {

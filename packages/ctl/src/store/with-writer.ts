@@ -6,6 +6,7 @@ import {
   openDatastoreWriter,
 } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
 
 /** Default timeout for all datastore operations of one command. */
 const TIMEOUT_MS = 600_000;
@@ -15,7 +16,8 @@ export function withWriter<T>(
   io: CommandIo,
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return withWriterOf(datastoreConfigFromEnvironment(io.env), work);
+  const result = withWriterOf(datastoreConfigFromEnvironment(io.env), work);
+  return withProgress(io.err, systemClock({ keepAlive: false }), () => "Waiting for the datastore", result);
 }
 
 /** Opens the given datastore, runs `work`, and closes it. The signal aborts after `timeoutMs` (default ten minutes). */

@@ -50,6 +50,7 @@ export const tlsCheck: Command = {
         "bulrushctl tls-check --ca-file ca.pem --cert-file felix.pem --key-file felix.key --cn typha-server --server-ca-file ca.pem --server-cert-file typha.pem --server-key-file typha.key --client-cn typha-client",
     },
   ],
+  nodeArguments: [],
   run: runTlsCheck,
 };
 
