@@ -30,4 +30,4 @@ export {
 } from "./classes/traffic-set.ts";
 export { CONNECTIVITY_LIMITS, computeConnectivity } from "./connectivity/compute-connectivity.ts";
 export type { Connection, Connectivity, ConnectivityOptions, Peer } from "./connectivity/connectivity.ts";
-export { networkPeers } from "./connectivity/peers.ts";
+export { networkPeer, networkPeers } from "./connectivity/peers.ts";

@@ -1,6 +1,8 @@
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { positiveInteger } from "../cli/positive-integer.ts";
 import { type Comparison, compareStates } from "../diff/compare.ts";
+import { comparisonMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
@@ -13,7 +15,7 @@ import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
+const FORMATS = ["text", "json", "yaml", "markdown"] as const;
 const DEFAULT_MAX_FLOWS = 1_000_000;
 
 export const diff: Command = {
@@ -45,6 +47,10 @@ export const diff: Command = {
     { description: "Preview the deletion of a policy", command: "bulrushctl diff --live --delete old-policy.yaml" },
     { description: "Preview enforcing the staged policies", command: "bulrushctl diff --live --enforce-staged" },
     { description: "Compare two branches in CI", command: "bulrushctl diff --against main/cluster --prune -f cluster" },
+    {
+      description: "Write a pull-request comment",
+      command: "bulrushctl diff --against main/cluster --prune -f cluster -o markdown > comment.md",
+    },
   ],
   failureCode: 2,
   run: runDiff,
@@ -52,7 +58,7 @@ export const diff: Command = {
 
 async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const maxFlows = parseMaxFlows(args);
+  const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
   const { before, after: applied } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
@@ -63,6 +69,7 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   ];
   const comparison: Comparison = { ...result, incomplete };
   if (format === "text") await io.out.write(comparisonText(comparison, io.out));
+  else if (format === "markdown") await io.out.write(comparisonMarkdown(comparison));
   else await printValue(io.out, format, comparison);
   if (comparison.changes.length > 0) return 1;
   return comparison.incomplete.length > 0 ? 2 : 0;
@@ -84,12 +91,4 @@ async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: Co
   ];
   const change = enforceStaged(staged);
   return { ...cluster, updates: applyChange(cluster.updates, change) };
-}
-
-function parseMaxFlows(args: Arguments): number {
-  const text = args.get("max-flows") ?? String(DEFAULT_MAX_FLOWS);
-  const number = Number(text);
-  if (!/^\d+$/.test(text) || number < 1 || !Number.isSafeInteger(number))
-    throw usageError(`Invalid --max-flows "${text}": expected a positive integer`);
-  return number;
 }

@@ -65,6 +65,11 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("./diff.ts")).diff,
     },
     {
+      name: "connectivity",
+      summary: "Show who may reach whom on which ports",
+      load: async () => (await import("../connectivity/connectivity.ts")).connectivity,
+    },
+    {
       name: "rules",
       summary: "Map rule numbers to their source in manifests",
       load: async () => (await import("./rules.ts")).rules,

@@ -94,8 +94,9 @@ test("test -o junit reports failures and escapes test names", async () => {
 `;
   const { code, out } = await run(tests, "-o", "junit");
   assert.equal(code, 1);
-  assert.match(out, /^<\?xml version="1\.0" encoding="UTF-8"\?>\n<testsuites tests="2" failures="1">/);
-  assert.match(out, /<testcase name="a &lt;b&gt; &amp; &quot;c&quot; \?" classname="[^"]+" file="[^"]+" line="2">/);
+  assert.match(out, /^<\?xml version="1\.0" encoding="UTF-8"\?>\n<testsuites tests="2" failures="1" errors="0">/);
+  assert.match(out, /<testcase name="a &lt;b&gt; &amp; &quot;c&quot; \?" classname="[^"]+">/);
+  assert.match(out, /^at .+:2<\/failure>$/m);
   assert.match(out, /<failure message="1 flow not as expected">shop\/web -&gt; shop\/db {2}TCP 5432\n/);
   assert.match(out, /<testcase name="fine" [^>]*\/>/);
 });

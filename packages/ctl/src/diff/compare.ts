@@ -12,7 +12,7 @@ import {
 } from "@bulrush/explain";
 import { decidedBy } from "../flow/print-verdict.ts";
 import { analyzeImpact } from "./change-impact.ts";
-import { comparedClasses, type EndpointClass } from "./compared-classes.ts";
+import { comparedClasses, type EndpointClass, type Member } from "./compared-classes.ts";
 import { type CandidateFlow, countFlows, flowsOf } from "./flows.ts";
 
 /** A change in the verdict or deciding rule on one side of a flow. */
@@ -68,7 +68,7 @@ export interface Comparison {
   readonly endpointClasses: number;
   readonly trafficClasses: number;
   /** For each class that `changes` names, the workloads that own its pods, or its address ranges. */
-  readonly members: Readonly<Record<string, readonly string[]>>;
+  readonly members: Readonly<Record<string, readonly Member[]>>;
   /** Names of the endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
   readonly added: readonly string[];
   readonly removed: readonly string[];

@@ -9,6 +9,7 @@ import {
   type ExternalClass,
   type FlowEnd,
   networkPeers,
+  type Peer,
   type PolicyChain,
 } from "@bulrush/explain";
 import { formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
@@ -20,13 +21,16 @@ export interface ComparedEnd {
   readonly ends: readonly [before: FlowEnd | undefined, after: FlowEnd | undefined];
 }
 
+/** A workload, a host endpoint, or an address range, which has `cidr`. */
+export type Member = Pick<Peer, "id" | "cidr" | "except">;
+
 /** A group of flow sources or destinations that every rule treats alike, named after the member that represents it. */
 export interface EndpointClass extends ComparedEnd {
   /** A second member, used to evaluate flows within the class. */
   readonly other?: ComparedEnd;
   readonly count: number;
   /** The workloads that own the pods of the class, or its address ranges. */
-  readonly members: readonly string[];
+  readonly members: readonly Member[];
   readonly families: readonly (4 | 6)[];
   /** The directions in which the endpoints' verdicts may differ between the two states. */
   readonly affectedDirections: readonly Direction[];
@@ -70,7 +74,7 @@ function endpointClass(pair: ExplainerPair, members: readonly EndpointVersions[]
     ...comparedEnd(pair, first),
     ...(second !== undefined && { other: comparedEnd(pair, second) }),
     count: members.length,
-    members: [...new Set(owners)].sort(),
+    members: [...new Set(owners)].sort().map((id) => ({ id })),
     // Rules without CIDRs apply to a host endpoint even if its address is unknown.
     families: families.size === 0 ? [4] : [...families],
     affectedDirections: before && after ? impact.affectedDirections(pathOf(before), pathOf(after)) : DIRECTIONS,
@@ -104,7 +108,7 @@ function addressClass({ address, blocks }: ExternalClass): EndpointClass {
     name: parent === undefined ? `other addresses (${text})` : inNetwork,
     ends: [{ address: text }, { address: text }],
     count: 1,
-    members: networkPeers(new Set(blocks)).map(([{ id }]) => id),
+    members: networkPeers(new Set(blocks)).map(([{ kind: _kind, ...range }]) => range),
     families: [address.family],
     affectedDirections: [],
   };

@@ -37,12 +37,17 @@ export const STATE_OPTIONS: readonly OptionSpec[] = [
  * @throws CtlError CTL_USAGE unless exactly one of the two is set, or CTL_INPUT if there is nothing to check.
  */
 export async function readClusterState(args: Arguments, io: CommandIo): Promise<ClusterState> {
+  return requireEndpoints(await readSelectedState(args, io));
+}
+
+/** Like {@link readClusterState}, but accepts a state without endpoints. */
+export async function readSelectedState(args: Arguments, io: CommandIo): Promise<ClusterState> {
   if (!args.has("live")) {
     if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
-    return requireEndpoints(await readAnalysisState(args.all("file"), args, io));
+    return readAnalysisState(args.all("file"), args, io);
   }
   if (args.has("file")) throw usageError("-f and --live are mutually exclusive");
-  return requireEndpoints(await readLiveState(io));
+  return readLiveState(io);
 }
 
 /** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */

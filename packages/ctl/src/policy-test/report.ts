@@ -48,23 +48,23 @@ export function testRecord(file: string, { test, passed, flows }: TestResult): R
   };
 }
 
-/** Formats test results as JUnit XML. See https://github.com/testmoapp/junitxml. */
+/** Formats test results as JUnit XML that is valid under junit-10.xsd, the strict schema of Jenkins' xUnit plugin. */
 export function junitXml(file: string, results: readonly TestResult[]): string {
   const failures = results.filter(({ passed }) => !passed).length;
-  const counts = `tests="${results.length}" failures="${failures}"`;
+  const counts = `tests="${results.length}" failures="${failures}" errors="0"`;
   const lines = [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites ${counts}>`,
-    `  <testsuite name=${quoteXml(file)} ${counts}>`,
+    `  <testsuite name=${quoteXml(file)} file=${quoteXml(file)} ${counts}>`,
   ];
   for (const { test, passed, flows } of results) {
-    const head = `    <testcase name=${quoteXml(test.name)} classname=${quoteXml(file)} file=${quoteXml(file)} line="${test.line}"`;
+    const head = `    <testcase name=${quoteXml(test.name)} classname=${quoteXml(file)}`;
     if (passed) {
       lines.push(`${head}/>`);
       continue;
     }
     const failed = flows.filter(isFailed);
-    const text = failed.slice(0, MAX_SHOWN).flatMap((flow) => flowLines(flow, PLAIN));
+    const text = [...failed.slice(0, MAX_SHOWN).flatMap((flow) => flowLines(flow, PLAIN)), `at ${file}:${test.line}`];
     lines.push(
       `${head}>`,
       `      <failure message=${quoteXml(`${pluralize(failed.length, "flow")} not as expected`)}>${escapeXml(text.join("\n"))}</failure>`,
@@ -113,8 +113,9 @@ function pluralize(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
+/** Quotes an attribute value. A parser would replace literal tabs and line breaks with spaces. */
 function quoteXml(text: string): string {
-  return `"${escapeXml(text)}"`;
+  return `"${escapeXml(text).replaceAll(/[\t\n\r]/g, (char) => `&#${char.charCodeAt(0)};`)}"`;
 }
 
 /** Escapes text for XML. Control characters that XML 1.0 cannot represent become "?". */

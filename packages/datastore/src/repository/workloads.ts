@@ -47,6 +47,12 @@ export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
       labels: (name, spec) =>
         spec["manualSelector"] === true ? {} : { "job-name": name, "batch.kubernetes.io/job-name": name },
     },
+    // KubeVirt runs a virtual machine in a launcher pod that has the template's labels.
+    VirtualMachine: {
+      apiVersion: /^kubevirt\.io\//,
+      podSuffix: GENERATED,
+      labels: (name) => ({ "kubevirt.io": "virt-launcher", "vm.kubevirt.io/name": name }),
+    },
   }),
 );
 
@@ -163,7 +169,7 @@ function controllerOf({ ownerReferences }: { readonly ownerReferences?: unknown 
 export function isPodOf({ kind, name, selector }: Workload, pod: ResourceMetadata): boolean {
   const owner = controllerOf(pod);
   if (owner !== undefined) {
-    const parent = owner.replace(/^ReplicaSet(\/.*)-[^-]+$/, "Deployment$1").replace(/^Job(\/.*)-\d+$/, "CronJob$1");
+    const parent = owner.replace(/^ReplicaSet(\/.*)-[^-]+$/, "Deployment$1").replace(/^Job(\/.*)-\d+$/, "CronJob$1").replace(/^VirtualMachineInstance\//, "VirtualMachine/");
     return [owner, parent].includes(`${kind}/${name}`);
   }
   return (

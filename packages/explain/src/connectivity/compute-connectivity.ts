@@ -2,7 +2,7 @@ import { compareStrings, must } from "@bulrush/base";
 import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import { canonicalDomain, patternsMatching } from "@bulrush/model";
 import { AddressTraits } from "../classes/address-traits.ts";
-import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
+import type { Endpoint } from "../classes/endpoint-classes.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
 import { allRules } from "../classes/policy-chain.ts";
 import { FlowError } from "../errors.ts";
@@ -10,6 +10,7 @@ import type { Explainer } from "../flow/explainer.ts";
 import { isDomainName } from "../flow/known-ends.ts";
 import { ConnectionTable, type Target } from "./connection-table.ts";
 import type { Connectivity, ConnectivityOptions, Peer } from "./connectivity.ts";
+import { classifyMembers } from "./members.ts";
 import { isShareNamed, overlaps, type Share, sharesOf } from "./peers.ts";
 import { type Party, Reachability } from "./reachability.ts";
 
@@ -32,15 +33,13 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, maxConnections = CONNECTIVITY_LIMITS.maxConnections } = options;
   const states = [explainer.state];
   const traits = new AddressTraits(states, allRules(explainer.state, explainer.failsafe));
-  const classes = classifyEndpoints([explainer], traits, false).map((members) =>
-    members.flatMap(([only]) => only ?? []),
-  );
-  const shares = sharesOf(explainer, classes, options);
   const external = classifyExternal(states, traits);
+  const classes = classifyMembers(explainer, traits, external, options.hostNetworkPods ?? []);
+  const shares = sharesOf(explainer, classes, options);
   const namespaces = options.namespaces && new Set(options.namespaces);
   const isInScope = ({ namespace }: Peer): boolean => namespace !== undefined && (namespaces?.has(namespace) ?? true);
-  const isSource = targetFilter(explainer, shares.flat(), options, "from");
-  const isDestination = targetFilter(explainer, shares.flat(), options, "to");
+  const isSource = targetFilter(shares.flat(), options, "from");
+  const isDestination = targetFilter(shares.flat(), options, "to");
   const isInside = (target: Target): boolean => "peer" in target && isInScope(target.peer);
   const table = new ConnectionTable();
   const incomplete = new Set<string>();
@@ -205,14 +204,13 @@ function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<st
 
 /** Returns the predicate for the option `from` or `to`. */
 function targetFilter(
-  explainer: Explainer,
   shares: readonly Share[],
   options: ConnectivityOptions,
   field: "from" | "to",
 ): (target: Target) => boolean {
   const filter = options[field];
   if (filter === undefined) return () => true;
-  const named = new Set(shares.filter((share) => isShareNamed(explainer, share, filter)));
+  const named = new Set(shares.filter((share) => isShareNamed(share, filter)));
   const cidr = parseCidr(filter);
   const isDomain =
     field === "to" && named.size === 0 && filter.includes(".") && isDomainName(filter.replace(/^\*/, "x"));

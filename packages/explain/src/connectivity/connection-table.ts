@@ -107,7 +107,10 @@ function exampleOf({ from, to, family, sets }: Cell, external?: Address): Flow {
     const node = "peer" in other ? other.endpoints[0]?.resolved.host?.name : undefined;
     const remote =
       node === undefined ? undefined : target.endpoints.find(({ resolved }) => resolved.workload?.id.hostname !== node);
-    return (remote ?? target.endpoints[index])?.end ?? { domain: target.peer.id.replace("*", "any") };
+    const member = remote ?? target.endpoints[index];
+    if (member === undefined) return { domain: target.peer.id.replace("*", "any") };
+    const address = member.addresses.find((candidate) => candidate.family === family);
+    return "address" in member.end && address !== undefined ? { address: formatAddress(address) } : member.end;
   };
   return {
     source: endOf(from, to, 0),

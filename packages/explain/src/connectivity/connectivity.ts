@@ -1,3 +1,4 @@
+import type { PodResource } from "@bulrush/model";
 import type { TrafficSet } from "../classes/traffic-set.ts";
 import type { Flow } from "../flow/flow.ts";
 
@@ -18,6 +19,11 @@ export interface ConnectivityOptions {
   readonly from?: string;
   /** Like `from`, for destinations. Also accepts a domain name. */
   readonly to?: string;
+  /**
+   * Running pods that use the host network, which Typha does not serve. Policy treats them as their node's address. A pod
+   * without an address is assumed to have an IPv4 address that no rule singles out.
+   */
+  readonly hostNetworkPods?: readonly PodResource[];
   /**
    * Bounds the time. A step is the evaluation of one packet against one endpoint's policy, or a visit to one pair of
    * classes or peers. Defaults to 5,000,000. Classifying the endpoints takes linear time and is not counted.
@@ -42,6 +48,8 @@ export interface Peer {
   readonly workload?: string;
   /** The number of pods of a workload or namespace peer. */
   readonly pods?: number;
+  /** Set for a workload that uses the host network. Pod policy does not apply to it, and pod selectors do not match it. */
+  readonly isHostNetwork?: true;
   /** The addresses of a network peer: those in `cidr` that are not in `except` and belong to no endpoint. */
   readonly cidr?: string;
   readonly except?: readonly string[];

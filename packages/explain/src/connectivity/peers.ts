@@ -1,32 +1,32 @@
 import { must } from "@bulrush/base";
 import { type Cidr, containsAddress, containsCidr, formatCidr, parseCidr } from "@bulrush/ip";
-import type { Endpoint } from "../classes/endpoint-classes.ts";
 import type { AddressBlock } from "../classes/external-addresses.ts";
 import type { Explainer } from "../flow/explainer.ts";
 import type { ConnectivityOptions, Peer } from "./connectivity.ts";
+import type { Member } from "./members.ts";
 
 /** The endpoints of one class that belong to one peer. */
 export interface Share {
   readonly peer: Peer;
-  readonly endpoints: readonly Endpoint[];
+  readonly endpoints: readonly Member[];
 }
 
 /** Assigns the endpoints of each class to peers. The result has one entry for each class. */
 export function sharesOf(
   explainer: Explainer,
-  classes: readonly (readonly Endpoint[])[],
+  classes: readonly (readonly Member[])[],
   { groupBy = "workload", namespaces }: ConnectivityOptions,
 ): readonly (readonly Share[])[] {
   const isCollapsed = (namespace: string): boolean =>
     namespace !== "" &&
     (groupBy === "namespace" || (groupBy === "other-namespaces" && namespaces?.includes(namespace) === false));
-  const groupOf = ({ id, resolved: { workload } }: Endpoint): Peer => {
-    if (workload === undefined) return { id, kind: "host" };
-    const owner = explainer.ownerOf(workload.id);
-    const namespace = owner.slice(0, Math.max(0, owner.indexOf("/")));
+  const groupOf = ({ id, pod, resolved }: Member): Peer => {
+    if (pod === undefined) return { id, kind: "host" };
+    const namespace = pod.owner.slice(0, Math.max(0, pod.owner.indexOf("/")));
     if (isCollapsed(namespace)) return { id: namespace, kind: "namespace", namespace };
-    const name = owner.slice(owner.indexOf("/") + 1);
-    return { id: `${namespace}/${name}`, kind: "workload", namespace, workload: name };
+    const workload = pod.owner.slice(pod.owner.indexOf("/") + 1);
+    const peer = { id: `${namespace}/${workload}`, kind: "workload", namespace, workload } as const;
+    return resolved.workload === undefined ? { ...peer, id: `${peer.id} (host network)`, isHostNetwork: true } : peer;
   };
   const parts = classes.map((members) =>
     [...Map.groupBy(members, (endpoint) => groupOf(endpoint).id).values()].map((endpoints) => ({
@@ -49,18 +49,18 @@ export function sharesOf(
 }
 
 /** Returns the pod's name without its namespace, or the endpoint's ID if the pod has several endpoints. */
-function podName({ state }: Explainer, { id, resolved }: Endpoint): string {
-  const name = resolved.workload?.id.workload ?? "";
-  return state.endpointsOfWorkload(name).length === 1 ? name.slice(name.indexOf("/") + 1) : id;
+function podName({ state }: Explainer, { id, pod }: Member): string {
+  const name = pod?.name ?? "";
+  return state.endpointsOfWorkload(name).length > 1 ? id : name.slice(name.indexOf("/") + 1);
 }
 
 /** Returns whether a `from` or `to` filter names a share's peer or one of its endpoints. */
-export function isShareNamed(explainer: Explainer, { peer, endpoints }: Share, filter: string): boolean {
+export function isShareNamed({ peer, endpoints }: Share, filter: string): boolean {
   if (peer.id === filter || peer.namespace === filter) return true;
   const cidr = parseCidr(filter);
-  return endpoints.some(({ addresses, resolved: { workload } }) => {
+  return endpoints.some(({ addresses, pod }) => {
     if (cidr !== undefined) return addresses.some((address) => containsAddress(cidr, address));
-    return workload !== undefined && (workload.id.workload === filter || explainer.ownerOf(workload.id) === filter);
+    return pod?.name === filter || pod?.owner === filter;
   });
 }
 
@@ -81,9 +81,11 @@ export function networkPeers(included: ReadonlySet<AddressBlock>): readonly (rea
     );
   return [...included]
     .filter(({ parent }) => !isCovered(parent))
-    .map((block) => {
-      const [cidr, except] = [formatCidr(block.cidr), exceptions(block)];
-      const id = except.length === 0 ? cidr : `${cidr} except ${except.join(", ")}`;
-      return [{ id, kind: "network", cidr, ...(except.length > 0 && { except }) }, block];
-    });
+    .map((block) => [networkPeer(formatCidr(block.cidr), exceptions(block)), block]);
+}
+
+/** Returns the peer for the addresses in `cidr` that are not in `except`. */
+export function networkPeer(cidr: string, except: readonly string[]): Peer {
+  if (except.length === 0) return { id: cidr, kind: "network", cidr };
+  return { id: `${cidr} except ${except.join(", ")}`, kind: "network", cidr, except };
 }

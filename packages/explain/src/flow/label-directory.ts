@@ -19,6 +19,7 @@ import {
 } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { explainMismatch, type LabelReader, type Selector, tryParseSelectorCached } from "@bulrush/selector";
+import { podOwner } from "./pod-owner.ts";
 import type { UnselectedPolicy } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
 
@@ -83,14 +84,7 @@ export class LabelDirectory {
   /** See `Explainer.ownerOf`. */
   ownerOf(id: WorkloadEndpointID): string {
     const item = this.#items.get(workloadKey(id));
-    if (item?.generateName === undefined || item.generateName === "") return id.workload;
-    const labels = this.#labelsOf(item);
-    const hash = labels.get("pod-template-hash");
-    let name = item.generateName.replace(/-$/, "");
-    if (hash !== undefined && name.endsWith(`-${hash}`)) name = name.slice(0, -hash.length - 1);
-    // An indexed Job adds the index to `generateName`. A CronJob names its Jobs after the minutes since 1970.
-    name = (labels.get("batch.kubernetes.io/job-name") ?? labels.get("job-name"))?.replace(/-\d{8}$/, "") ?? name;
-    return id.workload.slice(0, id.workload.indexOf("/") + 1) + name;
+    return item === undefined ? id.workload : podOwner(id.workload, item.generateName, this.#labelsOf(item));
   }
 
   /** IDs of the policies that staged policies would replace. */

@@ -1,0 +1,130 @@
+import { compareStrings, printable, truncate } from "@bulrush/base";
+import { networkPeer } from "@bulrush/explain";
+import type { Comparison, FlowChange } from "./compare.ts";
+import type { Member } from "./compared-classes.ts";
+import { changedTrafficText } from "./print.ts";
+
+/** GitHub rejects a comment of more than 65,536 characters. The rest is left for the text that a CI job adds. */
+const MAX_BYTES = 60_000;
+/** Reserved for the closing note about omitted rows. */
+const NOTE_BYTES = 200;
+const MAX_NAMES = 20;
+/** A list takes no more names once it is this long, so that the summary always fits. */
+const MAX_LIST_LENGTH = 2_000;
+const MAX_TEXT_LENGTH = 300;
+/** A report with at most this many rows is shown expanded. */
+const MAX_EXPANDED_ROWS = 15;
+
+/** The changes of one class of workloads that have the same direction, traffic and cause. */
+interface Row {
+  readonly subject: string;
+  readonly isOpened: boolean;
+  readonly text: string;
+}
+
+/**
+ * Formats a comparison as a pull-request comment of at most 60,000 bytes: a summary, then a collapsible table for each
+ * workload. If rows must be omitted, opened connections are kept before closed ones.
+ */
+export function comparisonMarkdown(comparison: Comparison): string {
+  const rows = rowsOf(comparison);
+  const head = summary(comparison, rows);
+  const titleOf = (subject: string): string => names(memberNames(comparison.members[subject] ?? []));
+  const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
+    [
+      `<details${rows.length <= MAX_EXPANDED_ROWS ? " open" : ""}><summary>${titleOf(subject)}: ${totals(all)}</summary>`,
+      "",
+      "| Change | Peers | Traffic | Now decided by |",
+      "|---|---|---|---|",
+      ...shown.map(({ text }) => text),
+      "",
+      "</details>\n\n",
+    ].join("\n");
+  const bySubject = Map.groupBy(rows, ({ subject }) => subject);
+  const kept = new Map<string, Row[]>();
+  let room = MAX_BYTES - NOTE_BYTES - Buffer.byteLength(head);
+  let omitted = rows.length;
+  for (const row of rows) {
+    const frame = kept.has(row.subject) ? "" : section(row.subject, [], bySubject.get(row.subject) ?? []);
+    room -= Buffer.byteLength(`${frame}${row.text}\n`);
+    if (room < 0) break;
+    kept.set(row.subject, [...(kept.get(row.subject) ?? []), row]);
+    omitted--;
+  }
+  const sections = [...kept].map(([subject, shown]) => section(subject, shown, bySubject.get(subject) ?? []));
+  const note = `**${omitted} of ${rows.length} changes are not shown.** Run \`bulrushctl diff\` without \`-o markdown\` to list all.`;
+  return `${[head, ...sections, omitted === 0 ? "" : note].join("").trimEnd()}\n`;
+}
+
+function summary({ added, removed, incomplete }: Comparison, rows: readonly Row[]): string {
+  const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
+  return [
+    `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
+    ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${names(incomplete)}`]),
+    ...(added.length === 0 ? [] : [`Added: ${names(added)}`]),
+    ...(removed.length === 0 ? [] : [`Removed: ${names(removed)}`]),
+    "",
+  ].join("\n\n");
+}
+
+function totals(rows: readonly Row[]): string {
+  const opened = rows.filter(({ isOpened }) => isOpened).length;
+  return `${opened} opened, ${rows.length - opened} closed`;
+}
+
+/** Returns the rows with opened connections first. Each change is listed once, under the end that caused it. */
+function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[] {
+  const unmatched = new Set([...added, ...removed]);
+  const isAddress = (name: string): boolean => members[name]?.[0]?.cidr !== undefined;
+  const isInbound = ({ from, to, sides }: FlowChange): boolean =>
+    unmatched.has(to) ||
+    isAddress(from) ||
+    (!unmatched.has(from) &&
+      !isAddress(to) &&
+      sides.some(({ side, before, after }) => side.startsWith("ingress") && before.verdict !== after.verdict));
+  const entries = changes.map((change) => {
+    const isOpened = change.after === "allow";
+    const [subject, peer, direction] = isInbound(change) ? [change.to, change.from, "from"] : [change.from, change.to, "to"];
+    const deciding = change.sides.filter(({ before, after }) => after.verdict === change.after && before.verdict !== after.verdict);
+    const cause = change.after === "absent" ? "removed" : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
+    return { peer, cells: { subject, isOpened, direction, traffic: escapeText(changedTrafficText(change)), cause } };
+  });
+  return [...Map.groupBy(entries, ({ cells }) => JSON.stringify(cells)).values()]
+    .flatMap((group) => {
+      if (group[0] === undefined) return [];
+      const { subject, isOpened, direction, traffic, cause } = group[0].cells;
+      const peers = names(memberNames(group.flatMap(({ peer }) => members[peer] ?? [])));
+      return { subject, isOpened, text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |` };
+    })
+    .sort((a, b) => Number(b.isOpened) - Number(a.isOpened) || compareStrings(a.subject, b.subject));
+}
+
+/** Returns distinct names. An address range that fills an exception of another is merged into it. */
+function memberNames(members: readonly Member[]): readonly string[] {
+  const exceptions = new Map(members.flatMap(({ cidr, except = [] }) => (cidr === undefined ? [] : [[cidr, except]])));
+  const filled = new Set([...exceptions.values()].flat());
+  const remaining = (except: readonly string[]): readonly string[] =>
+    except.flatMap((cidr) => (exceptions.has(cidr) ? remaining(exceptions.get(cidr) ?? []) : cidr));
+  const ids = members.flatMap(({ id, cidr, except = [] }) => {
+    if (cidr === undefined) return id;
+    return filled.has(cidr) ? [] : networkPeer(cidr, remaining(except)).id;
+  });
+  return [...new Set(ids)];
+}
+
+function names(list: readonly string[]): string {
+  const shown: string[] = [];
+  for (const name of list.slice(0, MAX_NAMES)) if (shown.join("").length < MAX_LIST_LENGTH) shown.push(code(name));
+  return shown.join(", ") + (shown.length < list.length ? ` and ${list.length - shown.length} more` : "");
+}
+
+/** GitHub does not turn text in a code element into mentions, issue links or emoji. */
+function code(text: string): string {
+  return `<code>${escapeText(text)}</code>`;
+}
+
+/** Replaces everything that Markdown or HTML could interpret with character references. */
+function escapeText(text: string): string {
+  const shortened = truncate(printable(text), MAX_TEXT_LENGTH);
+  return shortened.replaceAll(/[^A-Za-z0-9 .,;/()-]/gu, (char) => `&#${char.codePointAt(0)};`);
+}
