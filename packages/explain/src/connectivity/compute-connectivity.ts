@@ -88,8 +88,8 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   };
 }
 
-/** A source and a destination. A pair without a destination only gives the caller a chance to stop. */
-type Pair = readonly [source: Group, destination?: Group];
+/** A source and a destination. An empty pair only gives the caller a chance to stop. */
+type Pair = readonly [source?: Group, destination?: Group];
 
 function fill(
   table: ConnectionTable,
@@ -100,7 +100,7 @@ function fill(
 ): void {
   for (const [source, destination] of pairs) {
     if (!hasRoom()) return;
-    if (destination === undefined) continue;
+    if (source === undefined || destination === undefined) continue;
     const traffic = reachability.between(source.party, destination.party);
     if (traffic.length === 0) continue;
     for (const from of source.targets)
@@ -143,9 +143,9 @@ function narrow(groups: readonly Group[], isKept: (target: Target) => boolean): 
 }
 
 /**
- * Yields the pairs that may be allowed to connect, without visiting all pairs. An isolated source can reach only the
- * destinations that its rules refer to. Any other source can reach only the destinations that are not isolated, and
- * those whose rules refer to it.
+ * Yields the pairs that may be allowed to connect, without visiting all pairs. A source can reach only the destinations
+ * that are not isolated and those whose rules refer to it. An isolated source can also reach only the destinations that
+ * its own rules refer to, so the shorter of the two lists is used.
  */
 function* candidatePairs(
   reachability: Reachability,
@@ -155,21 +155,20 @@ function* candidatePairs(
   const referencesTo = ({ party }: Group): readonly string[] => party.traits.map(({ reference }) => reference);
   const members = indexBy(destinations, referencesTo);
   const referrers = indexBy(destinations, ({ party }) => reachability.references(party, "ingress"));
-  let open: Group[] | undefined;
+  const open: Group[] = [];
+  for (const destination of sources.length === 0 ? [] : destinations) {
+    yield [];
+    if (reachability.isOpen(destination.party, "ingress")) open.push(destination);
+  }
+  const sizeOf = (lists: readonly (readonly Group[])[]): number => lists.reduce((sum, { length }) => sum + length, 0);
   for (const source of sources) {
-    yield [source];
-    let lists: (readonly Group[] | undefined)[];
-    if (reachability.isOpen(source.party, "egress")) {
-      if (open === undefined) {
-        open = [];
-        for (const destination of destinations) {
-          yield [source];
-          if (reachability.isOpen(destination.party, "ingress")) open.push(destination);
-        }
-      }
-      lists = [open, ...referencesTo(source).map((reference) => referrers.get(reference))];
-    } else lists = [...reachability.references(source.party, "egress")].map((reference) => members.get(reference));
-    for (const destination of new Set(lists.flatMap((list) => list ?? []))) yield [source, destination];
+    yield [];
+    let lists = [open, ...referencesTo(source).map((reference) => referrers.get(reference) ?? [])];
+    if (!reachability.isOpen(source.party, "egress")) {
+      const referred = [...reachability.references(source.party, "egress")].map((reference) => members.get(reference) ?? []);
+      if (sizeOf(referred) < sizeOf(lists)) lists = referred;
+    }
+    for (const destination of new Set(lists.flat())) yield [source, destination];
   }
 }
 

@@ -108,9 +108,9 @@ test("needs a number of steps that is linear in the number of isolated workloads
   const size = 1000;
   const ring = Array.from({ length: size }, (_, i) => [
     pod(`n${i}/app`, `10.1.${i >> 8}.${i & 255}`, { id: `${i}` }),
-    policy(`p${i}`, `id == '${i}'`, [{ ...tcp(80), src_selector: `id == '${(i + 1) % size}'` }], [{}]),
+    policy(`p${i}`, `id == '${i}'`, [{ ...tcp(80), src_selector: `id == '${(i + 1) % size}'` }], [i % 2 === 0 ? {} : { dst_selector: "all()" }]),
   ]);
   const { connections, incomplete } = computeConnectivity(explainerOf(ring.flat()), { maxSteps: 50 * size });
-  // Each workload reaches its predecessor and all external addresses.
-  assert.deepEqual([connections.length, incomplete], [2 * size, []]);
+  // Each workload reaches its predecessor and every other one reaches all external addresses.
+  assert.deepEqual([connections.length, incomplete], [1.5 * size, []]);
 });
