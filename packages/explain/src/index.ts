@@ -24,7 +24,6 @@ export {
   isAllTraffic,
   samplePacket,
   type Traffic,
-  type TrafficSet,
   trafficText,
   unionOf,
 } from "./classes/traffic-set.ts";

@@ -7,7 +7,6 @@ import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
 import { applyChange } from "../diff/state-change.ts";
-import { usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
 import { NAMESPACE_OPTION, summarizeInvalid } from "../input/manifests.ts";
 import type { ClusterState } from "../input/cluster-state.ts";

@@ -37,7 +37,10 @@ test("connectivity matches a host-network pod by its node's address, not by its 
     return out + err;
   };
   assert.match(await allowedFrom({ namespaceSelector: {} }), /No connections are allowed/);
-  assert.match(await allowedFrom({ ipBlock: { cidr: "192.168.0.0/24" } }), /agent \(host network\) +shop\/db +TCP 9187/);
+  assert.match(
+    await allowedFrom({ ipBlock: { cidr: "192.168.0.0/24" } }),
+    /agent \(host network\) +shop\/db +TCP 9187/,
+  );
 });
 
 test("connectivity lists a KubeVirt VirtualMachine as a workload", async () => {

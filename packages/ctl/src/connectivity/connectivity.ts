@@ -24,7 +24,9 @@ const FORMATS = ["table", "json", "yaml", "mermaid"] as const;
 const GROUPINGS = ["workload", "namespace", "other-namespaces"] as const;
 
 export const connectivity: Command = {
-  usage: ["connectivity -f PATH | --live  [-n NAMESPACE... | -A] [--from PEER] [--to PEER] [--group-by UNIT] [-o FORMAT]"],
+  usage: [
+    "connectivity -f PATH | --live  [-n NAMESPACE... | -A] [--from PEER] [--to PEER] [--group-by UNIT] [-o FORMAT]",
+  ],
   description: [
     "Show who may open connections to whom, and on which ports, with the verdicts of explain. Traffic that is not listed is denied; replies are always allowed.",
     "Pods are grouped by workload. If policy treats the pods of a workload differently, each group is named after its first pod, as in shop/db[db-0]. A CIDR stands for its addresses that belong to no pod or host endpoint. A domain name is listed for the workloads whose rules mention it.",
@@ -47,13 +49,18 @@ export const connectivity: Command = {
       name: "group-by",
       value: "UNIT",
       doc: "workload, namespace, or other-namespaces to show workloads only in the namespaces of -n. Default: workload.",
+      choices: GROUPINGS,
     },
     {
       name: "max-connections",
       value: "N",
       doc: `Maximum number of connections to list. Default: ${CONNECTIVITY_LIMITS.maxConnections}.`,
     },
-    { name: "max-steps", value: "N", doc: `Maximum number of evaluation steps. Default: ${CONNECTIVITY_LIMITS.maxSteps}.` },
+    {
+      name: "max-steps",
+      value: "N",
+      doc: `Maximum number of evaluation steps. Default: ${CONNECTIVITY_LIMITS.maxSteps}.`,
+    },
     outputOption(FORMATS, "table"),
   ],
   examples: [
@@ -96,7 +103,8 @@ function parseOptions(args: Arguments): ConnectivityOptions {
   if (args.all("from").length > 1 || args.all("to").length > 1) throw usageError("--from and --to cannot be repeated");
   const groupBy = GROUPINGS.find((name) => name === unit);
   if (groupBy === undefined) throw usageError(`Invalid --group-by "${unit}": expected ${GROUPINGS.join(", ")}`);
-  if (groupBy === "other-namespaces" && !args.has("namespace")) throw usageError("--group-by other-namespaces needs -n");
+  if (groupBy === "other-namespaces" && !args.has("namespace"))
+    throw usageError("--group-by other-namespaces needs -n");
   return {
     groupBy,
     ...(args.has("namespace") && { namespaces: args.all("namespace") }),
@@ -108,14 +116,20 @@ function parseOptions(args: Arguments): ConnectivityOptions {
 }
 
 /** Throws CTL_INPUT if the cluster or one of `namespaces` has no workloads, because an empty list reads as "all denied". */
-function requireWorkloads({ state }: Explainer, hostNetworkPods: readonly PodResource[], namespaces: readonly string[]): void {
+function requireWorkloads(
+  { state }: Explainer,
+  hostNetworkPods: readonly PodResource[],
+  namespaces: readonly string[],
+): void {
   const populated = new Set([...state.workloadEndpoints.values()].map(({ id }) => id.workload.split("/")[0] ?? ""));
   for (const { metadata } of hostNetworkPods) populated.add(metadata.namespace ?? "default");
   if (populated.size === 0) throw inputError("Nothing to check: found no pod or workload");
   const empty = namespaces.find((namespace) => !populated.has(namespace));
   if (empty === undefined) return;
   const suggestion = nearestName(empty, [...populated]);
-  throw inputError(`Namespace "${empty}" has no workloads${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`);
+  throw inputError(
+    `Namespace "${empty}" has no workloads${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`,
+  );
 }
 
 async function printTable(result: Connectivity, { out, err }: CommandIo): Promise<void> {

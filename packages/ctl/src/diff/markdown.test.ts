@@ -63,7 +63,17 @@ function comparisonOf(count: number, name: string): Comparison {
   const changes = Array.from({ length: count }, (_, i): FlowChange => {
     const [before, after] = i === count - 1 ? (["deny", "allow"] as const) : (["allow", "deny"] as const);
     const sides = [{ side: "ingress", before: { verdict: before, by: name }, after: { verdict: after, by: name } }];
-    return { from: name, to: `${name}${i}`, fromCount: 1, toCount: 1, before, after, sides, traffic: [], isAllTraffic: true };
+    return {
+      from: name,
+      to: `${name}${i}`,
+      fromCount: 1,
+      toCount: 1,
+      before,
+      after,
+      sides,
+      traffic: [],
+      isAllTraffic: true,
+    };
   });
   const names = [name, ...changes.map(({ to }) => to)];
   const members = Object.fromEntries(names.map((id) => [id, [{ id }]]));
@@ -86,5 +96,6 @@ test("escapes Markdown, HTML and mentions in names", () => {
   const text = comparisonMarkdown(comparisonOf(1, "</code>|`x`\n@team [a](b) *c* _d_ :e: #1"));
   const contents = [...text.matchAll(/<code>(.*?)<\/code>/g)].map(([, content = ""]) => content);
   assert.ok(contents.length > 3);
-  for (const content of contents) assert.match(content.replaceAll(/&#\d+;/g, ""), /^\/codexu000ateam a\(b\) c d e 10?$/);
+  for (const content of contents)
+    assert.match(content.replaceAll(/&#\d+;/g, ""), /^\/codexu000ateam a\(b\) c d e 10?$/);
 });

@@ -84,9 +84,16 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
       sides.some(({ side, before, after }) => side.startsWith("ingress") && before.verdict !== after.verdict));
   const entries = changes.map((change) => {
     const isOpened = change.after === "allow";
-    const [subject, peer, direction] = isInbound(change) ? [change.to, change.from, "from"] : [change.from, change.to, "to"];
-    const deciding = change.sides.filter(({ before, after }) => after.verdict === change.after && before.verdict !== after.verdict);
-    const cause = change.after === "absent" ? "removed" : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
+    const [subject, peer, direction] = isInbound(change)
+      ? [change.to, change.from, "from"]
+      : [change.from, change.to, "to"];
+    const deciding = change.sides.filter(
+      ({ before, after }) => after.verdict === change.after && before.verdict !== after.verdict,
+    );
+    const cause =
+      change.after === "absent"
+        ? "removed"
+        : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
     return { peer, cells: { subject, isOpened, direction, traffic: escapeText(changedTrafficText(change)), cause } };
   });
   return [...Map.groupBy(entries, ({ cells }) => JSON.stringify(cells)).values()]
@@ -94,7 +101,11 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
       if (group[0] === undefined) return [];
       const { subject, isOpened, direction, traffic, cause } = group[0].cells;
       const peers = names(memberNames(group.flatMap(({ peer }) => members[peer] ?? [])));
-      return { subject, isOpened, text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |` };
+      return {
+        subject,
+        isOpened,
+        text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |`,
+      };
     })
     .sort((a, b) => Number(b.isOpened) - Number(a.isOpened) || compareStrings(a.subject, b.subject));
 }

@@ -169,7 +169,10 @@ function controllerOf({ ownerReferences }: { readonly ownerReferences?: unknown 
 export function isPodOf({ kind, name, selector }: Workload, pod: ResourceMetadata): boolean {
   const owner = controllerOf(pod);
   if (owner !== undefined) {
-    const parent = owner.replace(/^ReplicaSet(\/.*)-[^-]+$/, "Deployment$1").replace(/^Job(\/.*)-\d+$/, "CronJob$1").replace(/^VirtualMachineInstance\//, "VirtualMachine/");
+    const parent = owner
+      .replace(/^ReplicaSet(\/.*)-[^-]+$/, "Deployment$1")
+      .replace(/^Job(\/.*)-\d+$/, "CronJob$1")
+      .replace(/^VirtualMachineInstance\//, "VirtualMachine/");
     return [owner, parent].includes(`${kind}/${name}`);
   }
   return (

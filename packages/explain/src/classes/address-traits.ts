@@ -44,7 +44,9 @@ export class AddressTraits {
 
   /** Returns a key that is equal for addresses with the same IP version and traits. */
   keyOf(address: Address): string {
-    return `${address.family} ${this.of(address).map(({ id }) => id)}`;
+    return `${address.family} ${this.of(address)
+      .map(({ id }) => id)
+      .join()}`;
   }
 
   /** The indexed CIDRs that contain more than one address. */

@@ -165,7 +165,9 @@ function* candidatePairs(
     yield [];
     let lists = [open, ...referencesTo(source).map((reference) => referrers.get(reference) ?? [])];
     if (!reachability.isOpen(source.party, "egress")) {
-      const referred = [...reachability.references(source.party, "egress")].map((reference) => members.get(reference) ?? []);
+      const referred = [...reachability.references(source.party, "egress")].map(
+        (reference) => members.get(reference) ?? [],
+      );
       if (sizeOf(referred) < sizeOf(lists)) lists = referred;
     }
     for (const destination of new Set(lists.flat())) yield [source, destination];

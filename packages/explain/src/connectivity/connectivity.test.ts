@@ -14,7 +14,15 @@ function update(key: Update["key"], value: object): Update {
 function pod(name: string, address: string, labels: Record<string, string>, generateName?: string): Update {
   return update(
     { type: "WorkloadEndpoint", hostname: "node", orchestrator: "k8s", workload: name, endpoint: "eth0" },
-    { state: "active", name: "cali1", profile_ids: [], ipv4_nets: [`${address}/32`], ipv6_nets: [], labels: labelMap(labels), generate_name: generateName },
+    {
+      state: "active",
+      name: "cali1",
+      profile_ids: [],
+      ipv4_nets: [`${address}/32`],
+      ipv6_nets: [],
+      labels: labelMap(labels),
+      generate_name: generateName,
+    },
   );
 }
 
@@ -22,7 +30,13 @@ function policy(name: string, selector: string, inbound: readonly object[], outb
   const allow = (rules: readonly object[]): object[] => rules.map((rule) => ({ action: "allow", ...rule }));
   return update(
     { type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name },
-    { tier: "default", selector, types: ["ingress", "egress"], inbound_rules: allow(inbound), outbound_rules: allow(outbound) },
+    {
+      tier: "default",
+      selector,
+      types: ["ingress", "egress"],
+      inbound_rules: allow(inbound),
+      outbound_rules: allow(outbound),
+    },
   );
 }
 
@@ -45,10 +59,18 @@ const SHOP = explainerOf([
   policy(
     "web",
     "app == 'web'",
-    [{ ...tcp(443), src_nets: ["192.0.2.0/24"], "!src_nets": ["192.0.2.64/26"] }, { ...tcp(7946), src_selector: "app == 'web'" }],
+    [
+      { ...tcp(443), src_nets: ["192.0.2.0/24"], "!src_nets": ["192.0.2.64/26"] },
+      { ...tcp(7946), src_selector: "app == 'web'" },
+    ],
     [{ dst_selector: "has(app)" }, { ...tcp(443), dst_domains: ["*.example.com"] }],
   ),
-  policy("primary", "has(primary)", [tcp(5432)].map((rule) => ({ ...rule, src_selector: "all()" })), []),
+  policy(
+    "primary",
+    "has(primary)",
+    [tcp(5432)].map((rule) => ({ ...rule, src_selector: "all()" })),
+    [],
+  ),
 ]);
 
 function lines(options: ConnectivityOptions): readonly string[] {
@@ -108,7 +130,12 @@ test("needs a number of steps that is linear in the number of isolated workloads
   const size = 1000;
   const ring = Array.from({ length: size }, (_, i) => [
     pod(`n${i}/app`, `10.1.${i >> 8}.${i & 255}`, { id: `${i}` }),
-    policy(`p${i}`, `id == '${i}'`, [{ ...tcp(80), src_selector: `id == '${(i + 1) % size}'` }], [i % 2 === 0 ? {} : { dst_selector: "all()" }]),
+    policy(
+      `p${i}`,
+      `id == '${i}'`,
+      [{ ...tcp(80), src_selector: `id == '${(i + 1) % size}'` }],
+      [i % 2 === 0 ? {} : { dst_selector: "all()" }],
+    ),
   ]);
   const { connections, incomplete } = computeConnectivity(explainerOf(ring.flat()), { maxSteps: 50 * size });
   // Each workload reaches its predecessor and every other one reaches all external addresses.

@@ -32,7 +32,9 @@ export function classifyMembers(
     const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
     const node = spec?.nodeName ?? "";
     const hosts = hostEndpoints.get(node) ?? [];
-    const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap((ip) => parseAddress(ip ?? "") ?? []);
+    const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap(
+      (ip) => parseAddress(ip ?? "") ?? [],
+    );
     // The first class is that of the IPv4 addresses that no rule singles out.
     const addresses = known.length > 0 ? known : [must(external[0], "external class").address];
     const host = hosts.length === 0 ? undefined : { name: node };
