@@ -298,3 +298,29 @@ test("diff --enforce-staged uses the last staged policy of a name, and reports n
   const both = await runCli(["diff", "--against", SHOP, "--enforce-staged", "--delete", old]);
   assert.equal(both.code, 2);
 });
+
+test("diff compares flows to domain names", async () => {
+  const allowing = (name: string, ...domainNames: readonly string[]): string =>
+    manifest(name, {
+      apiVersion: "policy.networking.k8s.io/v1alpha2",
+      kind: "ClusterNetworkPolicy",
+      metadata: { name: "names" },
+      spec: {
+        tier: "Admin",
+        priority: 1,
+        subject: { pods: { namespaceSelector: {}, podSelector: { matchLabels: { app: "web" } } } },
+        egress: [
+          { action: "Accept", to: [{ domainNames }] },
+          { action: "Deny", to: [{ networks: ["0.0.0.0/0"] }] },
+        ],
+      },
+    });
+  const before = ["diff", "--against", SHOP, "--against", allowing("narrow", "api.example.com", "example.org")];
+  const { code, out, err } = await runCli([...before, "-f", allowing("wide", "*.example.com")]);
+  assert.equal(code, 1, err);
+  assert.deepEqual(out.match(/^[+-] .*/gm)?.sort(), [
+    "+ deny -> allow  shop/web -> *.example.com  all traffic",
+    "- allow -> deny  shop/web -> example.org  all traffic",
+  ]);
+  assert.doesNotMatch(out, /incomplete/);
+});

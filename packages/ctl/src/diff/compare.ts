@@ -12,7 +12,7 @@ import {
 } from "@bulrush/explain";
 import { decidedBy } from "../flow/print-verdict.ts";
 import { analyzeImpact } from "./change-impact.ts";
-import { comparedClasses, type EndpointClass, type Member } from "./compared-classes.ts";
+import { comparedClasses, domainClass, type EndpointClass, type Member } from "./compared-classes.ts";
 import { type CandidateFlow, countFlows, flowsOf } from "./flows.ts";
 
 /** A change in the verdict or deciding rule on one side of a flow. */
@@ -85,7 +85,9 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
   const states = [before.state, after.state];
   const rules = pair.flatMap(({ state, failsafe }) => allRules(state, failsafe));
   const impact = analyzeImpact({ before: before.state, after: after.state });
-  const { classes, added, removed } = comparedClasses(pair, new AddressTraits(states, rules), impact);
+  const { classes: addressed, added, removed } = comparedClasses(pair, new AddressTraits(states, rules), impact);
+  const domains = new Set(rules.flatMap((rule) => rule.dst_domains ?? []));
+  const classes = [...addressed, ...[...domains].map(domainClass)];
   const classifier = new TrafficClassifier(states);
   const traffic = classifier.classify(rules);
   const pending = new Map<string, PendingChange>();
@@ -112,7 +114,6 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
     evaluatedFlows,
     incomplete: [
       ...classifier.incomplete,
-      ...(rules.some((rule) => rule.dst_domains) ? ["flows to domain names are not compared"] : []),
       ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
     ],
     endpointClasses: classes.length,

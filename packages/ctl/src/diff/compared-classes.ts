@@ -32,6 +32,8 @@ export interface EndpointClass extends ComparedEnd {
   /** The workloads that own the pods of the class, or its address ranges. */
   readonly members: readonly Member[];
   readonly families: readonly (4 | 6)[];
+  /** Set for a domain name, which cannot be a source. */
+  readonly isDestinationOnly?: boolean;
   /** The directions in which the endpoints' verdicts may differ between the two states. */
   readonly affectedDirections: readonly Direction[];
 }
@@ -98,6 +100,13 @@ function comparedEnd(pair: ExplainerPair, versions: EndpointVersions): ComparedE
 function pathOf({ chain, hostTiers, addresses, resolved }: Endpoint): PolicyChain {
   const attributes = JSON.stringify([chain.attributes, addresses, resolved.workload?.id.hostname]);
   return { tiers: [...chain.tiers, ...hostTiers], profiles: chain.profiles, attributes };
+}
+
+/** Returns the class of the names whose most specific pattern is `domain`. A wildcard pattern stands for such a name. */
+export function domainClass(domain: string): EndpointClass {
+  const members = [{ id: domain }];
+  const ends = [{ domain }, { domain }] as const;
+  return { name: domain, ends, count: 1, members, families: [4, 6], isDestinationOnly: true, affectedDirections: [] };
 }
 
 function addressClass({ address, blocks }: ExternalClass): EndpointClass {

@@ -12,14 +12,16 @@ const endpointClass: fc.Arbitrary<EndpointClass> = fc
     families: fc.subarray([4, 6] as const),
     affectedDirections: fc.subarray(["ingress", "egress"] as const),
     hasOther: fc.boolean(),
+    isDomain: fc.boolean(),
   })
-  .map(({ families, affectedDirections, hasOther }) => ({
+  .map(({ families, affectedDirections, hasOther, isDomain }) => ({
     name: "one",
     ends: OTHER.ends,
     ...(hasOther && { other: OTHER }),
     count: hasOther ? 2 : 1,
     families,
     affectedDirections,
+    isDestinationOnly: isDomain && affectedDirections.length === 0,
     members: [],
   }));
 

@@ -16,7 +16,7 @@ export interface CandidateFlow {
  * Each affected pair of groups gets one flow per entry of `traffic` and per IP version that both groups have.
  */
 export function* flowsOf(endpoints: readonly EndpointClass[], traffic: readonly Traffic[]): Iterable<CandidateFlow> {
-  for (const source of endpoints)
+  for (const source of endpoints.filter(({ isDestinationOnly }) => !isDestinationOnly))
     for (const target of endpoints) {
       if (!source.affectedDirections.includes("egress") && !target.affectedDirections.includes("ingress")) continue;
       const to = source === target ? target.other : target;
@@ -38,7 +38,8 @@ export function countFlows(endpoints: readonly EndpointClass[], trafficClasses: 
     const singletons = inFamily.filter(
       (endpoint) => endpoint.affectedDirections.length > 0 && endpoint.other === undefined,
     ).length;
-    pairs += sources * inFamily.length + (inFamily.length - sources) * targets - singletons;
+    const senders = inFamily.filter(({ isDestinationOnly }) => !isDestinationOnly).length;
+    pairs += sources * inFamily.length + (senders - sources) * targets - singletons;
   }
   return pairs * trafficClasses;
 }
