@@ -112,6 +112,8 @@ export async function reportProblems(problems: readonly Problem[], io: CommandIo
     const code = problem.code === undefined ? "" : io.err.style("dim", ` [${problem.code}]`);
     await io.err.write(`${label} ${formatProblem(problem)}${code}\n`);
   }
+  // The streams are buffered separately, and the result on standard output should come last.
+  await io.err.flush();
 }
 
 /**

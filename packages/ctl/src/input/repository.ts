@@ -59,6 +59,7 @@ export async function readAnalysisState(
 /** Prints what was built, skipped, chosen or assumed to standard error. */
 export async function reportNotes(notes: Iterable<string>, io: CommandIo): Promise<void> {
   for (const note of notes) await io.err.write(`${io.err.style("dim", "note:")} ${printable(note)}\n`);
+  await io.err.flush();
 }
 
 /**

@@ -83,7 +83,7 @@ test("lint() lists other namespaces in which a selector matches, and suggests a 
   const objects = [...PODS, otherPod];
   const from = [{ podSelector: { matchLabels: { app: "job" } } }];
   assert.deepEqual(await messagesOf([...objects, knp({ podSelector: {}, ingress: [{ from }] })]), [
-    'The selector matches nothing in the manifests, so the rule matches nothing; it would match in "jobs", but a peer without a namespace selector is limited to the policy\'s namespace',
+    'The selector matches nothing in the manifests, so the peer has no effect; it would match in "jobs", but a peer without a namespace selector is limited to the policy\'s namespace',
   ]);
   assert.deepEqual(await messagesOf([...objects, np("p", { selector: "app == 'web'" }, "jobs")]), [
     'The selector matches nothing in the manifests, so the policy applies to no endpoints; it would match in "shop"',

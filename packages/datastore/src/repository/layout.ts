@@ -1,14 +1,15 @@
 /** Decides which files of a directory tree are manifests, and which directories Kustomize builds. */
+import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { Problem } from "@bulrush/convert";
 import { isManifestName, listManifestFiles, type ManifestFile } from "../manifest/list-files.ts";
 import { type Kustomization, KUSTOMIZATION_NAMES, readKustomization } from "./kustomize.ts";
 
-/** A directory that a tool turns into manifests. */
-export interface ToolDirectory {
-  /** Its kustomization file or Chart.yaml. */
+/** A directory for Kustomize to build. */
+export interface Build {
+  /** Its kustomization file. */
   readonly file: ManifestFile;
-  /** The files in the tree that are its input. */
+  /** The files in the tree that it includes, directly or indirectly. */
   readonly inputs: readonly ManifestFile[];
 }
 
@@ -16,8 +17,9 @@ export interface Layout {
   /** Files to read as they are. */
   readonly plain: readonly ManifestFile[];
   /** The kustomizations that no other includes, or only the root's if it has one. */
-  readonly builds: readonly ToolDirectory[];
-  readonly charts: readonly ToolDirectory[];
+  readonly builds: readonly Build[];
+  /** The Helm charts, each with its path relative to the root and its files. */
+  readonly charts: readonly { readonly path: string; readonly inputs: readonly ManifestFile[] }[];
   /** Files in Kustomize directories that none of `builds` includes. */
   readonly unused: readonly ManifestFile[];
   readonly problems: readonly Problem[];
@@ -30,13 +32,15 @@ export async function readLayout(directory: string, maxFiles: number): Promise<L
     includesFile: (name) => isManifestName(name) || KUSTOMIZATION_NAMES.includes(name),
     excludes: (name) => name === "node_modules",
   });
+  if (basename(root) === "templates" && existsSync(resolve(root, "../Chart.yaml")))
+    return { plain: [], builds: [], charts: [{ path: "..", inputs: files }], unused: [], problems };
   const directoriesWith = (names: readonly string[], among: readonly ManifestFile[]): Map<string, ManifestFile> =>
     new Map(among.filter(({ path }) => names.includes(basename(path))).map((file) => [dirname(file.absolute), file]));
 
   const chartFiles = directoriesWith(["Chart.yaml"], files);
   const byChart = Map.groupBy(files, (file) => enclosing(chartFiles, file.absolute));
   const rest = byChart.get(undefined) ?? [];
-  const charts = [...byChart].flatMap(([file, inputs]) => (file ? { file, inputs } : []));
+  const charts = [...byChart].flatMap(([file, inputs]) => (file ? { path: dirname(file.path), inputs } : []));
 
   const kustomizationFiles = directoriesWith(KUSTOMIZATION_NAMES, rest);
   const kustomizations = new Map<string, Kustomization>();

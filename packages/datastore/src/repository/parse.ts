@@ -1,6 +1,7 @@
 /** Parses the files of a repository, most of which are not about network policy. */
 import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
 import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "../manifest/parse.ts";
+import { readPolicy } from "./api-server.ts";
 import { isWorkload, objectAt, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
 export interface ParseOptions {
@@ -49,7 +50,8 @@ function readRepositoryObject(object: ManifestObject, options: ParseOptions): Pa
     return NOTHING;
   }
   if (isWorkload(value)) return readWorkload(object, options.namespace);
-  if (lookupKind(apiVersion, kind) !== undefined) return readObject(object, options.namespace);
+  if (lookupKind(apiVersion, kind) !== undefined)
+    return (kind.endsWith("NetworkPolicy") ? readPolicy : readObject)(object, options.namespace);
   if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
   options.onSkipped(kind);
   return NOTHING;

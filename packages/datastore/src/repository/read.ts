@@ -1,6 +1,5 @@
 import { basename, dirname, join } from "node:path";
-import { pushAll } from "@bulrush/base";
-import { truncateProblem } from "@bulrush/convert";
+import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/convert";
 import { sameValue } from "@bulrush/model";
 import pMap from "p-map";
 import { FILE_CONCURRENCY, type ManifestFile } from "../manifest/list-files.ts";
@@ -15,7 +14,7 @@ import {
 } from "../manifest/read-file.ts";
 import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
-import { readLayout, type ToolDirectory } from "./layout.ts";
+import { readLayout, type Build } from "./layout.ts";
 import { parseRepositoryFile } from "./parse.ts";
 import { counted, listed, type Repository, type RepositoryOptions } from "./repository.ts";
 
@@ -106,13 +105,14 @@ class RepositoryReader {
       root,
       this.#options.maxFiles ?? DEFAULT_MAX_FILES,
     );
-    for (const { file, inputs } of charts) {
-      const name = join(root, dirname(file.path));
+    for (const { path, inputs } of charts) {
+      const name = join(root, path);
       this.#charts.push(name);
       if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
     }
     const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
-    pushAll(this.#unusedPolicies, unusedPolicies);
+    for (const [directory, files] of Map.groupBy(unusedPolicies, (file) => dirname(file)))
+      this.#unusedPolicies.push(files.length > 1 ? `${counted(files.length, "file")} in ${directory}` : files.join());
     const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
     const parse = this.#parser(true);
     const read = await pMap(plain, ({ absolute, path }) => readManifestFile(absolute, path, this.#maxBytes, parse), {
@@ -121,7 +121,7 @@ class RepositoryReader {
     return [{ resources: [], problems }, ...read, ...built];
   }
 
-  async #build(root: string, { file, inputs }: ToolDirectory): Promise<ParsedManifest> {
+  async #build(root: string, { file, inputs }: Build): Promise<ParsedManifest> {
     const name = join(root, dirname(file.path));
     const result = await buildKustomization(dirname(file.absolute), this.#options.env ?? process.env);
     if (result === undefined) {
@@ -137,20 +137,19 @@ class RepositoryReader {
       ({ path, text }) => parseManifest(text, path).resources,
     );
     // Lines of the output are not lines of any file. A policy that Kustomize did not patch has its original position.
-    return {
-      resources: resources.map((entry) => {
-        const { kind, metadata, spec } = entry.resource;
-        const original = originals.find(
-          ({ resource }) =>
-            resource.kind === kind && metadata.name.includes(resource.metadata.name) && sameValue(resource.spec, spec),
-        );
-        return { ...entry, source: original ? { ...original.source } : { ...entry.source, line: 0 } };
-      }),
-      problems: problems.map((problem) => ({
-        ...problem,
-        source: { document: 0, ...problem.source, file: file.path, line: 0 },
-      })),
+    const sources = new Map<number, SourcePosition>();
+    for (const { resource, source } of resources) {
+      const { kind, metadata, spec } = resource;
+      const original = originals.find(
+        ({ resource: it }) => it.kind === kind && metadata.name.includes(it.metadata.name) && sameValue(it.spec, spec),
+      );
+      if (original !== undefined) sources.set(source.document, original.source);
+    }
+    const relocate = <T extends Pick<Problem, "source">>(item: T): T => {
+      const document = item.source?.document ?? 0;
+      return { ...item, source: { file: file.path, document, line: 0, ...sources.get(document) } };
     };
+    return { resources: resources.map(relocate), problems: problems.map(relocate) };
   }
 
   /** Returns the files that define a network policy. They need not be valid YAML. */

@@ -19,7 +19,7 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
       }
       // Do not warn about a policy that has no rules at all, because that is the usual way to write a default deny.
       if (isInTypes && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
-        const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied`;
+        const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied unless another policy allows or passes it`;
         yield { code: "type-without-rules", entry, path: typesField(policy), message };
       }
       if (!isInTypes) continue;
@@ -55,7 +55,7 @@ function* logWarnings(
   const actions = rules.flatMap((rule) => rule.v1).map(actionOf);
   if (!isCalico || actions.length === 0 || actions.some((action) => action !== "log")) return;
   const consequence = endsInDeny
-    ? `a Log rule does not allow traffic, so all ${direction} is denied at the end of the tier "${v1.tier}"`
+    ? `a Log rule does not allow traffic, so all ${direction} is denied at the end of the tier "${v1.tier}" unless another policy allows or passes it`
     : "a Log rule does not allow traffic";
   yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${consequence}` };
 }

@@ -39,7 +39,9 @@ export function* selectorWarnings(context: LintContext): Iterable<Warning> {
   for (const { policy, path, selector } of peerSelectors(policies)) {
     if (orphaned.has(policy)) continue;
     if (wrongSides.some((warning) => warning.entry === policy.entry && isWithin(path, warning.path))) continue;
-    yield* emptyMatchWarnings(policy, path, selector, "the rule matches nothing", true, inventory);
+    // The other peers of a Kubernetes rule may still match.
+    const effect = policy.isCalico ? "the rule matches nothing" : "the peer has no effect";
+    yield* emptyMatchWarnings(policy, path, selector, effect, true, inventory);
   }
 }
 

@@ -20,7 +20,7 @@ export function* tierWarnings(context: LintContext): Iterable<Warning> {
     for (const view of policy.directions) {
       if (!isSelectiveDenyOnly(view) || isAllowedByOtherPolicies(policy, view.direction, context)) continue;
       const { direction } = view;
-      const consequence = `all other ${direction} of the selected endpoints is denied too, at the end of the tier "${v1.tier}"`;
+      const consequence = `all other ${direction} of the selected endpoints is denied too, at the end of the tier "${v1.tier}", unless another policy allows or passes it`;
       const message = `No rule allows or passes: ${consequence}; to deny only the matched traffic, add an Allow or Pass rule at the end`;
       yield { code: "tier-end-denies-rest", entry, path: ["spec", direction], message };
     }

@@ -1,0 +1,201 @@
+/** Checks what the lint warnings claim about random policies against the verdicts of the calculation graph. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { convertResources, type ManifestResource } from "@bulrush/convert";
+import type { Flow, FlowEnd, FlowVerdict } from "@bulrush/explain";
+import { applyDefaults, type JsonObject, type Resource, validateResource } from "@bulrush/model";
+import { testRandom } from "@bulrush/testkit";
+import { explainerFor } from "../flow/explain-input.ts";
+import { lint } from "./lint.ts";
+import { cnp, gnp, knp, np, pod, set, SHOP, tier, V3 } from "./testing/manifests.ts";
+import type { Warning, WarningCode } from "./warning.ts";
+
+const running = (name: string, podIP: string): object => ({
+  ...pod(name, { app: name }, { nodeName: "one" }),
+  status: { podIP },
+});
+const CLUSTER = [
+  SHOP,
+  running("web", "10.0.0.1"),
+  running("db", "10.0.0.2"),
+  pod("agent", { app: "agent" }, { hostNetwork: true }),
+  set(["203.0.113.0/24"], { app: "partner" }),
+  tier("deny", "Deny"),
+  tier("pass", "Pass"),
+  {
+    apiVersion: V3,
+    kind: "HostEndpoint",
+    metadata: { name: "eth0", labels: { app: "host" } },
+    spec: { node: "two", interfaceName: "eth0", expectedIPs: ["192.0.2.1"] },
+  },
+];
+const OUTSIDE: FlowEnd = { address: "203.0.113.7" };
+const HOST: FlowEnd = { hostEndpoint: "two/eth0" };
+const ENDS: readonly FlowEnd[] = [{ workload: "shop/web" }, { workload: "shop/db" }, HOST, OUTSIDE];
+const FLOWS: readonly Flow[] = ENDS.flatMap((source) =>
+  ENDS.filter((destination) => destination !== source).flatMap((destination) =>
+    ["tcp", "udp"].map((protocol) => ({ source, destination, protocol, port: 80 })),
+  ),
+);
+
+function randomPolicies(): object[] {
+  const pick = <T>(...choices: readonly T[]): T => choices[Math.floor(testRandom() * choices.length)] as T;
+  const some = <T>(create: () => T): T[] => Array.from({ length: pick(0, 1, 1, 2) }, create);
+  const app = (): string => pick("web", "db", "agent", "partner", "host", "none");
+  const selector = (): string => pick("all()", "all()", `app == '${app()}'`);
+  const podSelector = (): object => pick({}, { matchLabels: { app: app() } });
+  const types = (): string[] => pick(["Ingress"], ["Egress"], ["Ingress", "Egress"]);
+  const rule = (): object => ({
+    action: pick("Allow", "Deny", "Pass", "Log"),
+    ...pick<object>(
+      {},
+      {},
+      { protocol: "TCP" },
+      { protocol: pick("TCP", "UDP"), destination: { ports: [pick("http", "none")] } },
+      { [pick("source", "destination")]: { selector: selector() } },
+    ),
+  });
+  const calico = (): object => ({
+    tier: pick("default", "default", "deny", "pass", "absent"),
+    ...pick({}, { order: 1 }, { order: 1000 }),
+    selector: selector(),
+    types: types(),
+    ingress: some(rule),
+    egress: some(rule),
+  });
+  const kubernetesRule = (peers: string) => (): object => ({
+    [peers]: some(() => ({ podSelector: podSelector() })),
+    ports: some(() => ({ port: pick<string | number>(80, "http", "none") })),
+  });
+  const create = [
+    (name: string) => gnp(name, calico()),
+    (name: string) => gnp(name, { ...calico(), applyOnForward: true, doNotTrack: pick(true, false) }),
+    (name: string) => np(name, calico(), pick("shop", "shop", "shop", "absent")),
+    (name: string) =>
+      knp(
+        {
+          podSelector: podSelector(),
+          policyTypes: types(),
+          ingress: some(kubernetesRule("from")),
+          egress: some(kubernetesRule("to")),
+        },
+        name,
+      ),
+  ];
+  const subject = { pods: { namespaceSelector: {}, podSelector: podSelector() } };
+  const admin = cnp({
+    tier: pick("Admin", "Baseline"),
+    priority: 1,
+    subject,
+    ingress: [{ action: pick("Accept", "Deny"), from: [{ namespaces: {} }] }],
+  });
+  return [...["a", "a-b", "b"].map((name) => pick(...create)(name)), ...pick([], [], [admin])];
+}
+
+async function verdictsOf(resources: readonly Resource[]): Promise<readonly FlowVerdict[]> {
+  const explainer = await explainerFor({ updates: convertResources(resources).updates, resources: [] });
+  return FLOWS.map((flow) => explainer.explain(flow));
+}
+
+/** The verdict of every side of every flow. */
+async function sidesOf(resources: readonly Resource[]): Promise<unknown> {
+  return (await verdictsOf(resources)).map(({ verdict, egress, ingress }) => [
+    verdict,
+    egress?.verdict,
+    ingress?.verdict,
+  ]);
+}
+
+/** Asserts a warning's claim. `all` includes the resource that has the warning. */
+type Claim = (warning: Warning, all: readonly Resource[]) => Promise<void>;
+
+/** Returns the claim that an edit of the policy changes no verdict. An edit that returns undefined deletes it. */
+function unchangedBy(edit: (spec: JsonObject, warning: Warning) => JsonObject | undefined): Claim {
+  return async (warning, all) => {
+    const { resource } = warning.entry;
+    const spec = edit(structuredClone(resource.spec) as JsonObject, warning);
+    const others = all.filter((other) => other !== resource);
+    assert.deepEqual(await sidesOf(spec ? [...others, { ...resource, spec }] : others), await sidesOf(all));
+  };
+}
+
+/** Removes the policy, rule or Kubernetes peer that the warning is about. */
+const matchesNothing = unchangedBy((spec, { path: [, direction = "", rule, side = "", peer], message }) => {
+  if (message.includes("the policy applies to no endpoints")) return undefined;
+  const rules = spec[direction] as JsonObject[];
+  const peers = message.includes("the rule matches nothing") ? undefined : rules[Number(rule)]?.[side];
+  if (Array.isArray(peers) && peers.length > 1) peers.splice(Number(peer), 1);
+  else rules.splice(Number(rule), 1);
+  return spec;
+});
+
+/** The policy on its own allows nothing in the direction. Others can, so the message must say "unless". */
+const deniesAll: Claim = async ({ entry: { resource }, message }, all) => {
+  assert.match(message, /unless another policy|^All rules only log: a Log rule does not allow traffic$/);
+  const direction = /all (?:other )?(ingress|egress)/.exec(message)?.[1] as "ingress" | "egress" | undefined;
+  if (direction === undefined) return;
+  const rest = all.filter(({ kind }) => !kind.endsWith("Policy"));
+  const alone = await verdictsOf([...rest, resource]);
+  const denyAll = {
+    ...(resource.spec as JsonObject),
+    [direction]: resource.apiVersion === V3 ? [{ action: "Deny" }] : [],
+  };
+  const expected = await verdictsOf([...rest, { ...resource, spec: denyAll }]);
+  const sides = (verdicts: readonly FlowVerdict[]) => verdicts.map((verdict) => verdict[direction]?.verdict);
+  assert.deepEqual(sides(alone), sides(expected));
+};
+
+const CLAIMS: Partial<Record<WarningCode, Claim>> = {
+  "shadowed-policy": unchangedBy(() => undefined),
+  "missing-namespace": unchangedBy(() => undefined),
+  "rules-without-type": unchangedBy((spec, { path }) => ({ ...spec, [String(path[1])]: [] })),
+  "unreachable-rule": unchangedBy((spec, { path: [, direction = "", rule] }) => ({
+    ...spec,
+    [direction]: (spec[direction] as unknown[]).slice(0, Number(rule)),
+  })),
+  "selector-matches-nothing": matchesNothing,
+  "selector-matches-host-network-only": matchesNothing,
+  "unknown-port-name": matchesNothing,
+  "type-without-rules": deniesAll,
+  "only-log-rules": deniesAll,
+  "tier-end-denies-rest": deniesAll,
+  async "missing-tier"({ entry }, all) {
+    const last = {
+      apiVersion: V3,
+      kind: "Tier",
+      metadata: { name: "absent" },
+      spec: { order: 1e9, defaultAction: "Deny" },
+    };
+    assert.deepEqual(await sidesOf(all), await sidesOf([...all, last]), entry.resource.metadata.name);
+  },
+  async "closed-host-endpoint"({ message }, all) {
+    for (const [i, { verdict }] of (await verdictsOf(all)).entries()) {
+      const { source, destination } = FLOWS[i] as Flow;
+      const isClosed =
+        (destination === HOST && !message.includes("its egress")) ||
+        (source === HOST && !message.includes("its ingress"));
+      if (isClosed) assert.equal(verdict, "deny");
+    }
+  },
+};
+
+test("what a warning says about traffic agrees with the calculation graph", async () => {
+  const checked = new Set<string>();
+  for (let round = 0; round < 100 || (checked.size < Object.keys(CLAIMS).length && round < 5000); round++) {
+    const policies = randomPolicies();
+    const all = [...CLUSTER, ...policies]
+      .map((object) => applyDefaults(object as Resource))
+      .filter((resource) => validateResource(resource).length === 0);
+    const entries = all.map((resource): ManifestResource => ({ resource, source: { file: "", document: 0, line: 0 } }));
+    for (const warning of lint(entries, convertResources(all).updates)) {
+      const claim = CLAIMS[warning.code];
+      if (claim === undefined) continue;
+      checked.add(warning.code);
+      await claim(warning, all).catch((cause: unknown) => {
+        const subject = `${warning.entry.resource.metadata.name} ${warning.path.join(".")}`;
+        throw new Error(`${warning.code} of ${subject}: ${warning.message}\n${JSON.stringify(policies)}`, { cause });
+      });
+    }
+  }
+  assert.deepEqual(checked, new Set(Object.keys(CLAIMS)));
+});
