@@ -180,7 +180,9 @@ async function* explainFlowFile(
   withSteps: boolean,
   io: CommandIo,
 ): AsyncGenerator<Record<string, unknown>> {
+  let isEmpty = true;
   for await (const { number, text } of readLines(path, io)) {
+    isEmpty = false;
     const line = parseFlowLine(text);
     if (typeof line === "string") {
       yield { error: `Line ${number}: ${line}` };
@@ -188,6 +190,7 @@ async function* explainFlowFile(
     }
     yield { ...line, ...explainFlow({ ...(ipVersion !== undefined && { ipVersion }), ...line }, explainer, withSteps) };
   }
+  if (isEmpty) throw inputError(`Nothing to check: "${path}" contains no flows`);
 }
 
 function explainFlow(text: FlowText, explainer: Explainer, withSteps: boolean): Record<string, unknown> {

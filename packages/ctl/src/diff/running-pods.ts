@@ -17,7 +17,7 @@ const CONTROLLER_LABEL =
 
 /**
  * Replaces each pod that has an assumed address by the baseline's pods that it stands for. They keep their names, nodes
- * and addresses, so that a changed pod template is compared instead of being listed as an added endpoint.
+ * and addresses, so that a changed pod template is compared with the pods that it replaces.
  */
 export function withRunningPods(change: Repository, baseline: ClusterState): Repository {
   const running = Map.groupBy(runningPods(baseline), ({ metadata }) => metadata.namespace);

@@ -72,10 +72,11 @@ export const wait: Command = {
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
   const namespace = await selectedNamespace(args, io);
-  const { updates, problems } = await readManifests(requiredPaths(args), io, args.get("namespace"), namespace);
+  const { updates, resources, problems } = await readManifests(requiredPaths(args), io, args.get("namespace"), namespace);
   await reportProblems(problems.filter(affectsEnforcement), io);
   const kvs = updates.map(toCompared);
-  if (kvs.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
+  // Conversion adds the built-in tiers, so `updates` is never empty.
+  if (resources.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
   const nodes = args
     .all("nodes")
     .flatMap((text) => text.split(","))

@@ -1,4 +1,5 @@
 /** Parses the files of a repository, most of which are not about network policy. */
+import { nearestName } from "@bulrush/base";
 import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
 import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "../manifest/parse.ts";
 import { readPolicy } from "./api-server.ts";
@@ -53,6 +54,15 @@ function readRepositoryObject(object: ManifestObject, options: ParseOptions): Pa
   if (lookupKind(apiVersion, kind) !== undefined)
     return (kind.endsWith("NetworkPolicy") ? readPolicy : readObject)(object, options.namespace);
   if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
+  // A group without a dot belongs to Kubernetes, so a near miss there is not another project's kind.
+  const nearest =
+    /^[^./]*(?:\/|$)/.test(apiVersion) && objectAt(value, "spec")["template"]
+      ? nearestName(kind, WORKLOAD_KINDS.keys())
+      : undefined;
+  if (nearest !== undefined) {
+    const message = `Unknown kind "${kind}" of ${apiVersion}`;
+    return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
+  }
   options.onSkipped(kind);
   return NOTHING;
 }

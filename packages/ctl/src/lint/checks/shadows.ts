@@ -13,7 +13,9 @@ export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<
       DIRECTIONS.map((direction) => [direction, ordered.filter((policy) => decidesAll(policy, direction))]),
     );
     for (const policy of ordered) {
-      const directions = policy.directions.filter(({ isInTypes, rules }) => isInTypes && rules.length > 0);
+      if (!policy.directions.some(({ isInTypes, rules }) => isInTypes && rules.length > 0)) continue;
+      // A direction without rules counts too, because it subjects the endpoints to the tier's default action.
+      const directions = policy.directions.filter(({ isInTypes }) => isInTypes);
       const first = directions.map(({ direction }) => {
         const before = (deciders.get(direction) ?? []).filter((candidate) => comparePolicies(candidate, policy) < 0);
         return before.find(

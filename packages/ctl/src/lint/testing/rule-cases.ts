@@ -62,6 +62,12 @@ export const RULE_CASES: readonly LintCase[] = [
     "spec.order",
   ],
   [
+    "the earlier policy decides ingress, but the policy still denies egress",
+    "shadowed-policy",
+    [np("b", { order: 1, ingress: [allow] }), np("a", { order: 2, types: ["Ingress", "Egress"], ingress: [allow] })],
+    undefined,
+  ],
+  [
     "an earlier global policy denies all traffic",
     "shadowed-policy",
     [gnp("b", { order: 1, selector: "all()", ingress: [{ action: "Deny" }] }), np("a", { order: 2, ingress: [allow] })],
