@@ -1,7 +1,7 @@
 import { assumeCluster, planAddresses, type Repository } from "@bulrush/datastore/manifests";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { inputError, usageError } from "../errors.ts";
+import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
 import {
@@ -52,13 +52,7 @@ export async function readStates(
         resources: [...before.resources, ...applied.resources],
         problems,
       };
-  const endpoints = new Set(
-    requireEndpoints(before)
-      .updates.filter(isEndpoint)
-      .map(({ path }) => path),
-  );
-  if (!after.updates.some(({ path }) => endpoints.has(path)))
-    throw inputError("Nothing to check: no pod, workload or host endpoint of the baseline is in the proposed state");
+  if (!before.updates.some(isEndpoint)) requireEndpoints(after);
   return { before, after };
 }
 

@@ -72,7 +72,12 @@ export const wait: Command = {
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
   const namespace = await selectedNamespace(args, io);
-  const { updates, resources, problems } = await readManifests(requiredPaths(args), io, args.get("namespace"), namespace);
+  const { updates, resources, problems } = await readManifests(
+    requiredPaths(args),
+    io,
+    args.get("namespace"),
+    namespace,
+  );
   await reportProblems(problems.filter(affectsEnforcement), io);
   const kvs = updates.map(toCompared);
   // Conversion adds the built-in tiers, so `updates` is never empty.

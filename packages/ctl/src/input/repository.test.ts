@@ -47,7 +47,7 @@ const CASES: readonly (readonly [line: string, code: number, output: RegExp, inp
   [`diff --against ${DENY_ALL} -f @repeated-file/good.yaml`, 2, /Nothing to check/],
   [`diff --against ${APP} -f -`, 2, /Nothing to check: -f/, INGRESS],
   [`diff --against ${APP} --delete -`, 2, /Nothing to check: --delete/, INGRESS],
-  [`diff --against ${APP} --prune -f ${DENY_ALL}`, 2, /Nothing to check/],
+  [`diff --against ${APP} --prune -f -`, 2, /Nothing to check: -f/, INGRESS],
   ["apply -f -", 1, /Nothing to apply/, INGRESS],
   ["wait -f -", 2, /no resources/, INGRESS],
 ];
@@ -105,10 +105,7 @@ for (const [title, objects, option] of [
     const relabeled = await diff("-f", deployment("web"));
     assert.match(relabeled.out, /^- allow -> deny {2}default\/web\S* -> default\/db\S* {2}all traffic/);
     assert.match((await diff("-f", deployment("new"))).out, /added endpoints.*default\/new/);
-    assert.match(
-      (await diff("--delete", deployment("web"))).out,
-      /removed endpoints.*default\/web/,
-    );
+    assert.match((await diff("--delete", deployment("web"))).out, /removed endpoints.*default\/web/);
     assert.equal((await diff("--delete", dbPolicy("absent"))).code, 0);
     assert.deepEqual(readdirSync(directory), ["cluster.json"]);
   });
