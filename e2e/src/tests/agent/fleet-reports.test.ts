@@ -63,7 +63,7 @@ labTests(import.meta.filename, () => {
 
     const metadata = { name: "broken", namespace: "world" };
     await fixture.admin.apply({
-      apiVersion: "crd.projectcalico.org/v1",
+      apiVersion: "projectcalico.org/v3",
       kind: "NetworkPolicy",
       metadata,
       spec: { selector: "role == " },
