@@ -117,7 +117,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       auth.start(stopping.signal);
       listener.start();
       balancer?.start();
-      history.start(fleet.measure);
+      history.start(() => fleet.measure());
       health.report();
       void datastore.open(stopping.signal);
       const admin = serveAdmin();

@@ -18,7 +18,12 @@ labTests(import.meta.filename, () => {
     skip: skipWithoutKube(),
   }, async (t) => {
     const fixture = await ClusterFixture.create(["host-a", "host-b"]);
-    t.after(() => fixture.stop());
+    // The port forward must close before the namespace that it connects to.
+    let stopFollowing = (): void => {};
+    t.after(() => {
+      stopFollowing();
+      return fixture.stop();
+    });
     await fixture.start(2, { FELIX_FLOWLOGSLOCALREPORTER: "Enabled", TYPHA_ADMINAUTHENTICATION: "none" });
     await fixture.sync(guardedResources());
     const expectOnEach = async (description: string, check: (view: FleetView) => void): Promise<void> => {
@@ -46,7 +51,10 @@ labTests(import.meta.filename, () => {
     const forward = await fixture.forward(typha);
     const argv = ["--conditions=bulrush-source", CTL, "flows", "--follow", "-n", "world", "--admin", forward.url];
     const follower = spawn(process.execPath, argv);
-    t.after(() => (follower.kill("SIGKILL"), forward.close()));
+    stopFollowing = () => {
+      follower.kill("SIGKILL");
+      forward.close();
+    };
     let output = "";
     for (const stream of [follower.stdout, follower.stderr]) stream.on("data", (chunk) => (output += String(chunk)));
     await waitFor("flows is following", () => assert.match(output, /Waiting for flows in namespace world/));

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import type { PeerFlows, PeerState } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
@@ -41,7 +41,7 @@ export function createFleet(components: FleetComponents) {
     state(): PeerState {
       const clientCertificates = server.sessions().flatMap(({ transport }) => transport.certificate ?? []);
       const certificates = certificateViews(components.tlsFiles(), clientCertificates);
-      const ageMs = Math.round(Math.max(...pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
+      const ageMs = Math.round(maxOf(pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
       return {
         instance,
         report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },

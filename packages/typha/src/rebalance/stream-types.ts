@@ -1,3 +1,4 @@
+import { maxOf } from "@bulrush/base";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { ServerLoad } from "@bulrush/proto/admin";
 
@@ -43,7 +44,7 @@ export class StreamTypes {
       this.#lower = undefined;
       if (isComplete || counted !== undefined) this.#counted = Math.max(1, seen, counted ?? 0);
     }
-    const highest = Math.max(seen, this.#counted ?? 0, ...loads.map((load) => load?.syncerTypes ?? 0));
+    const highest = Math.max(seen, this.#counted ?? 0, maxOf(loads.map((load) => load?.syncerTypes ?? 0)));
     this.#multiplier = isComplete ? highest : Math.max(highest, this.#multiplier);
   }
 }
@@ -53,5 +54,5 @@ function countCommonTypes(loads: readonly (Load | undefined)[]): number {
   const nodes = SYNCER_TYPES.map((type) =>
     loads.reduce((sum, load) => sum + ((load?.nodeTypes ?? load?.types)?.[type] ?? 0), 0),
   );
-  return nodes.filter((count) => count > 0 && count >= MIN_SHARE * Math.max(...nodes)).length;
+  return nodes.filter((count) => count > 0 && count >= MIN_SHARE * maxOf(nodes)).length;
 }
