@@ -140,7 +140,7 @@ async function checkWaitAndFlows(operator: Operator): Promise<void> {
   );
   await cluster.wait("condition=Ready", "pods", "--all");
   const address = await cluster.kubectl("get", "pod/web", "--output=jsonpath={.status.podIP}");
-  const connect = (): Promise<string> => cluster.kubectl("exec", "guest", "--", "nc", "-z", "-w", "2", address, "8080");
+  const connect = (): Promise<string> => cluster.kubectl("exec", "guest", "--", "nc", "-w", "2", address, "8080", "-e", "true");
   await waitFor("the guest to reach the web pod", connect, CLUSTER_WAIT);
 
   const policy = { metadata: { name: "no-guests" }, spec: { selector: "app == 'web'", ingress: [{ action: "Deny" }] } };
@@ -187,7 +187,7 @@ async function checkPermissions(operator: Operator): Promise<void> {
   const [, script = ""] = /^## bulrushctl\n[^]*?```console\n([^]*?)```/m.exec(reference) ?? [];
   await cluster.controlPlane.shell(`
     cp "$KUBECONFIG" alice.conf
-    kubectl --kubeconfig alice.conf config set users.kubernetes-admin.as alice
+    kubectl --kubeconfig alice.conf config set users.admin.act-as alice
     kubectl --kubeconfig alice.conf config rename-context "$(kubectl config current-context)" alice`);
   const alice = ["--kubeconfig", "alice.conf", "--context", "alice"];
   const refused = await operator.try(...alice, "status");
@@ -230,7 +230,7 @@ async function checkProblems(operator: Operator): Promise<void> {
   );
   await operator.kubectl("set", "image", agent, `bulrush-agent=${REGISTRY}/missing:1`);
   await cluster.apply({
-    apiVersion: "crd.projectcalico.org/v1",
+    apiVersion: "projectcalico.org/v3",
     kind: "NetworkPolicy",
     metadata: { name: "mistyped" },
     spec: { selector: "app == 'none'", ingress: [{ action: "Allow", source: { selector: "app ==" } }] },
