@@ -28,5 +28,7 @@ export function unreadyReason({ metadata, status }: V1Pod): string {
   );
   const cause = unscheduled ?? state?.terminated ?? lastState?.terminated ?? state?.waiting;
   const detail = (cause?.message ?? cause?.reason)?.trim().replaceAll("\n", "; ");
-  return `pod ${metadata?.name ?? ""} is not ready${detail === undefined ? "" : `: ${detail}`}`;
+  // The previous run's result does not say why the container has not started again.
+  const waiting = state?.waiting?.reason === undefined || cause === state.waiting ? "" : ` (${state.waiting.reason})`;
+  return `pod ${metadata?.name ?? ""} is not ready${detail === undefined ? "" : `: ${detail}`}${waiting}`;
 }
