@@ -140,7 +140,8 @@ async function checkWaitAndFlows(operator: Operator): Promise<void> {
   );
   await cluster.wait("condition=Ready", "pods", "--all");
   const address = await cluster.kubectl("get", "pod/web", "--output=jsonpath={.status.podIP}");
-  const connect = (): Promise<string> => cluster.kubectl("exec", "guest", "--", "nc", "-w", "2", address, "8080", "-e", "true");
+  const connect = (): Promise<string> =>
+    cluster.kubectl("exec", "guest", "--", "nc", "-w", "2", address, "8080", "-e", "true");
   await waitFor("the guest to reach the web pod", connect, CLUSTER_WAIT);
 
   const policy = { metadata: { name: "no-guests" }, spec: { selector: "app == 'web'", ingress: [{ action: "Deny" }] } };

@@ -1,5 +1,6 @@
 import { Agent, type ClientRequestArgs } from "node:http";
 import type { Duplex } from "node:stream";
+import { callbackify } from "node:util";
 import { type ForwardedConnection, forwardPort } from "@bulrush/kube/pod-streams";
 import type { Installation } from "../cluster/installation.ts";
 
@@ -15,7 +16,7 @@ export class ForwardingAgent extends Agent {
   }
 
   override createConnection(_: ClientRequestArgs, done: (error: Error | null, stream: Duplex) => void): undefined {
-    this.#connect().then((connection) => done(null, connection), done as (error: Error) => void);
+    callbackify(this.#connect)(done);
   }
 
   /** Replaces the default, which sets TCP options. An idle connection must not keep the process alive. */

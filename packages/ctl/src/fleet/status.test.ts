@@ -11,7 +11,7 @@ const manifest = (kind: string, name: string, spec = {}): string =>
 test("status is healthy until an agent stops and a policy is rejected, and then names both", async (t) => {
   const typha = await runTypha(t, { "node.json": manifest("Node", "node-a") });
   const agent = typha.connectAgent("node-a");
-  const expect = (code: number, ...patterns: RegExp[]): Promise<void> =>
+  const expect = (code: number, ...patterns: RegExp[]): Promise<unknown> =>
     waitFor(`exit code ${code}`, async () => {
       const result = await runCli(["status", "--admin", typha.admin]);
       assert.equal(result.code, code, result.out + result.err);
