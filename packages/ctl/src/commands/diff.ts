@@ -58,12 +58,13 @@ export const diff: Command = {
 async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
-  const { before, after: applied } = await readStates(args, io);
+  const { before, after: applied, incomplete: unread } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
   const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
   const incomplete = [
     ...(invalidSummary === undefined ? [] : [`${invalidSummary}: fail-closed fallbacks were compared where available`]),
+    ...unread,
     ...result.incomplete,
   ];
   const comparison: Comparison = { ...result, incomplete };

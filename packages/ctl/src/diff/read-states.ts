@@ -17,13 +17,14 @@ import { applyChange } from "./state-change.ts";
 
 /**
  * Reads the baseline and the proposed state that the options of `diff` describe, and prints their notes and problems.
+ * `incomplete` lists the changes that the states do not reflect.
  *
  * @throws CtlError CTL_USAGE for conflicting options, or CTL_INPUT if there is nothing to compare.
  */
 export async function readStates(
   args: Arguments,
   io: CommandIo,
-): Promise<{ readonly before: ClusterState; readonly after: ClusterState }> {
+): Promise<{ readonly before: ClusterState; readonly after: ClusterState; readonly incomplete: readonly string[] }> {
   checkUsage(args);
   const live = args.has("live") ? await readLiveState(io) : undefined;
   const read = (option: string): Promise<Repository> => readRepositoryPaths(args.all(option), args, io);
@@ -53,7 +54,20 @@ export async function readStates(
         problems,
       };
   if (!before.updates.some(isEndpoint)) requireEndpoints(after);
-  return { before, after };
+  const ignored = [
+    ...newAlternatives(applied, against),
+    ...(args.has("prune") ? newAlternatives(against, applied) : []),
+  ];
+  const incomplete = [...new Set(ignored)].map(
+    (file) => `a change in ${file} was not compared, because another definition was used: pass one directory`,
+  );
+  return { before, after, incomplete };
+}
+
+/** Returns the files with an unused definition that `other` does not have, such as an edit to a second overlay. */
+function newAlternatives({ alternatives }: Repository, other: Repository): readonly string[] {
+  const known = new Set(other.alternatives.map(({ resource }) => JSON.stringify(resource)));
+  return alternatives.flatMap(({ resource, source }) => (known.has(JSON.stringify(resource)) ? [] : source.file));
 }
 
 function checkUsage(args: Arguments): void {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
@@ -121,6 +121,19 @@ test("diff gives a pod one address, outside the blocks of both sides", async () 
     out,
     /^\+ deny -> allow {2}\S+ \(in 10\.0\.0\.0\/8\) -> default\/db {2}all traffic\n.*\n\n1 opened, 0 closed/,
   );
+});
+
+test("diff is incomplete if only a definition that was not chosen changes", async () => {
+  const [before, after] = ["a", "b"].map((app) => {
+    const directory = cluster(deployment("web"), deployment("db"));
+    mkdirSync(join(directory, "prod"));
+    writeFileSync(join(directory, "prod/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
+    return directory;
+  });
+  assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
+  const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
+  assert.match(out, /incomplete: a change in prod\/db\.json was not compared/);
+  assert.equal(code, 2);
 });
 
 test("validate reports an error in a pod template at its workload", async () => {

@@ -16,6 +16,7 @@ export function chooseDefinitions(
   const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
   const groups = Map.groupBy(definitions, ({ entry }) => `${entry.workload?.kind} ${identityOf(entry.resource)}`);
   const resources: RepositoryResource[] = [];
+  const alternatives: RepositoryResource[] = [];
   const problems: Problem[] = [];
   const contested: RepositoryResource[] = [];
   for (const group of groups.values()) {
@@ -24,6 +25,7 @@ export function chooseDefinitions(
     const different = group.filter(({ entry }) => !sameValue(entry.resource, chosen.entry.resource));
     if (different.length > 0) contested.push(chosen.entry);
     for (const { entry, input } of different) {
+      if (input === chosen.input) alternatives.push(entry);
       const { resource, source, workload } = entry;
       const issues = [...validateResource(resource)];
       const { file, line } = chosen.entry.source;
@@ -40,5 +42,5 @@ export function chooseDefinitions(
     return `${workload?.kind ?? kind} ${name} from ${source.file}`;
   });
   const note = `Found different definitions of ${counted(choices.length, "object")}; using ${listed(choices)}. Pass one directory to choose`;
-  return { resources, problems, notes: choices.length > 0 ? [note] : [] };
+  return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
 }

@@ -35,6 +35,7 @@ export async function readRepository(paths: readonly string[], options: Reposito
   const chosen = chooseDefinitions(inputs.map((files) => files.flatMap(({ resources }) => resources)));
   return {
     resources: chosen.resources,
+    alternatives: chosen.alternatives,
     problems: [...inputs.flat().flatMap(({ problems }) => problems), ...chosen.problems],
     notes: [...reader.notes(), ...chosen.notes],
     skippedPolicies: [...reader.skippedPolicies].sort(),

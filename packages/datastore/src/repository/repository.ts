@@ -26,6 +26,8 @@ export interface RepositoryResource extends ManifestResource {
 export interface Repository {
   /** The resources without duplicates. */
   readonly resources: readonly RepositoryResource[];
+  /** The definitions that differ from an earlier one in the same path, and are therefore not used. */
+  readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
   /** What was built, skipped, chosen or assumed, as one line of text per topic. */
   readonly notes: readonly string[];
