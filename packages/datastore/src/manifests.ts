@@ -3,4 +3,4 @@ export { type AddressPlan, planAddresses } from "./repository/addresses.ts";
 export { ASSUMED_NODE, assumeCluster, loadRepository } from "./repository/assume.ts";
 export { readRepository } from "./repository/read.ts";
 export type { Repository, RepositoryResource } from "./repository/repository.ts";
-export { asWorkloadProblem, isPodOf, WORKLOAD_ANNOTATION } from "./repository/workloads.ts";
+export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";

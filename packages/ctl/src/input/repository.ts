@@ -1,6 +1,6 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
 import { printable } from "@bulrush/base";
-import { asWorkloadProblem, assumeCluster, readRepository, type Repository } from "@bulrush/datastore/manifests";
+import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -23,7 +23,11 @@ export interface ConvertedRepository extends Repository {
 
 /** Reads paths, with -n as the default namespace. Throws a datastore error if a path cannot be read. */
 export function readRepositoryPaths(paths: readonly string[], args: Arguments, io: CommandIo): Promise<Repository> {
-  return readRepository(paths, { stdin: io.stdin, env: io.env, namespace: args.get("namespace") });
+  return readRepository(paths, optionsOf(args, io));
+}
+
+function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
+  return { stdin, env, namespace: args.get("namespace") };
 }
 
 /** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
@@ -49,7 +53,7 @@ export async function readAnalysisState(
   args: Arguments,
   io: CommandIo,
 ): Promise<ConvertedRepository> {
-  const state = convertRepository(assumeCluster(await readRepositoryPaths(paths, args, io)), io);
+  const state = convertRepository(await loadRepository(paths, optionsOf(args, io)), io);
   await reportNotes(state.notes, io);
   await reportProblems(state.problems.filter(affectsEnforcement), io);
   requireContent(state, "the input");

@@ -5,7 +5,7 @@ import { type ManifestObject, readObject } from "../manifest/parse.ts";
 import type { RepositoryResource, Workload } from "./repository.ts";
 
 /** The annotation of a stand-in Pod that names its workload as `Kind/name`. */
-export const WORKLOAD_ANNOTATION = "bulrush.io/workload";
+const WORKLOAD_ANNOTATION = "bulrush.io/workload";
 
 interface WorkloadKind {
   readonly apiVersion: RegExp;
