@@ -1,6 +1,6 @@
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { build, type Plugin } from "esbuild";
+import { build, type BuildOptions, type Plugin } from "esbuild";
 
 const ROOT = join(import.meta.dirname, "..");
 
@@ -28,15 +28,15 @@ const stubNodeModules: Plugin = {
 };
 
 /**
- * Builds the console into `directory`: index.html, console.css, console.js and graph-worker.js.
+ * Builds the console into `directory`: index.html, console.css, console.js, graph-worker.js, and the chunks that
+ * console.js loads on demand.
  *
  * @throws The esbuild error if the sources fail to build.
  */
 export async function buildConsole(directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });
-  await build({
+  const options: BuildOptions = {
     absWorkingDir: ROOT,
-    entryPoints: { console: "src/main.tsx", "graph-worker": "src/graph/graph-worker.ts" },
     outdir: directory,
     bundle: true,
     minify: true,
@@ -46,8 +46,12 @@ export async function buildConsole(directory: string): Promise<void> {
     conditions: ["bulrush-source"],
     jsx: "automatic",
     jsxImportSource: "preact",
-    legalComments: "none",
+    legalComments: "eof",
     plugins: [stubNodeModules],
-  });
+  };
+  await Promise.all([
+    build({ ...options, entryPoints: { console: "src/main.tsx" }, splitting: true }),
+    build({ ...options, entryPoints: { "graph-worker": "src/graph/graph-worker.ts" } }),
+  ]);
   for (const name of ["index.html", "console.css"]) copyFileSync(join(ROOT, "static", name), join(directory, name));
 }

@@ -7,12 +7,16 @@ import { useGraph } from "./graph/use-graph.ts";
 import { ClientsPage } from "./pages/clients-page.tsx";
 import { ExplainPage } from "./pages/explain-page.tsx";
 import { LimitPage } from "./pages/limit-page.tsx";
+import { MapPage } from "./pages/map-page.tsx";
+import { OverviewPage } from "./pages/overview-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
 import { SignInPage } from "./pages/sign-in-page.tsx";
 import { StreamsPage } from "./pages/streams-page.tsx";
 import { ServerHeader } from "./components/server-header.tsx";
 
 const TITLES: Readonly<Record<Page, string>> = {
+  overview: "Overview",
+  map: "Map",
   clients: "Clients",
   limit: "Limit",
   streams: "Streams",
@@ -21,18 +25,18 @@ const TITLES: Readonly<Record<Page, string>> = {
 };
 
 /**
- * Renders the web console for one Typha instance.
+ * Renders the web console that any Typha serves for the whole fleet.
  *
  * ```
- *   admin API --status, clients, caches (polled)--> pages
+ *   admin API --status, fleet, clients, flows, caches (polled)--> pages
  *       |
- *       +--snapshot--> graph-worker (cluster-wide graph) --tiers, verdicts--> policies, explain
+ *       +--snapshot--> graph-worker (cluster-wide graph) --connections, tiers, verdicts--> map, policies, explain
  * ```
  */
 export function App(): JSX.Element {
   const { page, query } = useRoute();
   const status = usePolled<StatusView>("/api/v1/status");
-  const graph = useGraph(page === "policies" || page === "explain");
+  const graph = useGraph(page === "map" || page === "policies" || page === "explain");
   const main = useRef<HTMLElement>(null);
   useKeyboardShortcuts();
   useEffect(() => {
@@ -54,6 +58,8 @@ export function App(): JSX.Element {
       </nav>
       <main id="main" ref={main} tabIndex={-1}>
         <h1>{TITLES[page]}</h1>
+        {page === "overview" && <OverviewPage />}
+        {page === "map" && <MapPage graph={graph} query={query} />}
         {page === "clients" && <ClientsPage />}
         {page === "limit" && <LimitPage status={status.value} />}
         {page === "streams" && <StreamsPage />}
@@ -64,7 +70,7 @@ export function App(): JSX.Element {
   );
 }
 
-/** Installs keyboard shortcuts: 1 to 5 switch pages, and "/" focuses the first input field. */
+/** Installs keyboard shortcuts: number keys switch pages, and "/" focuses the first input field. */
 function useKeyboardShortcuts(): void {
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {

@@ -48,6 +48,7 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
   );
 }
 
-function State({ status: { state, ready } }: { readonly status: StatusView }): JSX.Element {
+/** Renders a Typha's readiness. */
+export function State({ status: { state, ready } }: { readonly status: StatusView }): JSX.Element {
   return <span class={`tag ${ready ? "good" : "warn"}`}>{ready ? "ready" : state === "running" ? "not ready" : state}</span>;
 }

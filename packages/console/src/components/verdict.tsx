@@ -2,9 +2,24 @@ import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/messages.ts";
+import { type GraphView, useAnswer } from "../graph/use-graph.ts";
+
+/** Evaluates a flow against the loaded snapshot and renders the result. */
+export function Explanation({ graph, flow }: { readonly graph: GraphView; readonly flow: FlowInput }): JSX.Element | null {
+  const result = useAnswer(graph, "explain", flow);
+  if (result === undefined) return null;
+  if (!result.ok) return <p class="notice bad">{result.problem}</p>;
+  return (
+    <>
+      {result.explanations.map((explanation, i) => (
+        <Verdict key={i} {...explanation} />
+      ))}
+    </>
+  );
+}
 
 /** Renders a flow's verdict and the evaluation steps that led to it. */
-export function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict: FlowVerdict }): JSX.Element {
+function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict: FlowVerdict }): JSX.Element {
   return (
     <section>
       <h2>
@@ -109,7 +124,8 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
   );
 }
 
-function DecidedBy({ by }: { readonly by: Pick<SideVerdict, "tier" | "policy" | "rule"> }): JSX.Element {
+/** Renders the rule or default action that decided a verdict, with a link to its policy. */
+export function DecidedBy({ by }: { readonly by: Pick<SideVerdict, "tier" | "policy" | "rule"> }): JSX.Element {
   const { tier, policy, rule } = by;
   if (policy === "") return <>{tier === "" ? "" : `by the default action of tier ${tier}`}</>;
   return (
@@ -129,12 +145,12 @@ function OutcomeText({ outcome }: { readonly outcome: Outcome }): JSX.Element {
   );
 }
 
-function PolicyLink({ policy }: { readonly policy: string }): JSX.Element {
+export function PolicyLink({ policy }: { readonly policy: string }): JSX.Element {
   if (policy.startsWith("profile/")) return <>{policy}</>;
   return <a href={routeHash("policies", new URLSearchParams({ policy }))}>{policy}</a>;
 }
 
-function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
+export function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
   const tone = verdict === "allow" ? "good" : verdict === "deny" ? "bad" : "";
   return <span class={`tag ${tone}`}>{verdict === "none" ? "no verdict" : verdict}</span>;
 }

@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClientView } from "@bulrush/proto/admin";
-import { sequenceLag, type ClientQuery, selectClients } from "./select-clients.ts";
+import { sequenceLag, type ClientQuery, type FleetClient, selectClients } from "./select-clients.ts";
 
-function client(hostname: string, overrides: Partial<ClientView> = {}): ClientView {
+function client(hostname: string, overrides: Partial<FleetClient> = {}): FleetClient {
   return {
     connectionId: hostname,
     hostname,
     syncer: "felix",
-    info: "bulrush-agent 0.1.0",
+    typha: "typha-a",
+    info: "bulrush-agent",
+    version: "0.1.0",
     clientId: hostname,
     peer: "10.0.0.1:1",
     connectedAt: "2026-01-01T00:00:00.000Z",
@@ -25,7 +26,7 @@ function client(hostname: string, overrides: Partial<ClientView> = {}): ClientVi
 }
 
 const ALL: ClientQuery = { search: "", stream: undefined, order: "node", isDescending: false };
-const names = (clients: readonly ClientView[]): string[] => clients.map(({ hostname }) => hostname);
+const names = (clients: readonly FleetClient[]): string[] => clients.map(({ hostname }) => hostname);
 
 test("selectClients() sorts in both directions and breaks ties by node name", () => {
   const clients = [client("b", { lagMs: 5 }), client("c"), client("a")];
@@ -36,11 +37,16 @@ test("selectClients() sorts in both directions and breaks ties by node name", ()
 });
 
 test("selectClients() filters by stream and searches nodes, addresses and versions case-insensitively", () => {
-  const clients = [client("Node-1"), client("two", { peer: "10.9.8.7:1" }), client("x", { syncer: "bgp", info: "v2" })];
+  const clients = [client("Node-1"), client("two", { peer: "10.9.8.7:1" }), client("x", { syncer: "bgp", version: "v2" })];
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: " node" })), ["Node-1"]);
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: "9.8" })), ["two"]);
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: "V2" })), ["x"]);
   assert.deepEqual(names(selectClients(clients, { ...ALL, stream: "bgp" })), ["x"]);
+});
+
+test("selectClients() sorts versions numerically", () => {
+  const clients = [client("a", { version: "0.10.0" }), client("b", { version: "0.9.0" })];
+  assert.deepEqual(names(selectClients(clients, { ...ALL, order: "version" })), ["b", "a"]);
 });
 
 test("sequenceLag() uses the applied sequence, or the sent sequence before the first ack", () => {

@@ -12,6 +12,7 @@ export interface Polled<T> {
 }
 
 const POLL_INTERVAL_MS = 2000;
+const MAX_POLL_INTERVAL_MS = 10_000;
 
 /** Fetches JSON. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
 export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T> {
@@ -24,13 +25,17 @@ export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T
   });
 }
 
-/** Polls `url` every two seconds while the page is visible. Keeps the last successful response after a failure. */
+/**
+ * Polls `url` while the page is visible: every two seconds, or less often if responses are slow, as they are for a
+ * large fleet. Keeps the last successful response after a failure.
+ */
 export function usePolled<T>(url: string): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ value: undefined, error: undefined, atMs: 0 });
   useEffect(() => {
     const abort = new AbortController();
     let timer = 0;
     const poll = async (): Promise<void> => {
+      const startMs = performance.now();
       try {
         const value = document.hidden ? undefined : await fetchJson<T>(url, abort.signal);
         if (value !== undefined) setPolled({ value, error: undefined, atMs: Date.now() });
@@ -40,7 +45,8 @@ export function usePolled<T>(url: string): Polled<T> {
         const { cause } = error as Error;
         setPolled((last) => ({ ...last, error: text, needsToken: cause === 401 || cause === 403 }));
       }
-      if (!abort.signal.aborted) timer = window.setTimeout(() => void poll(), POLL_INTERVAL_MS);
+      const delayMs = Math.min(MAX_POLL_INTERVAL_MS, Math.max(POLL_INTERVAL_MS, 10 * (performance.now() - startMs)));
+      if (!abort.signal.aborted) timer = window.setTimeout(() => void poll(), delayMs);
     };
     void poll();
     return () => {

@@ -10,7 +10,7 @@ test("a page and its query survive a round trip through the URL fragment", () =>
   assert.deepEqual([route.page, Object.fromEntries(route.query)], ["explain", Object.fromEntries(query)]);
 });
 
-test("a missing or unknown page defaults to the clients page", () => {
-  for (const hash of ["", "#", "#/", "#/nowhere", "#//clients"]) assert.equal(parseRoute(hash).page, "clients");
+test("a missing or unknown page defaults to the overview", () => {
+  for (const hash of ["", "#", "#/", "#/nowhere", "#//clients"]) assert.equal(parseRoute(hash).page, "overview");
   assert.equal(routeHash("limit"), "#/limit");
 });

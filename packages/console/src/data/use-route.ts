@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 
 /** The console's pages, in the order of their keyboard shortcuts, starting at 1. */
-export const PAGES = ["clients", "limit", "streams", "policies", "explain"] as const;
+export const PAGES = ["overview", "map", "clients", "limit", "streams", "policies", "explain"] as const;
 export type Page = (typeof PAGES)[number];
 
 export interface Route {
@@ -12,7 +12,7 @@ export interface Route {
 
 export function parseRoute(hash: string): Route {
   const [name = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  const page = PAGES.find((known) => known === name) ?? "clients";
+  const page = PAGES.find((known) => known === name) ?? "overview";
   return { page, query: new URLSearchParams(query) };
 }
 

@@ -40,6 +40,6 @@ addEventListener("message", ({ data }: MessageEvent<WorkerRequest>) => {
     load(data.headers).catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
     return;
   }
-  const result = graph?.explain(data.flow) ?? { ok: false, problem: "No snapshot is loaded yet" };
-  send({ type: "explained", id: data.id, result });
+  const answer = data.type === "map" ? graph?.map(data.input) : graph?.explain(data.input);
+  send({ type: "answer", id: data.id, answer });
 });

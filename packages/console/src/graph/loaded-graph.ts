@@ -2,12 +2,15 @@ import { compareStrings } from "@bulrush/base";
 import { Explainer, type FlowText, type KnownEnds, knownEnds, parseFlow, targetsOf } from "@bulrush/explain";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
+import { ConnectivityMap } from "./connectivity-map.ts";
+import type { MapQuery, MapView } from "./map-view.ts";
 import type { FlowInput, FlowExplanation, ExplainResult, LoadedSnapshot } from "./messages.ts";
 import { listPolicies } from "./policy-list.ts";
 
 /** Runs the agents' calculation graph for all hosts on one Typha snapshot, without a dataplane. */
 export class LoadedGraph {
   readonly #explainer = new Explainer();
+  readonly #map = new ConnectivityMap(this.#explainer);
   readonly #updates: Update[] = [];
   #endpoints: KnownEnds | undefined;
   #unknownKeys = 0;
@@ -43,9 +46,13 @@ export class LoadedGraph {
     };
   }
 
+  map(query: MapQuery): MapView {
+    return this.#map.view(query);
+  }
+
   explain(input: FlowInput): ExplainResult {
     const [from, to, protocol, port] = [input.from, input.to, input.protocol, input.port].map((text) => text.trim());
-    const text: FlowText = { from, to, protocol, port };
+    const text: FlowText = { ...input, from, to, protocol, port };
     const targets = targetsOf(this.#updates, text);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
     const explanations: FlowExplanation[] = [];

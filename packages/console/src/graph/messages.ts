@@ -1,4 +1,5 @@
 import type { FlowVerdict } from "@bulrush/explain";
+import type { MapQuery, MapView } from "./map-view.ts";
 import type { ListedTier } from "./policy-list.ts";
 
 /** A flow as the user entered it in the Explain form. */
@@ -8,19 +9,31 @@ export interface FlowInput {
   readonly protocol: string;
   /** The destination port, or "" for protocols without ports. */
   readonly port: string;
+  readonly sourcePort?: string;
+  readonly icmpType?: string;
+  readonly icmpCode?: string;
+  readonly ipVersion?: string;
 }
+
+/** The questions that the worker answers about the loaded snapshot. */
+export interface Questions {
+  explain(flow: FlowInput): ExplainResult;
+  map(query: MapQuery): MapView;
+}
+export type Input<Name extends keyof Questions> = Parameters<Questions[Name]>[0];
+export type Answer<Name extends keyof Questions> = ReturnType<Questions[Name]>;
 
 /** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
   | { readonly type: "load"; readonly headers: Record<string, string> }
-  | { readonly type: "explain"; readonly id: number; readonly flow: FlowInput };
+  | { [Name in keyof Questions]: { readonly type: Name; readonly id: number; readonly input: Input<Name> } }[keyof Questions];
 
 /** A message to the page from the web worker that runs the calculation graph. */
 export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }
   | { readonly type: "loaded"; readonly snapshot: LoadedSnapshot }
-  | { readonly type: "explained"; readonly id: number; readonly result: ExplainResult };
+  | { readonly type: "answer"; readonly id: number; readonly answer: Answer<keyof Questions> | undefined };
 
 /** A loaded snapshot's metadata, and the policies and endpoints that the pages display. */
 export interface LoadedSnapshot {

@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { authHeaders } from "../data/token.ts";
-import type { FlowInput, ExplainResult, WorkerResponse, LoadedSnapshot, WorkerRequest } from "./messages.ts";
+import type { Answer, Input, LoadedSnapshot, Questions, WorkerResponse, WorkerRequest } from "./messages.ts";
 
 /** The interface through which console pages use the web worker that runs the calculation graph. */
 export interface GraphView {
@@ -11,8 +11,8 @@ export interface GraphView {
   readonly error: string | undefined;
   /** Loads Typha's current snapshot. */
   readonly load: () => void;
-  /** Evaluates a flow against the currently loaded snapshot. */
-  readonly explain: (flow: FlowInput) => Promise<ExplainResult>;
+  /** Resolves with undefined if no snapshot is loaded or the worker fails. */
+  readonly ask: <Name extends keyof Questions>(type: Name, input: Input<Name>) => Promise<Answer<Name> | undefined>;
 }
 
 type State = Pick<GraphView, "snapshot" | "progress" | "error">;
@@ -23,19 +23,19 @@ type State = Pick<GraphView, "snapshot" | "progress" | "error">;
 export function useGraph(isEnabled: boolean): GraphView {
   const [state, setState] = useState<State>({ snapshot: undefined, progress: undefined, error: undefined });
   const worker = useRef<Worker>(undefined);
-  const pending = useRef(new Map<number, (result: ExplainResult) => void>());
+  const pending = useRef(new Map<number, (answer: unknown) => void>());
   const nextId = useRef(0);
   const send = useCallback((message: WorkerRequest) => worker.current?.postMessage(message), []);
   const load = useCallback(() => {
     setState((last) => ({ ...last, progress: "Requesting the snapshot", error: undefined }));
     send({ type: "load", headers: authHeaders() });
   }, []);
-  const explain = useCallback(
-    (flow: FlowInput) =>
-      new Promise<ExplainResult>((resolve) => {
+  const ask = useCallback(
+    <Name extends keyof Questions>(type: Name, input: Input<Name>) =>
+      new Promise<Answer<Name> | undefined>((resolve) => {
         const id = nextId.current++;
-        pending.current.set(id, resolve);
-        send({ type: "explain", id, flow });
+        pending.current.set(id, resolve as (answer: unknown) => void);
+        send({ type, id, input } as WorkerRequest);
       }),
     [],
   );
@@ -47,17 +47,45 @@ export function useGraph(isEnabled: boolean): GraphView {
       else if (data.type === "failed") setState((last) => ({ ...last, progress: undefined, error: data.message }));
       else if (data.type === "loaded") setState({ snapshot: data.snapshot, progress: undefined, error: undefined });
       else {
-        pending.current.get(data.id)?.(data.result);
+        pending.current.get(data.id)?.(data.answer);
         pending.current.delete(data.id);
       }
     };
     worker.current.onerror = ({ message }) => {
       const problem = `The policy evaluation worker failed: ${message}`;
       setState((last) => ({ ...last, progress: undefined, error: problem }));
-      for (const resolve of pending.current.values()) resolve({ ok: false, problem });
+      for (const resolve of pending.current.values()) resolve(undefined);
       pending.current.clear();
     };
     load();
   }, [isEnabled]);
-  return { ...state, load, explain };
+  return { ...state, load, ask };
+}
+
+/**
+ * Returns the worker's answer for the loaded snapshot, and asks again when the input or the snapshot changes. At most
+ * one question is outstanding, so typing does not queue work.
+ *
+ * @param topic The previous answer is returned until the next one arrives, unless the topic has changed. By default,
+ * each input is its own topic.
+ */
+export function useAnswer<Name extends keyof Questions>(
+  { snapshot, ask }: GraphView,
+  type: Name,
+  input: Input<Name>,
+  topic: string = JSON.stringify(input),
+): Answer<Name> | undefined {
+  const [last, setLast] = useState<{ topic: string; answer: Answer<Name> | undefined }>();
+  const outstanding = useRef(Promise.resolve());
+  useEffect(() => {
+    if (snapshot === undefined) return;
+    let isStale = false;
+    outstanding.current = outstanding.current.then(async () => {
+      if (!isStale) setLast({ topic, answer: await ask(type, input) });
+    });
+    return () => {
+      isStale = true;
+    };
+  }, [snapshot, JSON.stringify(input)]);
+  return last?.topic === topic ? last.answer : undefined;
 }

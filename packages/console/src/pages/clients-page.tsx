@@ -1,13 +1,16 @@
-import type { ClientsView, ClientView } from "@bulrush/proto/admin";
+import type { FleetClientsView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
-import { sequenceLag, type ClientQuery, type ClientOrder, selectClients } from "../data/select-clients.ts";
+import { sequenceLag, type ClientQuery, type ClientOrder, type FleetClient, selectClients } from "../data/select-clients.ts";
 import { usePolled } from "../data/use-polled.ts";
+import { Paged } from "../components/paged.tsx";
+import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
 
 const COLUMNS: readonly (readonly [ClientOrder, string])[] = [
   ["node", "Node"],
+  ["typha", "Typha"],
   ["stream", "Stream"],
   ["version", "Version"],
   ["behind", "Behind"],
@@ -15,28 +18,32 @@ const COLUMNS: readonly (readonly [ClientOrder, string])[] = [
   ["connected", "Connected"],
   ["bytes", "Sent"],
 ];
-/** The number of table rows to add at a time. Rendering thousands of rows is slow. */
-const PAGE_SIZE = 200;
+/** The number of table rows to add at a time. */
+const PAGE_SIZE = 100;
 /** Clients with at least this much lag are highlighted. */
 const SLOW_MS = 1000;
 
-/** Renders the connected clients with their stream positions and lag. */
+/** Renders the clients of all Typhas with their stream positions and lag. */
 export function ClientsPage(): JSX.Element {
-  const { value } = usePolled<ClientsView>("/api/v1/clients");
+  const polled = usePolled<FleetClientsView>("/api/v1/fleet/clients");
+  const { value } = polled;
   const [query, setQuery] = useState<ClientQuery>({
     search: "",
     stream: undefined,
     order: "lag",
     isDescending: true,
   });
-  const [rows, setRows] = useState(PAGE_SIZE);
   const clients = value?.clients ?? [];
   const matches = useMemo(() => selectClients(clients, query), [clients, query]);
-  if (value === undefined) return <p class="dim">Loading clients …</p>;
+  if (value === undefined) return <Pending polled={polled} what="the clients" />;
   const slow = clients.filter(({ lagMs }) => lagMs >= SLOW_MS).length;
   const streams = [...new Set(clients.map(({ syncer }) => syncer))].sort();
   return (
     <>
+      <Pending polled={polled} what="the clients" />
+      {value.unreachable.length > 0 && (
+        <p class="notice warn">The clients of unreachable Typhas are not listed: {value.unreachable.join(", ")}</p>
+      )}
       <Stats
         items={[
           { name: "Streams", value: formatCount(clients.length) },
@@ -52,7 +59,7 @@ export function ClientsPage(): JSX.Element {
           <input
             type="search"
             value={query.search}
-            placeholder="node, address or version"
+            placeholder="node, address, Typha or version"
             onInput={({ currentTarget }) => setQuery({ ...query, search: currentTarget.value })}
           />
         </label>
@@ -71,26 +78,24 @@ export function ClientsPage(): JSX.Element {
           {formatCount(matches.length)} of {formatCount(clients.length)}
         </span>
       </div>
-      {clients.length === 0 ? <p>No clients are connected.</p> : <ClientTable {...{ matches, rows, query, setQuery }} />}
-      {matches.length > rows && (
-        <p>
-          <button type="button" onClick={() => setRows(rows + PAGE_SIZE)}>
-            Show more ({formatCount(matches.length - rows)} remaining)
-          </button>
-        </p>
+      {clients.length === 0 ? (
+        <p>No clients are connected.</p>
+      ) : (
+        <Paged items={matches} size={PAGE_SIZE}>
+          {(rows) => <ClientTable {...{ rows, query, setQuery }} />}
+        </Paged>
       )}
     </>
   );
 }
 
 interface TableProps {
-  readonly matches: readonly ClientView[];
-  readonly rows: number;
+  readonly rows: readonly FleetClient[];
   readonly query: ClientQuery;
   readonly setQuery: (query: ClientQuery) => void;
 }
 
-function ClientTable({ matches, rows, query, setQuery }: TableProps): JSX.Element {
+function ClientTable({ rows, query, setQuery }: TableProps): JSX.Element {
   const nowMs = Date.now();
   const sortBy = (order: ClientOrder): void =>
     setQuery({ ...query, order, isDescending: query.order === order ? !query.isDescending : order === "lag" });
@@ -110,14 +115,18 @@ function ClientTable({ matches, rows, query, setQuery }: TableProps): JSX.Elemen
           </tr>
         </thead>
         <tbody>
-          {matches.slice(0, rows).map((client) => (
-            <tr key={client.connectionId}>
+          {rows.map((client) => (
+            <tr key={`${client.typha} ${client.connectionId}`}>
               <td>
                 {client.hostname} {client.duplicate && <span class="tag warn">duplicate</span>}
                 <div class="dim small">{client.peer}</div>
               </td>
+              <td>{client.typha}</td>
               <td>{client.syncer}</td>
-              <td>{client.info}</td>
+              <td>
+                {client.version || "unknown"}
+                <div class="dim small">{client.info}</div>
+              </td>
               <td class="number" title={`Applied sequence ${client.appliedSequence ?? "unknown"} of ${client.serverSequence}`}>
                 {client.inSnapshot ? "in snapshot" : formatCount(sequenceLag(client))}
               </td>

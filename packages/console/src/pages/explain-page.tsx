@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { routeHash } from "../data/use-route.ts";
-import type { FlowInput, ExplainResult } from "../graph/messages.ts";
+import type { FlowInput } from "../graph/messages.ts";
 import type { GraphView } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
-import { Verdict } from "../components/verdict.tsx";
+import { Explanation } from "../components/verdict.tsx";
 
 const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])[] = [
   ["from", "From", "namespace/pod or address"],
@@ -12,37 +12,36 @@ const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])
   ["protocol", "Protocol", "tcp"],
   ["port", "Port", "443"],
 ];
+/** Fields that the form shows only if the URL has them, as some links from the map do. */
+const EXTRA_FIELDS: typeof FIELDS = [
+  ["sourcePort", "Source port", "any"],
+  ["icmpType", "ICMP type", "any"],
+  ["icmpCode", "ICMP code", "0"],
+  ["ipVersion", "IP version", "4 or 6"],
+];
 /** The maximum number of autocomplete suggestions. Longer lists are slow to render. */
 const MAX_SUGGESTIONS = 1000;
 
 interface Props {
   readonly graph: GraphView;
-  /** URL parameters that describe the flow: `from`, `to`, `protocol` and `port`. */
+  /** URL parameters that describe the flow: `from`, `to`, `protocol`, `port` and the extra fields. */
   readonly query: URLSearchParams;
 }
 
 /** Shows whether a flow is allowed and which rule decides. The browser evaluates the flow against Typha's snapshot. */
 export function ExplainPage({ graph, query }: Props): JSX.Element {
+  const extraFields = EXTRA_FIELDS.filter(([name]) => query.has(name));
   const submitted: FlowInput = {
     from: query.get("from") ?? "",
     to: query.get("to") ?? "",
     protocol: query.get("protocol") ?? "tcp",
     port: query.get("port") ?? "",
+    ...Object.fromEntries(extraFields.map(([name]) => [name, query.get(name)])),
   };
   const [draft, setDraft] = useState(submitted);
-  const [explanation, setExplanation] = useState<ExplainResult>();
+  useLayoutEffect(() => setDraft(submitted), [JSON.stringify(submitted)]);
   const { snapshot } = graph;
   const hasFlow = submitted.from !== "" || submitted.to !== "";
-  useEffect(() => {
-    if (snapshot === undefined || !hasFlow) return;
-    let isStale = false;
-    void graph.explain(submitted).then((response) => {
-      if (!isStale) setExplanation(response);
-    });
-    return () => {
-      isStale = true;
-    };
-  }, [snapshot, submitted.from, submitted.to, submitted.protocol, submitted.port]);
   const submit = (event: Event): void => {
     event.preventDefault();
     location.hash = routeHash("explain", new URLSearchParams({ ...draft }));
@@ -51,7 +50,7 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
     <>
       <GraphBar graph={graph} />
       <form class="fields" onSubmit={submit}>
-        {FIELDS.map(([name, label, hint]) => (
+        {[...FIELDS, ...extraFields].map(([name, label, hint]) => (
           <label key={name}>
             {label}
             <input
@@ -74,7 +73,7 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
         </button>
       </form>
       <div aria-live="polite">
-        {explanation !== undefined && hasFlow && (explanation.ok ? explanation.explanations.map(({ flow, verdict }) => <Verdict key={`${flow.to} ${flow.port}`} flow={flow} verdict={verdict} />) : <p class="notice bad">{explanation.problem}</p>)}
+        {hasFlow && <Explanation graph={graph} flow={submitted} />}
       </div>
     </>
   );

@@ -1,8 +1,11 @@
-import type { LimitForecast, StatusView } from "@bulrush/proto/admin";
+import type { ForecastInputs, LimitForecast, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { forecastSeries } from "../data/forecast-series.ts";
 import { formatCount } from "../data/format.ts";
+import type { Series } from "../data/series.ts";
 import { fetchJson } from "../data/use-polled.ts";
+import { LineChart } from "../components/line-chart.tsx";
 import { Stats } from "../components/stats.tsx";
 
 type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections", string>>;
@@ -79,18 +82,21 @@ function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"
   );
 }
 
-function inputsOf({ balance, connections }: StatusView): Inputs {
-  const peerStreams = balance?.peers.map(({ streams }) => streams) ?? [];
-  const total = peerStreams.every((streams) => streams !== null)
-    ? String(peerStreams.reduce<number>((sum, streams) => sum + (streams ?? 0), connections.streaming))
-    : "";
+/** Returns the connections of all replicas, or undefined if a replica does not respond. */
+function totalStreams({ balance, connections }: StatusView): number | undefined {
+  const peers = balance?.peers ?? [];
+  if (peers.some(({ streams }) => streams === null)) return undefined;
+  return peers.reduce((sum, { streams }) => sum + (streams ?? 0), connections.streaming);
+}
+
+function inputsOf({ balance }: StatusView): Inputs {
   return {
     typhas: String(balance?.typhas ?? 3),
     nodes: String(balance?.nodes ?? 100),
     lower: String(balance?.settings.lower ?? 400),
     upper: String(balance?.settings.upper ?? 10_000),
     syncerTypes: String(balance?.settings.syncerTypes ?? 1),
-    connections: balance === null ? "" : total,
+    connections: "",
   };
 }
 
@@ -99,14 +105,14 @@ function inputsOf({ balance, connections }: StatusView): Inputs {
  */
 function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Element {
   const [inputs, setInputs] = useState<Inputs>(() => inputsOf(status));
-  const [forecast, setForecast] = useState<LimitForecast>();
+  const [result, setResult] = useState<{ readonly inputs: Inputs; readonly forecast: LimitForecast }>();
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     const abort = new AbortController();
     const query = new URLSearchParams(Object.entries(inputs).filter(([, value]) => value !== ""));
     fetchJson<LimitForecast>(`/api/v1/forecast?${query}`, abort.signal).then(
       (response) => {
-        setForecast(response);
+        setResult({ inputs, forecast: response });
         setProblem(undefined);
       },
       (error: unknown) => {
@@ -115,10 +121,11 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
     );
     return () => abort.abort();
   }, [inputs]);
+  const forecast = result?.forecast;
   const { mean, ratio } = forecast ?? {};
   return (
     <section>
-      <h2>Limit calculator</h2>
+      <h2>What if</h2>
       <form class="fields" onSubmit={(event) => event.preventDefault()}>
         {FIELDS.map(([name, label]) => (
           <label key={name}>
@@ -155,6 +162,39 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
           </>
         )}
       </div>
+      {problem === undefined && result !== undefined && <ForecastPlot {...result} status={status} />}
     </section>
   );
+}
+
+interface PlotProps {
+  /** Inputs that Typha has accepted. */
+  readonly inputs: Inputs;
+  readonly forecast: LimitForecast;
+  readonly status: StatusView;
+}
+
+/** Plots the limit and load up to twice the larger of the actual and the planned node count. */
+function ForecastPlot({ inputs, forecast, status }: PlotProps): JSX.Element {
+  const { connections } = forecast;
+  const planned: ForecastInputs = {
+    typhas: Number(inputs.typhas),
+    nodes: Number(inputs.nodes),
+    lower: Number(inputs.lower),
+    upper: Number(inputs.upper),
+    syncerTypes: Number(inputs.syncerTypes),
+    connections,
+  };
+  const { nodes = null, typhas = null } = status.balance ?? {};
+  const total = totalStreams(status);
+  // Reach at least the node count at which the load meets the lower limit. Below it, the limit is flat.
+  const maxNodes = Math.max(2 * planned.nodes, 2 * (nodes ?? 0), planned.lower * Math.max(1, planned.typhas));
+  const marker = (name: string, color: Series["color"], x: number, y: number): Series => ({ name, color, style: "marker", points: [{ x, y }] });
+  const series = [
+    ...forecastSeries(planned, maxNodes),
+    ...(nodes === null || typhas === null || total === undefined ? [] : [marker("Current cluster", "text", nodes, total / Math.max(1, typhas))]),
+    ...(planned.nodes === nodes && planned.typhas === typhas ? [] : [marker("What-if", "series-3", planned.nodes, forecast.mean ?? 0)]),
+  ];
+  const label = "Connections per Typha by node count";
+  return <LineChart label={label} series={series} x="nodes" xRange={[0, maxNodes]} formatY={formatCount} />;
 }

@@ -1,9 +1,10 @@
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { formatCount } from "../data/format.ts";
 import type { ListedPolicy, ListedTier } from "../graph/policy-list.ts";
 import type { GraphView } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
+import { Paged } from "../components/paged.tsx";
 
 /** The number of policies per tier to show at a time. */
 const PAGE_SIZE = 100;
@@ -18,6 +19,7 @@ interface Props {
 export function PoliciesPage({ graph, query }: Props): JSX.Element {
   const selectedId = query.get("policy") ?? "";
   const [search, setSearch] = useState(selectedId);
+  useLayoutEffect(() => setSearch(selectedId), [selectedId]);
   const text = search.trim().toLowerCase();
   const tiers = (graph.snapshot?.tiers ?? []).map((tier) => ({
     ...tier,
@@ -53,24 +55,22 @@ export function PoliciesPage({ graph, query }: Props): JSX.Element {
 }
 
 function Tier({ tier, selectedId }: { readonly tier: ListedTier; readonly selectedId: string }): JSX.Element {
-  const [visibleCount, setVisibleCount] = useState(PAGE_SIZE);
   return (
     <section>
       <h2>
         Tier {tier.name} <span class="dim small">order {tier.order ?? "last"}</span>
       </h2>
-      <ol class="policies">
-        {tier.policies.slice(0, visibleCount).map((policy) => (
-          <li key={policy.id}>
-            <PolicyItem policy={policy} isOpen={policy.id === selectedId} />
-          </li>
-        ))}
-      </ol>
-      {tier.policies.length > visibleCount && (
-        <button type="button" onClick={() => setVisibleCount(visibleCount + PAGE_SIZE)}>
-          Show more ({formatCount(tier.policies.length - visibleCount)} remaining)
-        </button>
-      )}
+      <Paged items={tier.policies} size={PAGE_SIZE}>
+        {(visible) => (
+          <ol class="policies">
+            {visible.map((policy) => (
+              <li key={policy.id}>
+                <PolicyItem policy={policy} isOpen={policy.id === selectedId} />
+              </li>
+            ))}
+          </ol>
+        )}
+      </Paged>
       <p class="dim">
         {tier.policies.length === 0 ? "No policies. " : ""}
         {tier.defaultAction === "Pass"

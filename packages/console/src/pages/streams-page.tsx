@@ -2,15 +2,16 @@ import type { CachesView, CacheView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";
+import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
 
 /** Renders the cache size, datastore freshness and propagation latency of each sync stream. */
 export function StreamsPage(): JSX.Element {
-  const { value } = usePolled<CachesView>("/api/v1/caches");
-  if (value === undefined) return <p class="dim">Loading streams …</p>;
+  const polled = usePolled<CachesView>("/api/v1/caches");
   return (
     <>
-      {value.caches.map((cache) => (
+      <Pending polled={polled} what="the streams" />
+      {polled.value?.caches.map((cache) => (
         <Stream key={cache.syncer} cache={cache} />
       ))}
     </>

@@ -1,0 +1,95 @@
+import { Chart, type ChartDataset, type ChartOptions, LinearScale, LineController, LineElement, PointElement, Tooltip } from "chart.js";
+import type { JSX } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import { formatCount } from "../data/format.ts";
+import type { Series } from "../data/series.ts";
+import { type Colors, useColors } from "./use-colors.ts";
+
+Chart.register(LinearScale, LineController, LineElement, PointElement, Tooltip);
+Chart.defaults.font.family = "system-ui, sans-serif";
+
+export interface ChartProps {
+  /** Describes the chart to screen readers. */
+  readonly label: string;
+  readonly series: readonly Series[];
+  /** `time` is in Unix milliseconds. */
+  readonly x: "time" | "nodes";
+  readonly xRange: readonly [min: number, max: number];
+  readonly formatY: (value: number) => string;
+  readonly yMax?: number | undefined;
+}
+
+/** Draws lines with Chart.js. Import this module lazily. */
+export function ChartCanvas(props: ChartProps): JSX.Element {
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const chart = useRef<Chart<"line">>(undefined);
+  const colors = useColors();
+  useEffect(() => {
+    if (canvas.current === null) return;
+    chart.current ??= new Chart(canvas.current, { type: "line", data: { datasets: [] } });
+    chart.current.options = chartOptions(props, colors);
+    chart.current.data.datasets = props.series.map((series) => toDataset(series, colors));
+    chart.current.update();
+  }, [props.series, colors]);
+  useEffect(() => () => chart.current?.destroy(), []);
+  return <canvas ref={canvas} role="img" aria-label={props.label} />;
+}
+
+function toDataset({ name, color, style, points }: Series, colors: Colors): ChartDataset<"line"> {
+  return {
+    label: name,
+    data: [...points],
+    borderColor: colors(color),
+    backgroundColor: colors(color),
+    borderWidth: 2,
+    borderDash: style === "limit" ? [6, 4] : [],
+    pointRadius: style === "marker" ? 6 : style === "dots" || points.length === 1 ? 2 : 0,
+    pointHoverRadius: 6,
+    order: style === "marker" ? 0 : 1,
+  };
+}
+
+function chartOptions({ x, xRange: [min, max], formatY, yMax }: ChartProps, colors: Colors): ChartOptions<"line"> {
+  const axis = { type: "linear", grid: { color: colors("line") }, border: { color: colors("line") } } as const;
+  const ticks = { color: colors("dim"), precision: 0, maxTicksLimit: 6, maxRotation: 0, autoSkipPadding: 16 };
+  const formatX = (value: number): string =>
+    x === "nodes" ? formatCount(value) : new Date(value).toLocaleTimeString([], { timeStyle: "short" });
+  // Chart.js would choose round numbers of milliseconds, which are not whole minutes.
+  const minutes = [1, 2, 5, 10, 15, 30].find((step) => max - min <= 5 * step * 60_000) ?? 60;
+  return {
+    animation: false,
+    maintainAspectRatio: false,
+    parsing: false,
+    interaction: { mode: "nearest", intersect: false },
+    scales: {
+      x: {
+        ...axis,
+        min,
+        max,
+        title: { display: x === "nodes", text: "Nodes", color: colors("dim") },
+        ticks: {
+          ...ticks,
+          ...(x === "time" && { stepSize: minutes * 60_000, includeBounds: false, maxTicksLimit: 12 }),
+          callback: (value) => formatX(Number(value)),
+        },
+      },
+      y: {
+        ...axis,
+        min: 0,
+        ...(yMax === undefined ? { grace: "5%" } : { max: yMax }),
+        ticks: { ...ticks, callback: (value) => formatY(Number(value)) },
+      },
+    },
+    plugins: {
+      tooltip: {
+        callbacks: {
+          title: ([item]) => {
+            const value = item?.parsed.x ?? 0;
+            return x === "nodes" ? `${formatCount(value)} nodes` : new Date(value).toLocaleTimeString();
+          },
+          label: ({ dataset, parsed }) => `${dataset.label}: ${formatY(parsed.y ?? 0)}`,
+        },
+      },
+    },
+  };
+}

@@ -1,0 +1,181 @@
+import cytoscape, { type Core, type ElementDefinition, type EventObject, type LayoutOptions, type StylesheetJson } from "cytoscape";
+import dagre from "cytoscape-dagre";
+import type { JSX } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import type { MapEdge, MapNode } from "../graph/map-view.ts";
+import { type Colors, useColors } from "./use-colors.ts";
+
+cytoscape.use(dagre);
+
+/** Above this many edges, a layered layout is slow and unreadable, and labels overlap. */
+const MAX_LAYERED_EDGES = 40;
+const MAX_LABEL_LENGTH = 24;
+const MAX_FIT_ZOOM = 1.15;
+const PADDING_PX = 24;
+
+interface Props {
+  readonly nodes: readonly MapNode[];
+  readonly edges: readonly MapEdge[];
+  /** The ID of the selected edge. */
+  readonly selected: string;
+  /** Called with an edge's ID, or with "" for a click on the background. */
+  readonly onEdge: (id: string) => void;
+  readonly onNode: (node: MapNode) => void;
+}
+
+/** Draws the connectivity map with Cytoscape.js. Import this module lazily. */
+export function MapCanvas(props: Props): JSX.Element {
+  const container = useRef<HTMLDivElement>(null);
+  const core = useRef<Core>(undefined);
+  const latest = useRef(props);
+  latest.current = props;
+  const colors = useColors();
+  const elements = toElements(props);
+  const drawing = JSON.stringify(elements);
+  useEffect(() => {
+    // The wheel scrolls the page, so buttons zoom instead.
+    const cy = cytoscape({ container: container.current, userZoomingEnabled: false, autounselectify: true, minZoom: 0.1, maxZoom: 4 });
+    core.current = cy;
+    cy.on("tap", ({ target }: EventObject) => {
+      const { nodes, onEdge, onNode } = latest.current;
+      const id = target === cy ? "" : (target as cytoscape.Singular).id();
+      const node = nodes.find((candidate) => candidate.id === id);
+      if (node === undefined) onEdge(id);
+      else onNode(node);
+    });
+    cy.on("mouseover", "node", ({ target }) => cy.edges().difference(target.connectedEdges()).addClass("faded"));
+    cy.on("mouseout", "node", () => cy.edges().removeClass("faded"));
+    cy.on("mouseover mouseout", "*", ({ type }) => container.current?.classList.toggle("pointing", type === "mouseover"));
+    cy.on("resize", () => fit(cy));
+    return () => cy.destroy();
+  }, []);
+  useEffect(() => void core.current?.style(styleOf(colors)), [colors]);
+  useEffect(() => core.current && draw(core.current, elements), [drawing]);
+  useEffect(() => {
+    core.current?.edges().forEach((edge) => void edge.toggleClass("chosen", edge.id() === props.selected));
+  }, [drawing, props.selected]);
+  const zoom = (factor: number): void => {
+    const cy = core.current;
+    cy?.zoom({ level: cy.zoom() * factor, renderedPosition: { x: cy.width() / 2, y: cy.height() / 2 } });
+  };
+  return (
+    <>
+      <div ref={container} class="map-canvas" role="img" aria-label="Connectivity map. The Edges table lists the same edges." />
+      <div class="row zoom">
+        <button type="button" aria-label="Zoom in" onClick={() => zoom(1.4)}>
+          +
+        </button>
+        <button type="button" aria-label="Zoom out" onClick={() => zoom(1 / 1.4)}>
+          −
+        </button>
+        <button type="button" onClick={() => core.current && fit(core.current)}>
+          Fit
+        </button>
+      </div>
+    </>
+  );
+}
+
+function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[] {
+  // Most nodes may reach themselves, so those loops would only add clutter.
+  const edges = all.filter(({ id, kind, source, target }) => kind === "denied" || source.id !== target.id || id === selected);
+  const shorten = (text: string): string =>
+    text.length > MAX_LABEL_LENGTH ? `${text.slice(0, MAX_LABEL_LENGTH / 2)}…${text.slice(1 - MAX_LABEL_LENGTH / 2)}` : text;
+  const isDense = edges.length > MAX_LAYERED_EDGES;
+  return [
+    ...nodes.map(({ id, kind, name }) => {
+      const label = shorten(name);
+      return { data: { id, label, width: 28 + 8.5 * label.length }, classes: kind };
+    }),
+    ...edges.map(({ id, kind, source, target, ports }) => ({
+      data: { id, source: source.id, target: target.id, label: ports.length === 1 ? shorten(ports[0] ?? "") : `${ports[0]} +${ports.length - 1}` },
+      classes: isDense ? `${kind} dense` : kind,
+    })),
+  ];
+}
+
+/** Replaces the elements. If the nodes are the same, they stay in place, so that a new denied flow does not move them. */
+function draw(cy: Core, elements: ElementDefinition[]): void {
+  const before = new Map(cy.nodes().map((node) => [node.id(), { ...node.position() }] as const));
+  cy.elements().remove();
+  cy.add(elements);
+  if (cy.nodes().length === before.size && cy.nodes().every((node) => before.has(node.id()))) {
+    cy.nodes().positions((node) => before.get(node.id()) ?? node.position());
+    return;
+  }
+  cy.layout(layoutOf(cy)).run();
+  fit(cy);
+}
+
+function layoutOf(cy: Core): LayoutOptions {
+  const isWide = cy.width() > cy.height();
+  if (cy.edges().length <= MAX_LAYERED_EDGES && cy.edges().length >= cy.nodes().length / 2) {
+    const layered: dagre.DagreLayoutOptions = { name: "dagre", rankDir: isWide ? "LR" : "TB", nodeSep: 50, rankSep: 90 };
+    return layered;
+  }
+  // Two columns on an ellipse: labels are wide, so a circle would make them overlap at the top and bottom.
+  const rows = Math.ceil(cy.nodes().length / 2);
+  const height = 44 * rows;
+  const radius = Math.max(180, (height * cy.width()) / cy.height() / 2 - 100);
+  const positions = cy.nodes().map((node, i) => {
+    const y = (2 * (i % rows) + 1) / rows - 1;
+    return [node.id(), { x: (i < rows ? -1 : 1) * (100 + (radius - 100) * Math.sqrt(1 - y * y)), y: (y * height) / 2 }] as const;
+  });
+  return { name: "preset", positions: Object.fromEntries(positions) };
+}
+
+function fit(cy: Core): void {
+  cy.fit(undefined, PADDING_PX);
+  if (cy.zoom() > MAX_FIT_ZOOM) cy.zoom(MAX_FIT_ZOOM).center();
+}
+
+function styleOf(colors: Colors): StylesheetJson {
+  const text = { label: "data(label)", "font-family": "system-ui, sans-serif" };
+  const stroke = (color: string) => ({ "line-color": color, "target-arrow-color": color, color });
+  return [
+    {
+      selector: "node",
+      style: {
+        ...text,
+        shape: "round-rectangle",
+        width: "data(width)",
+        height: 34,
+        "font-size": 15,
+        "text-valign": "center",
+        color: colors("text"),
+        "background-color": colors("node"),
+        "border-color": colors("link"),
+        "border-width": 1.5,
+      },
+    },
+    { selector: "node.workload", style: { "background-color": colors("link"), color: colors("panel") } },
+    {
+      selector: "node.group",
+      style: { "background-color": colors("panel"), "border-color": colors("dim"), "border-style": "dashed" },
+    },
+    {
+      selector: "edge",
+      style: {
+        ...text,
+        ...stroke(colors("dim")),
+        width: 1.5,
+        "curve-style": "bezier",
+        "control-point-step-size": 44,
+        "target-arrow-shape": "triangle",
+        "font-size": 11,
+        "text-rotation": "autorotate",
+        "text-events": "yes",
+        "text-background-color": colors("panel"),
+        "text-background-opacity": 1,
+        "text-background-padding": "2px",
+      },
+    },
+    { selector: "edge.dense", style: { label: "", width: 1, opacity: 0.4, "control-point-step-size": 12 } },
+    { selector: "edge.denied", style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 } },
+    { selector: "edge.faded", style: { opacity: 0.1 } },
+    {
+      selector: "edge.chosen",
+      style: { ...text, opacity: 1, "z-index": 2, "underlay-color": colors("warn"), "underlay-opacity": 0.3, "underlay-padding": 6 },
+    },
+  ];
+}

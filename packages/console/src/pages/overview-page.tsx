@@ -1,0 +1,233 @@
+import type { FleetProblem, FleetView, ReplicaReport } from "@bulrush/proto/admin";
+import type { JSX } from "preact";
+import { useMemo } from "preact/hooks";
+import { LineChart } from "../components/line-chart.tsx";
+import { Paged } from "../components/paged.tsx";
+import { Pending } from "../components/pending.tsx";
+import { State } from "../components/server-header.tsx";
+import { Stats } from "../components/stats.tsx";
+import { seriesColor } from "../components/use-colors.ts";
+import { formatCount, formatDuration } from "../data/format.ts";
+import { clippedMaximum, type Series } from "../data/series.ts";
+import { usePolled } from "../data/use-polled.ts";
+
+const MIN_TIME_RANGE_MS = 120_000;
+
+/** Renders the health, load and latency of all Typhas. */
+export function OverviewPage(): JSX.Element {
+  const polled = usePolled<FleetView>("/api/v1/fleet");
+  const { value: fleet } = polled;
+  return (
+    <>
+      <Pending polled={polled} what="the fleet" />
+      {fleet !== undefined && (
+        <>
+          <Summary fleet={fleet} />
+          <Charts fleet={fleet} />
+          <Problems fleet={fleet} />
+          <Typhas fleet={fleet} />
+          <Events fleet={fleet} />
+        </>
+      )}
+    </>
+  );
+}
+
+interface Props {
+  readonly fleet: FleetView;
+}
+
+function Summary({ fleet }: Props): JSX.Element {
+  const { healthy, typhas, agents, pods, rejectedObjects } = fleet;
+  const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
+  const problems = fleet.problems.length + fleet.omittedProblems;
+  const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");
+  return (
+    <Stats
+      items={[
+        {
+          name: "Fleet",
+          value: healthy ? "Healthy" : "Unhealthy",
+          note: `${formatCount(problems)} ${problems === 1 ? "problem" : "problems"}`,
+          tone: healthy ? "good" : "bad",
+        },
+        { name: "Ready Typhas", value: `${ready} of ${typhas.length}`, tone: toneOf(typhas.length - ready, "warn") },
+        {
+          name: "Connected agents",
+          value: `${formatCount(agents.connected)}${agents.expected === null ? "" : ` of ${formatCount(agents.expected)}`}`,
+          note: `${formatCount(agents.missing)} missing, ${formatCount(agents.lagging)} lagging`,
+          tone: agents.missing > 0 ? "bad" : toneOf(agents.lagging, "warn"),
+        },
+        {
+          name: "Unprotected pods",
+          value: formatCount(pods.unprotected),
+          note: `of ${formatCount(pods.running)} reported by agents`,
+          tone: toneOf(pods.unprotected, "bad"),
+        },
+        { name: "Rejected objects", value: formatCount(rejectedObjects), tone: toneOf(rejectedObjects, "bad") },
+      ]}
+    />
+  );
+}
+
+type Sample = ReplicaReport["history"][number];
+
+function Charts({ fleet }: Props): JSX.Element {
+  const { connections, latency, xRange } = useMemo(() => chartsOf(fleet), [fleet]);
+  const yMax = clippedMaximum(connections);
+  const limits = [...new Set(fleet.typhas.flatMap(({ report }) => report?.limit ?? []))].map(formatCount);
+  return (
+    <div class="columns">
+      <LineChart
+        label="Connections per Typha"
+        series={connections}
+        x="time"
+        xRange={xRange}
+        formatY={formatCount}
+        yMax={yMax}
+        note={yMax === undefined ? undefined : `The limit (${limits.join(", ")}) is far above the range of this chart.`}
+      />
+      <LineChart
+        label="Propagation latency (p99)"
+        series={latency}
+        x="time"
+        xRange={xRange}
+        formatY={formatDuration}
+        note={
+          latency.every(({ points }) => points.length === 0)
+            ? "No agent has acknowledged a change in this period."
+            : "From Typha reading a change to an agent acknowledging it."
+        }
+      />
+    </div>
+  );
+}
+
+function chartsOf({ typhas }: FleetView) {
+  const pointsOf = (report: ReplicaReport | null, read: (sample: Sample) => number | null): Series["points"] =>
+    (report?.history ?? []).flatMap((sample) => {
+      const y = read(sample);
+      return y === null ? [] : [{ x: Date.parse(sample.at), y }];
+    });
+  const perTypha = (style: Series["style"], read: (sample: Sample) => number | null): Series[] =>
+    typhas.map(({ name, report }, i) => ({ name, color: seriesColor(i), style, points: pointsOf(report, read) }));
+  const streams = perTypha("line", (sample) => sample.streams);
+  const limits = perTypha("limit", ({ limit }) => limit).map((series): Series => ({ ...series, name: "Limit", color: "bad" }));
+  // Use the Typhas' clocks, because the browser's may differ.
+  const times = streams.flatMap(({ points }) => points.map(({ x }) => x));
+  const end = times.length === 0 ? Date.now() : times.reduce((a, b) => Math.max(a, b));
+  const start = times.reduce((a, b) => Math.min(a, b), end - MIN_TIME_RANGE_MS);
+  return { connections: [...streams, ...limits], latency: perTypha("dots", ({ p99Ms }) => p99Ms), xRange: [start, end] as const };
+}
+
+function Problems({ fleet: { problems, omittedProblems } }: Props): JSX.Element {
+  return (
+    <section aria-label="Problems">
+      <h2>Problems</h2>
+      {problems.length === 0 ? (
+        <p class="dim">No problems found.</p>
+      ) : (
+        <Paged items={problems} size={5}>
+          {(visible) => (
+            <ul class="panel">
+              {visible.map((problem, i) => (
+                <Problem key={i} problem={problem} />
+              ))}
+            </ul>
+          )}
+        </Paged>
+      )}
+      {omittedProblems > 0 && <p class="dim">{formatCount(omittedProblems)} more problems are not listed.</p>}
+    </section>
+  );
+}
+
+function Problem({ problem: { severity, kind, subject, message, remedy } }: { readonly problem: FleetProblem }): JSX.Element {
+  return (
+    <li>
+      <span class={`tag ${severity === "error" ? "bad" : "warn"}`}>{severity}</span> <strong>{kind}</strong>{" "}
+      <span class="name">{subject}</span>
+      <div>{message}</div>
+      <div class="dim">{remedy}</div>
+    </li>
+  );
+}
+
+function Typhas({ fleet }: Props): JSX.Element {
+  const ms = (value: number | null): string => (value === null ? "–" : formatDuration(value));
+  return (
+    <section>
+      <h2>Typhas</h2>
+      <div class="scroll" tabIndex={0} role="region" aria-label="Typhas">
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>State</th>
+              <th class="number">Connections</th>
+              <th class="number">Limit</th>
+              <th class="number">Latency p50</th>
+              <th class="number">Latency p99</th>
+              <th>Version</th>
+            </tr>
+          </thead>
+          <tbody>
+            {fleet.typhas.map(({ name, address, report }, i) => (
+              <tr key={i}>
+                <td>
+                  {name}
+                  {address !== name && <div class="dim small">{address}</div>}
+                </td>
+                {report === null ? (
+                  <td colSpan={6}>
+                    <span class="tag bad">unreachable</span>
+                  </td>
+                ) : (
+                  <>
+                    <td>
+                      <State status={report.status} />
+                    </td>
+                    <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>{formatCount(report.streams)}</td>
+                    <td class="number">{formatCount(report.limit)}</td>
+                    <td class="number">{ms(report.propagation.p50Ms)}</td>
+                    <td class="number">{ms(report.propagation.p99Ms)}</td>
+                    <td>{report.status.version}</td>
+                  </>
+                )}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </section>
+  );
+}
+
+function Events({ fleet }: Props): JSX.Element {
+  const events = fleet.typhas
+    .flatMap(({ name, report }) => (report?.events ?? []).toReversed().map((event) => ({ ...event, typha: name })))
+    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  return (
+    <section aria-label="Limit changes and shed connections">
+      <h2>Limit changes and shed connections</h2>
+      {events.length === 0 ? (
+        <p class="dim">None recorded.</p>
+      ) : (
+        <Paged items={events} size={10}>
+          {(visible) => (
+            <ul class="panel">
+              {visible.map(({ at, typha, kind, reason, message }, i) => (
+                <li key={i}>
+                  <span class="tag">{kind}</span> {message}
+                  <div class="dim small">
+                    <time dateTime={at}>{new Date(at).toLocaleString()}</time> · {typha} · {reason}
+                  </div>
+                </li>
+              ))}
+            </ul>
+          )}
+        </Paged>
+      )}
+    </section>
+  );
+}
