@@ -281,9 +281,6 @@ importers:
       cytoscape:
         specifier: 3.35.1
         version: 3.35.1
-      cytoscape-dagre:
-        specifier: 4.0.1
-        version: 4.0.1(cytoscape@3.35.1)
       esbuild:
         specifier: 0.28.2
         version: 0.28.2
@@ -2089,11 +2086,6 @@ packages:
   cookie@2.0.2:
     resolution: {integrity: sha512-SL0cVuEdETEp7pN0FuZb01toc3vnODEfVUCooxG1SJN0yIirh7JMb9X9bvfCFf0vzzbT68RdbKDHYTiWy7a7iw==}
     engines: {node: '>=22'}
-
-  cytoscape-dagre@4.0.1:
-    resolution: {integrity: sha512-hyNdh8Vp1nwzBcjHnM4c71G81bFhPmQYLXD2HM9AZIvl+8TrMzWEOPW45hF/XOBQiEguPcDQzi6VrXR1XBcXOA==}
-    peerDependencies:
-      cytoscape: ^3.2.22
 
   cytoscape@3.35.1:
     resolution: {integrity: sha512-Eq7vF+RzjDVmUrfm/FpgVHHhnHKEjHLhbLlvbLfsUnDYgQHZ3WoQzMUWPz5F5OCDSBmoobMmL5xGqvrPOmzcAg==}
@@ -4105,10 +4097,6 @@ snapshots:
   content-disposition@3.1.0: {}
 
   cookie@2.0.2: {}
-
-  cytoscape-dagre@4.0.1(cytoscape@3.35.1):
-    dependencies:
-      cytoscape: 3.35.1
 
   cytoscape@3.35.1: {}
 

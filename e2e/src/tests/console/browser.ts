@@ -24,3 +24,25 @@ export async function launchPage(): Promise<Page> {
   page.setDefaultTimeout(TIMEOUT_MS);
   return page;
 }
+
+/** Waits until the text of the page's main element matches `pattern`. A timeout error includes the text. */
+export async function waitForText(page: Page, pattern: RegExp): Promise<void> {
+  const text = "document.querySelector('main')?.innerText";
+  await page.waitForFunction(`${pattern}.test(${text})`, { polling: 100 }).catch(async (cause: unknown) => {
+    throw new Error(`The page does not match ${pattern}:\n${String(await page.evaluate(text))}`, { cause });
+  });
+}
+
+/** Returns a list that collects the page's uncaught exceptions, dialogs and Content-Security-Policy violations. */
+export function watchFaults(page: Page): string[] {
+  const faults: string[] = [];
+  page.on("pageerror", (error) => void faults.push(String(error)));
+  page.on("dialog", (dialog) => {
+    faults.push(`Dialog: ${dialog.message()}`);
+    void dialog.dismiss();
+  });
+  page.on("console", (message) => {
+    if (/Content.Security.Policy/.test(message.text())) faults.push(message.text());
+  });
+  return faults;
+}

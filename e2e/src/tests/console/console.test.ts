@@ -1,22 +1,25 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, afterEach, before, beforeEach, test } from "node:test";
 import type { Page } from "puppeteer-core";
-import { launchPage, skipWithoutBrowser } from "./browser.ts";
+import { launchPage, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
 
-const CLIENTS = 5;
+const CLIENTS = 2;
+const HOSTILE = "<img/src=x/onerror=alert(1)>";
 const skip = skipWithoutBrowser();
 
 let fixture: ConsoleFixture;
 let page: Page;
+/** Uncaught exceptions, dialogs and Content-Security-Policy violations. */
+let faults: string[];
 if (skip === false) {
   before(async () => {
-    fixture = await startConsoleFixture(CLIENTS);
+    fixture = await startConsoleFixture({ typhas: 2, nodes: CLIENTS });
     page = await launchPage();
-    await page.setViewport({ width: 1280, height: 900 });
+    faults = watchFaults(page);
   });
+  beforeEach(() => page.setViewport({ width: 1280, height: 900 }));
+  afterEach(() => assert.deepEqual(faults.splice(0), []));
   after(async () => {
     await page.browser().close();
     await fixture.stop();
@@ -25,59 +28,172 @@ if (skip === false) {
 
 const text = (): Promise<string> => page.evaluate("document.querySelector('main').innerText").then(String);
 
-async function openPage(hash: string): Promise<void> {
+async function openPage(hash: string, typha = 0): Promise<void> {
   // Navigate away first, because changing only the URL hash would not reload the page.
   await page.goto("about:blank");
-  await page.goto(`${fixture.url}${hash}`);
+  await page.goto(`${fixture.urls[typha]}${hash}`);
   await page.waitForSelector("main h1");
 }
 
-test("the client list can be filtered and sorted with the keyboard", { skip }, async () => {
+const rowsOf = (region: string): Promise<string[][]> =>
+  page.evaluate(
+    `[...document.querySelectorAll('[aria-label="${region}"] tbody tr')].map((row) => [...row.cells].map((cell) => cell.innerText.split("\\n")[0].trim()))`,
+  ) as Promise<string[][]>;
+
+/** Clicks the middle of a map element with the mouse. Cytoscape.js keeps its instance on the container. */
+async function clickOnMap(id: string): Promise<void> {
+  const point = await page.waitForFunction(`(() => {
+    const container = document.querySelector('.map-canvas');
+    const element = container?._cyreg?.cy.getElementById(${JSON.stringify(id)});
+    if (!element?.length) return false;
+    const { x, y } = element.isEdge() ? element.renderedMidpoint() : element.renderedPosition();
+    const { left, top } = container.getBoundingClientRect();
+    return [left + x, top + y];
+  })()`);
+  const [x, y] = (await point.jsonValue()) as [number, number];
+  await page.mouse.click(x, y);
+}
+
+/** Waits until the chart at `index` has pixels in the color of a CSS variable. */
+async function waitForColor(index: number, variable: string): Promise<void> {
+  await page.waitForFunction(`(() => {
+    const canvas = document.querySelectorAll('.chart canvas')[${index}];
+    const swatch = document.querySelector('.swatch[style*="${variable}"]');
+    if (!canvas?.width || !swatch) return false;
+    const color = getComputedStyle(swatch).color.match(/\\d+/g).map(Number);
+    const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
+    return data.some((_, i) => i % 4 === 0 && color.every((value, channel) => Math.abs(data[i + channel] - value) < 3));
+  })()`, { polling: 200 });
+}
+
+test("the overview of either Typha shows both, with their limits, latency and limit changes", { skip }, async () => {
+  for (const typha of [0, 1]) {
+    await openPage("", typha);
+    await waitForText(page, /Healthy[\s\S]*Ready Typhas\s+2 of 2\s+Connected agents\s+2 of 2/);
+    await waitForText(page, /typha-1[^a-z]+ready\s+1\s+400[\s\S]*typha-2[^a-z]+ready\s+1\s+400/);
+    assert.match(await text(), /Limit changes and shed connections\s+limit .*400/);
+  }
+  await waitForColor(0, "--series-0");
+  fixture.write("change", [{ apiVersion: "v1", kind: "Namespace", metadata: { name: "change" } }]);
+  await waitForText(page, /From Typha reading a change/);
+});
+
+test("the overview names a missing agent with a remedy until it connects", { skip }, async () => {
+  await openPage("");
+  fixture.write("node", [{ apiVersion: "v1", kind: "Node", metadata: { name: "ash" } }]);
+  await waitForText(page, /Unhealthy[\s\S]*2 of 3[\s\S]*AgentMissing ash/);
+  assert.notEqual(await page.evaluate("document.querySelector('[aria-label=Problems] li .dim').innerText"), "");
+  const client = fixture.connect("ash", "bulrush-agent");
+  await waitForText(page, /3 of 3[\s\S]*No problems found/);
+  await client.stop();
+  fixture.write("node", []);
+  await waitForText(page, /Connected agents\s+2 of 2/);
+});
+
+test("the client list covers both Typhas, and can be filtered and sorted with the keyboard", { skip }, async () => {
   await openPage("#/clients");
   await page.waitForFunction(`document.querySelectorAll('main tbody tr').length === ${CLIENTS}`);
-  assert.match(await text(), /node-0003[\s\S]*felix[\s\S]*bulrush-agent 0\.1\.0/);
+  assert.deepEqual((await rowsOf("Clients")).map((row) => row.slice(0, 4).join(" ")).sort(), [
+    "elm typha-2 felix 0.1.0",
+    "oak typha-1 felix 0.1.0",
+  ]);
   await page.keyboard.press("/");
-  await page.keyboard.sendCharacter("node-0002");
-  await page.waitForFunction("document.querySelectorAll('main tbody tr').length === 1");
-  assert.match(await text(), /1 of 5/);
+  await page.keyboard.sendCharacter("typha-2");
+  await waitForText(page, /1 of 2[\s\S]*elm/);
   await page.evaluate("document.querySelector('main input').select()");
-  await page.keyboard.sendCharacter("node");
-  await page.waitForFunction(`document.querySelectorAll('main tbody tr').length === ${CLIENTS}`);
+  await page.keyboard.sendCharacter("typha");
+  await waitForText(page, /2 of 2/);
   await page.focus("th button");
   await page.keyboard.press("Enter");
   await page.waitForFunction("document.querySelector('th').getAttribute('aria-sort') === 'ascending'");
   await page.keyboard.press("Enter");
-  await page.waitForFunction("document.querySelector('tbody td').innerText.startsWith('node-0005')");
+  await page.waitForFunction("document.querySelector('tbody td').innerText.startsWith('oak')");
 });
 
 test("number keys switch pages unless an input has focus", { skip }, async () => {
   await openPage("");
-  await page.keyboard.press("2");
+  await page.keyboard.press("4");
   await page.waitForFunction("location.hash === '#/limit' && document.querySelector('h1').innerText === 'Limit'");
   await page.waitForSelector("[name=typhas]");
   await page.keyboard.press("/");
-  await page.keyboard.press("3");
+  await page.keyboard.press("5");
   assert.equal(await page.evaluate("location.hash"), "#/limit");
   await page.evaluate("document.activeElement.blur()");
-  await page.keyboard.press("3");
-  await page.waitForFunction("document.querySelector('h1').innerText === 'Streams'");
-  await page.waitForFunction("document.body.innerText.includes('GlobalNetworkPolicy')");
-  assert.match(await text(), /felix in-sync/);
+  await page.keyboard.press("5");
+  await waitForText(page, /felix in-sync[\s\S]*GlobalNetworkPolicy/);
 });
 
-test("the limit calculator shows the server's projected limit and rejects invalid input", { skip }, async () => {
+test("a click on a namespace shows its workloads, and a click on an edge shows its rule", { skip }, async () => {
+  await openPage("#/map");
+  await clickOnMap("namespace:shop");
+  await clickOnMap("allowed workload:api workload:db");
+  await waitForText(page, /shop\/api → shop\/db TCP 5432[\s\S]*Ingress: allow by NetworkPolicy\/shop\/backend-to-db, rule 0/);
+  // The demo's policies allow only the API to reach the database.
+  const intoDatabase = (await rowsOf("Edges")).filter(([, to, verdict]) => to === "db" && verdict === "allowed");
+  assert.deepEqual(intoDatabase, [["api", "db", "allowed", "TCP 5432"]]);
+  await page.click("aside a[href^='#/explain']");
+  await waitForText(page, /allow\s+shop\/api → shop\/db\s+tcp 5432/);
+});
+
+test("the map shows flows that were reported to another Typha, and explains one by keyboard", { skip }, async () => {
+  await openPage("#/map?namespace=shop&show=denied");
+  await waitForText(page, /TCP 5432/);
+  assert.deepEqual(await rowsOf("Edges"), [
+    ["External", "db", "denied", "TCP 22"],
+    ["lab", "api", "denied", "TCP 9000"],
+    ["web", "db", "denied", "TCP 5432"],
+  ]);
+  await page.focus("[aria-label=Edges] tbody tr:nth-child(2) td:last-child a");
+  await page.keyboard.press("Enter");
+  await waitForText(page, /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/);
+  await page.waitForFunction("document.activeElement.closest('aside') !== null");
+  await clickOnMap("denied workload:web workload:db");
+  await waitForText(page, /shop\/web → shop\/db TCP 5432/);
+});
+
+test("the Explain form follows links and the browser's history", { skip }, async () => {
+  const expectFlow = async (from: string, port: string, verdict: string): Promise<void> => {
+    await waitForText(page, new RegExp(`${verdict}\\s+${from} → shop/db\\s+tcp ${port}`));
+    const form = await page.evaluate("[...document.querySelectorAll('form input')].map(({ value }) => value)");
+    assert.deepEqual(form, [from, "shop/db", "tcp", port]);
+  };
+  await openPage("#/explain?from=shop/web&to=shop/db&port=80");
+  await expectFlow("shop/web", "80", "deny");
+  await page.evaluate("location.hash = '#/explain?from=shop/api&to=shop/db&port=5432'");
+  await expectFlow("shop/api", "5432", "allow");
+  await page.evaluate("history.back()");
+  await expectFlow("shop/web", "80", "deny");
+  await page.evaluate("history.forward()");
+  await expectFlow("shop/api", "5432", "allow");
+});
+
+test("markup in names and URLs is shown as text", { skip }, async (t) => {
+  const client = fixture.connect(HOSTILE, HOSTILE);
+  t.after(() => client.stop());
+  fixture.write("hostile", [{ apiVersion: "projectcalico.org/v3", kind: "GlobalNetworkSet", metadata: { name: HOSTILE } }]);
+  t.after(() => fixture.write("hostile", []));
+  const name = encodeURIComponent(HOSTILE);
+  for (const route of ["overview", "clients", `map?namespace=${name}`, `explain?from=${name}&to=${name}&port=1`]) {
+    await openPage(`#/${route}`);
+    await waitForText(page, /<img\/src=x\/onerror=alert\(1\)>/);
+    assert.equal(await page.$("img"), null, route);
+  }
+});
+
+test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", { skip }, async () => {
   await openPage("#/limit");
   await page.waitForSelector("[name=typhas]");
   for (const [name, value] of [
     ["typhas", "7"],
-    ["nodes", "1000"],
+    ["nodes", "3000"],
   ] as const) {
     await page.focus(`[name=${name}]`);
     await page.evaluate(`document.querySelector('[name=${name}]').select()`);
     await page.keyboard.sendCharacter(value);
   }
-  // The connection limit for 1000 nodes and 7 replicas is 4 * (1 + floor(1.2 * 1000 / 6)) = 804.
-  await page.waitForFunction("/Projected limit\\s+804/.test(document.body.innerText)");
+  // The connection limit for 3000 nodes with one stream each and 7 replicas is 1 + floor(1.2 * 3000 / 6) = 601.
+  await waitForText(page, /Projected limit\s+601[\s\S]*Limit with one Typha lost\s+Current cluster/);
+  for (const color of ["--series-0", "--series-2", "--series-3", "--text"]) await waitForColor(0, color);
   await page.evaluate("document.querySelector('[name=nodes]').select()");
   await page.keyboard.sendCharacter("1000x");
   await page.waitForFunction("document.body.innerText.includes('nodes: must be an integer')");
@@ -110,15 +226,14 @@ test("explains a denied connection and updates the verdict after a policy change
   assert.match(await text(), /deny\s+shop\/web → shop\/db\s+tcp 5432/);
   assert.match(await text(), /NetworkPolicy\/shop\/backend-to-db, rule 0[\s\S]*not-matched/);
   assert.equal(await page.evaluate("new URLSearchParams(location.hash.split('?')[1]).get('to')"), "shop/db");
-  writeFileSync(
-    join(fixture.directory, "99-open.yaml"),
-    JSON.stringify({
+  fixture.write("open", [
+    {
       apiVersion: "projectcalico.org/v3",
       kind: "NetworkPolicy",
       metadata: { name: "open", namespace: "shop" },
       spec: { order: 1, selector: "app == 'db'", types: ["Ingress"], ingress: [{ action: "Allow" }] },
-    }),
-  );
+    },
+  ]);
   // Typha reads the file asynchronously, so click Refresh until the verdict changes.
   await page.waitForFunction(`(() => {
     if (document.querySelector('main h2 .tag')?.innerText === 'allow') return true;
@@ -150,9 +265,17 @@ test("follows the system color scheme until the theme button overrides it", { sk
 
 test("no page overflows a narrow viewport", { skip }, async () => {
   await page.setViewport({ width: 360, height: 740 });
-  for (const hash of ["#/clients", "#/limit", "#/streams", "#/policies"]) {
+  for (const [hash, selector] of [
+    ["#/overview", "canvas[width]"],
+    ["#/map?namespace=shop", "tbody"],
+    ["#/clients", "tbody"],
+    ["#/limit", "canvas[width]"],
+    ["#/streams", "tbody"],
+    ["#/policies", ".policies"],
+    ["#/explain?from=lab/intern&to=shop/db&port=80", ".steps"],
+  ] as const) {
     await openPage(hash);
-    await page.waitForSelector("main dl, main ol, main table, main .bar");
+    await page.waitForSelector(selector);
     const width = Number(await page.evaluate("document.documentElement.scrollWidth"));
     assert.ok(width <= 360, `${hash} is ${width} px wide`);
   }

@@ -1,43 +1,101 @@
-import { cpSync } from "node:fs";
+import { cpSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "@bulrush/base";
+import { must, systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
-import { openDatastore } from "@bulrush/datastore";
+import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
+import type { ReportedFlow } from "@bulrush/proto";
+import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
-import { tempDirectory } from "@bulrush/testkit";
-import { startTestTypha } from "@bulrush/typha/testing";
+import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
+import { startTestTypha, type TestTypha } from "@bulrush/typha/testing";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { verifyingPlan } from "../../load/load-plan.ts";
+import { LoadWorker } from "../../load/load-worker.ts";
+import { largeCluster } from "./large-cluster.ts";
 
 const DEMO_MANIFESTS = join(REPOSITORY, "e2e/demo");
+const DEMO_NODES = ["oak", "elm"];
 
-/** A running Typha that serves the demo manifests and the web console, with connected sync clients. */
+/** Flows that the demo's policies deny on the node elm: lab/intern to shop/api, shop/web to shop/db, and one from outside. */
+const DENIED_FLOWS: readonly ReportedFlow[] = [
+  { source: "10.65.1.66", destination: "10.65.2.10", port: 9000, packets: 7 },
+  { source: "10.65.1.10", destination: "10.65.2.11", port: 5432, packets: 12 },
+  { source: "203.0.113.9", destination: "10.65.2.11", port: 22, packets: 3 },
+].map((flow) => ({ ...flow, verdict: "deny", direction: "ingress", protocol: "tcp", tier: "default", policy: "", rule: "" }));
+
+/** Typhas that serve the demo manifests and the web console, with a sync client for each node. */
 export interface ConsoleFixture {
-  /** Base URL of the web console. */
-  readonly url: string;
-  /** Temporary copy of the demo manifests, which tests may modify. */
-  readonly directory: string;
+  /** The base URL of each Typha's console. */
+  readonly urls: readonly string[];
+  /** Adds objects to the datastore, replacing those that were last written under `name`. */
+  write(name: string, objects: readonly object[]): void;
+  /** Connects a client to the last Typha. It stops with the fixture at the latest. */
+  connect(hostname: string, info: string): SyncClient;
   stop(): Promise<void>;
 }
 
-export async function startConsoleFixture(clientCount: number): Promise<ConsoleFixture> {
+/**
+ * Starts the fixture, and resolves once all clients are in sync. The demo has two nodes. For more, the cluster also has
+ * the objects of `largeCluster`, and the load generator simulates the other agents.
+ */
+export async function startConsoleFixture({ typhas: count, nodes }: { typhas: number; nodes: number }): Promise<ConsoleFixture> {
   const workDir = tempDirectory();
-  const directory = join(workDir, "manifests");
+  const [directory = "", services = "", site = ""] = ["manifests", "services", "site"].map((name) => join(workDir, name));
+  const write = (target: string, name: string, objects: readonly object[]): void => {
+    writeFileSync(join(workDir, name), objects.map((object) => JSON.stringify(object)).join("\n---\n"));
+    renameSync(join(workDir, name), join(target, `${name}.yaml`));
+  };
   cpSync(DEMO_MANIFESTS, directory, { recursive: true });
-  const site = join(workDir, "site");
+  mkdirSync(services);
+  const light = nodes - DEMO_NODES.length;
+  if (light > 0) write(directory, "large", largeCluster(light));
   await buildConsole(site);
+  const typhas: TestTypha[] = [];
+  const listed = Promise.withResolvers<void>();
   const clock = systemClock({ keepAlive: true });
-  const open = () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock });
-  const { typha, port, adminPort } = await startTestTypha({ openDatastore: open }, { TYPHA_CONSOLEDIR: site });
-  const servers = [{ host: "127.0.0.1", port }];
-  const syncClients = Array.from({ length: clientCount }, (_, i) =>
-    startTestClient({ servers, hostname: `node-${String(i + 1).padStart(4, "0")}`, info: "bulrush-agent 0.1.0" }),
+  const dependencies = {
+    openDatastore: () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock }),
+    openServices: () => listed.promise.then(() => openDatastoreWriter({ type: "file", directory: services }, { clock })),
+  };
+  const env = { TYPHA_CONSOLEDIR: site, TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICEPOLLINTERVALSECS: "1" };
+  for (let i = 1; i <= count; i++) typhas.push(await startTestTypha({ ...dependencies, serverName: `typha-${i}` }, env));
+  write(services, "slices", typhas.map(endpointSlice));
+  listed.resolve();
+  await waitFor("the Typhas are ready", () => typhas.every(({ health }) => health.summary().ready), { timeoutMs: 600_000 });
+
+  const servers = typhas.map(({ port }) => ({ host: "127.0.0.1", port }));
+  const clients = DEMO_NODES.map((hostname, i) =>
+    startTestClient({ servers: [must(servers[i % count], "a Typha")], hostname, info: "bulrush-agent", programVersion: "0.1.0" }),
   );
+  const elm = must(clients[1], "the client of elm");
+  elm.reportNode({ type: "node-report", flowLogs: true, unprotectedPods: 0, rejected: [], omitted: 0 });
+  elm.reportFlows(DENIED_FLOWS, 0);
+  const load = new LoadWorker({ ...verifyingPlan({ servers, tls: {}, verifying: 0 }), namePrefix: "node", light, dialRate: 200, ackEveryMs: 1000 }, undefined, testRandom);
+  await waitFor("the simulated agents are in sync", () => load.report().inSync === light, { timeoutMs: 600_000, intervalMs: 500 });
   return {
-    url: `http://localhost:${adminPort}/`,
-    directory,
-    async stop() {
-      await Promise.all(syncClients.map((client) => client.stop()));
-      await typha.stop();
+    urls: typhas.map(({ adminPort }) => `http://localhost:${adminPort}/`),
+    write: (name, objects) => write(directory, name, objects),
+    connect(hostname, info) {
+      const client = startTestClient({ servers: servers.slice(-1), hostname, info });
+      clients.push(client);
+      return client;
     },
+    async stop() {
+      await Promise.all([load, ...clients].map((client) => client.stop()));
+      await Promise.all(typhas.map(({ typha }) => typha.stop()));
+    },
+  };
+}
+
+/** Returns a Typha's entry in its Service. Each needs its own slice, because their ports differ. */
+function endpointSlice({ port }: TestTypha, index: number): object {
+  const name = `typha-${index + 1}`;
+  return {
+    apiVersion: "discovery.k8s.io/v1",
+    kind: "EndpointSlice",
+    metadata: { name, namespace: "kube-system", labels: { "kubernetes.io/service-name": "calico-typha" } },
+    addressType: "IPv4",
+    endpoints: [{ addresses: ["127.0.0.1"], targetRef: { kind: "Pod", namespace: "kube-system", name } }],
+    ports: [{ name: "calico-typha", port }],
   };
 }

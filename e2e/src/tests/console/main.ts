@@ -4,48 +4,73 @@ import { parseArgs } from "node:util";
 import { launchPage } from "./browser.ts";
 import { startConsoleFixture } from "./fixture.ts";
 
-const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--clients N] DIRECTORY
+const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--nodes N] [--typhas N] DIRECTORY
 
 Save screenshots of every console page to DIRECTORY, in light and dark themes and in wide and narrow viewports.
-The console shows the demo cluster with N clients (default 5).
+The console shows the demo cluster with N nodes (default 2) and N Typhas (default 2). With more than two nodes, the
+cluster also has 300 namespaces. The README's screenshot is readme.png.
 `;
 
-const PAGES = ["clients", "limit", "streams", "policies", "explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80"];
-const SIZES = { wide: [1280, 900], narrow: [400, 800] } as const;
+const DENIED_EDGE = new URLSearchParams({ namespace: "shop", edge: "denied workload:web workload:db" });
+/** The route of each screenshot, and a selector that matches once the page has loaded. */
+const PAGES = {
+  map: ["map", ".map-canvas canvas"],
+  "map-namespace": [`map?${DENIED_EDGE}`, ".map:has(canvas) aside .small .tag"],
+  policies: ["policies", ".policies"],
+  explain: ["explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80", ".steps"],
+  clients: ["clients", "tbody tr"],
+  limit: ["limit", "canvas[width]"],
+  streams: ["streams", "tbody tr"],
+  overview: ["overview", "canvas[width]"],
+} as const;
+const WIDTHS = { wide: 1280, narrow: 390 } as const;
+const MAX_HEIGHT = 1600;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { clients: { type: "string", default: "5" }, help: { type: "boolean", short: "h", default: false } },
+  options: {
+    nodes: { type: "string", default: "2" },
+    typhas: { type: "string", default: "2" },
+    help: { type: "boolean", short: "h", default: false },
+  },
 });
 const [directory] = positionals;
 if (values.help || directory === undefined) {
   process.stdout.write(HELP);
 } else {
   mkdirSync(directory, { recursive: true });
-  const fixture = await startConsoleFixture(Number(values.clients));
+  const fixture = await startConsoleFixture({ nodes: Number(values.nodes), typhas: Number(values.typhas) });
+  // Each change gives the latency chart a sample.
+  const changes = setInterval(() => {
+    const metadata = { name: "changing", labels: { time: String(Date.now()) } };
+    fixture.write("changing", [{ apiVersion: "v1", kind: "Namespace", metadata }]);
+  }, 5000);
   const page = await launchPage();
+  const save = async (name: string, width: number, height: number): Promise<void> => {
+    await page.evaluate("scrollTo(0, 0)");
+    await page.screenshot({ path: join(directory, name), clip: { x: 0, y: 0, width, height }, captureBeyondViewport: false });
+    process.stdout.write(`${join(directory, name)}\n`);
+  };
   try {
-    for (const route of PAGES)
-      for (const scheme of ["light", "dark"] as const)
-        for (const [size, [width, height]] of Object.entries(SIZES)) {
+    for (const [name, [route, selector]] of Object.entries(PAGES))
+      for (const [size, width] of Object.entries(WIDTHS)) {
+        await page.setViewport({ width, height: MAX_HEIGHT });
+        // Change only the fragment, so that the snapshot is loaded once.
+        await page.goto(`${fixture.urls[0]}#/${name === "streams" ? "limit" : "streams"}`);
+        await page.goto(`${fixture.urls[0]}#/${route}`);
+        await page.waitForSelector(selector);
+        await page.waitForFunction("!document.body.innerText.includes('Loading')");
+        for (const scheme of ["dark", "light"]) {
           await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
-          await page.setViewport({ width, height });
-          await page.goto("about:blank");
-          await page.goto(`${fixture.url}#/${route}`);
-          await page.waitForFunction(
-            "document.querySelector('main h1') && !document.body.innerText.includes('Loading')",
-          );
-          if (route.startsWith("clients"))
-            await page.waitForFunction(
-              `document.querySelector('.figures dd')?.innerText === (${Number(values.clients)}).toLocaleString("en-US")`,
-            );
-          if (route === "policies") await page.waitForSelector(".policies");
-          if (route.startsWith("explain")) await page.waitForSelector(".steps");
-          const name = `${route.replace(/\?.*/, "")}-${scheme}-${size}.png`;
-          await page.screenshot({ path: join(directory, name) });
-          process.stdout.write(`${join(directory, name)}\n`);
+          // Canvases are redrawn a few frames after the theme changes.
+          for (let frame = 0; frame < 5; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
+          const height = Number(await page.evaluate("document.body.scrollHeight"));
+          await save(`${name}-${scheme}-${size}.png`, width, Math.min(MAX_HEIGHT, height));
         }
+        if (name === "map-namespace" && size === "wide") await save("readme.png", width, 820);
+      }
   } finally {
+    clearInterval(changes);
     await page.browser().close();
     await fixture.stop();
   }

@@ -56,6 +56,7 @@ function Connection({ graph, connection }: { readonly graph: GraphView; readonly
           {from} → {to}
         </span>{" "}
         <strong>{ports}</strong>
+        {flow.ipVersion === "6" && <span class="dim small"> (IPv6)</span>}
         {isPartial && <span class="dim small"> (some pods only)</span>}
       </div>
       {(flow.from !== from || flow.to !== to) && (

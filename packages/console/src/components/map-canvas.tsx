@@ -1,14 +1,13 @@
-import cytoscape, { type Core, type ElementDefinition, type EventObject, type LayoutOptions, type StylesheetJson } from "cytoscape";
-import dagre from "cytoscape-dagre";
+import cytoscape, { type Core, type ElementDefinition, type EventObject, type LayoutOptions, type Position, type StylesheetJson } from "cytoscape";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { MapEdge, MapNode } from "../graph/map-view.ts";
 import { type Colors, useColors } from "./use-colors.ts";
 
-cytoscape.use(dagre);
-
-/** Above this many edges, a layered layout is slow and unreadable, and labels overlap. */
-const MAX_LAYERED_EDGES = 40;
+/** Above this many edges, their labels overlap. */
+const MAX_LABELED_EDGES = 30;
+/** Above this many nodes, equal angles would make the nodes at the top and bottom overlap. */
+const MAX_EVENLY_SPACED_NODES = 10;
 const MAX_LABEL_LENGTH = 24;
 const MAX_FIT_ZOOM = 1.15;
 const PADDING_PX = 24;
@@ -81,7 +80,7 @@ function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[]
   const edges = all.filter(({ id, kind, source, target }) => kind === "denied" || source.id !== target.id || id === selected);
   const shorten = (text: string): string =>
     text.length > MAX_LABEL_LENGTH ? `${text.slice(0, MAX_LABEL_LENGTH / 2)}…${text.slice(1 - MAX_LABEL_LENGTH / 2)}` : text;
-  const isDense = edges.length > MAX_LAYERED_EDGES;
+  const isDense = edges.length > MAX_LABELED_EDGES;
   return [
     ...nodes.map(({ id, kind, name }) => {
       const label = shorten(name);
@@ -99,7 +98,7 @@ function draw(cy: Core, elements: ElementDefinition[]): void {
   const before = new Map(cy.nodes().map((node) => [node.id(), { ...node.position() }] as const));
   cy.elements().remove();
   cy.add(elements);
-  if (cy.nodes().length === before.size && cy.nodes().every((node) => before.has(node.id()))) {
+  if (cy.nodes().length === before.size && cy.nodes().toArray().every((node) => before.has(node.id()))) {
     cy.nodes().positions((node) => before.get(node.id()) ?? node.position());
     return;
   }
@@ -107,21 +106,21 @@ function draw(cy: Core, elements: ElementDefinition[]): void {
   fit(cy);
 }
 
+/** Places the nodes on an ellipse. Policy graphs are dense, so other layouts draw edges through nodes. */
 function layoutOf(cy: Core): LayoutOptions {
-  const isWide = cy.width() > cy.height();
-  if (cy.edges().length <= MAX_LAYERED_EDGES && cy.edges().length >= cy.nodes().length / 2) {
-    const layered: dagre.DagreLayoutOptions = { name: "dagre", rankDir: isWide ? "LR" : "TB", nodeSep: 50, rankSep: 90 };
-    return layered;
-  }
-  // Two columns on an ellipse: labels are wide, so a circle would make them overlap at the top and bottom.
-  const rows = Math.ceil(cy.nodes().length / 2);
-  const height = 44 * rows;
-  const radius = Math.max(180, (height * cy.width()) / cy.height() / 2 - 100);
-  const positions = cy.nodes().map((node, i) => {
+  const count = cy.nodes().length;
+  const rows = Math.ceil(count / 2);
+  const radiusX = Math.max(count > MAX_EVENLY_SPACED_NODES ? 220 : 170, cy.width() / 2 - 90);
+  const radiusY = Math.max(22 * rows, cy.height() / 2 - 50);
+  const positionOf = (i: number): Position => {
+    if (count <= MAX_EVENLY_SPACED_NODES) {
+      const angle = Math.PI * (1 + (2 * i + 1) / count);
+      return { x: radiusX * Math.cos(angle), y: radiusY * Math.sin(angle) };
+    }
     const y = (2 * (i % rows) + 1) / rows - 1;
-    return [node.id(), { x: (i < rows ? -1 : 1) * (100 + (radius - 100) * Math.sqrt(1 - y * y)), y: (y * height) / 2 }] as const;
-  });
-  return { name: "preset", positions: Object.fromEntries(positions) };
+    return { x: (i < rows ? -1 : 1) * radiusX * Math.sqrt(1 - y * y), y: radiusY * y };
+  };
+  return { name: "preset", positions: Object.fromEntries(cy.nodes().map((node, i) => [node.id(), positionOf(i)])) };
 }
 
 function fit(cy: Core): void {
@@ -130,13 +129,14 @@ function fit(cy: Core): void {
 }
 
 function styleOf(colors: Colors): StylesheetJson {
-  const text = { label: "data(label)", "font-family": "system-ui, sans-serif" };
+  const text = { "font-family": "system-ui, sans-serif" };
   const stroke = (color: string) => ({ "line-color": color, "target-arrow-color": color, color });
   return [
     {
       selector: "node",
       style: {
         ...text,
+        label: "data(label)",
         shape: "round-rectangle",
         width: "data(width)",
         height: 34,
@@ -158,24 +158,28 @@ function styleOf(colors: Colors): StylesheetJson {
       style: {
         ...text,
         ...stroke(colors("dim")),
+        // Near the arrow, because edges cross in the middle.
+        "target-label": "data(label)",
+        "target-text-offset": 85,
         width: 1.5,
         "curve-style": "bezier",
         "control-point-step-size": 44,
         "target-arrow-shape": "triangle",
         "font-size": 11,
-        "text-rotation": "autorotate",
+        "target-text-rotation": "autorotate",
         "text-events": "yes",
         "text-background-color": colors("panel"),
         "text-background-opacity": 1,
         "text-background-padding": "2px",
       },
     },
-    { selector: "edge.dense", style: { label: "", width: 1, opacity: 0.4, "control-point-step-size": 12 } },
+    { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.4, "control-point-step-size": 12 } },
     { selector: "edge.denied", style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 } },
+    { selector: "edge:loop", style: { "target-label": "" } },
     { selector: "edge.faded", style: { opacity: 0.1 } },
     {
       selector: "edge.chosen",
-      style: { ...text, opacity: 1, "z-index": 2, "underlay-color": colors("warn"), "underlay-opacity": 0.3, "underlay-padding": 6 },
+      style: { "target-label": "data(label)", opacity: 1, "z-index": 2, "underlay-color": colors("warn"), "underlay-opacity": 0.3, "underlay-padding": 6 },
     },
   ];
 }

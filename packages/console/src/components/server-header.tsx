@@ -17,7 +17,7 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
           </span>
         )}
         {value !== undefined && <State status={value} />}
-        {value !== undefined && <span class="dim">{formatCount(value.connections.streaming)} streams</span>}
+        {value !== undefined && <span class="dim">{formatCount(value.connections.streaming)} {value.connections.streaming === 1 ? "stream" : "streams"}</span>}
         <span class="grow" />
         <ThemeButton />
       </div>

@@ -4,18 +4,17 @@ import type { MapConnection } from "./map-view.ts";
 import type { FlowInput } from "./messages.ts";
 
 /** Splits a connection by protocol and port range, because a different rule may allow each. */
-export function allowedConnections({ from, to, traffic, ipVersions, isPartial, example }: Connection): MapConnection[] {
-  const suffix = ipVersions.includes(4) ? "" : " (IPv6)";
+export function allowedConnections({ from, to, traffic, isPartial, example }: Connection): MapConnection[] {
   // The example's pods may not be allowed the rest of a partial connection's traffic.
   if (isPartial === true || isAllTraffic(traffic))
-    return [{ from, to, ports: trafficText(traffic) + suffix, flow: toInput(example), ...(isPartial && { isPartial }) }];
+    return [{ from, to, ports: trafficText(traffic), flow: toInput(example), ...(isPartial && { isPartial }) }];
   const { source, destination, ipVersion } = example;
   return traffic
     .flatMap((entry): Traffic[] => entry.ports?.map((range) => ({ ...entry, ports: [range] })) ?? [entry])
     .map((entry) => ({
       from,
       to,
-      ports: trafficText([entry]) + suffix,
+      ports: trafficText([entry]),
       flow: toInput({ source, destination, ...(ipVersion && { ipVersion }), ...samplePacket(entry) }),
     }));
 }

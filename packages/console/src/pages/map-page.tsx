@@ -33,8 +33,8 @@ export function MapPage({ graph, query }: Props): JSX.Element {
     const entries = Object.entries({ namespace, search, show, edge: selected, ...changes });
     return routeHash("map", new URLSearchParams(entries.filter(([, value]) => value !== "")));
   };
-  const nodeLink = ({ kind, name }: MapNode): string | undefined =>
-    kind === "group" ? undefined : link(kind === "namespace" ? { namespace: name, search: "", edge: "" } : { search: name, edge: "" });
+  const nodeLink = ({ kind, name }: MapNode): string =>
+    link(kind === "namespace" ? { namespace: name, search: "", edge: "" } : { search: name, edge: "" });
   const edges = (view?.edges ?? []).filter(({ kind }) => show === "" || kind === show);
   const edge = edges.find(({ id }) => id === selected);
   return (
@@ -55,7 +55,7 @@ export function MapPage({ graph, query }: Props): JSX.Element {
           <input
             type="search"
             value={search}
-            placeholder={namespace === "" ? "namespaces, separated by spaces" : "workloads, separated by spaces"}
+            placeholder={namespace === "" ? "namespace names" : "workload or namespace"}
             onInput={({ currentTarget }) => location.replace(link({ search: currentTarget.value, edge: "" }))}
           />
         </label>
@@ -81,7 +81,7 @@ export function MapPage({ graph, query }: Props): JSX.Element {
               edges={edges}
               selected={selected}
               onEdge={(id) => (location.hash = link({ edge: id }))}
-              onNode={(node) => (location.hash = nodeLink(node) ?? location.hash)}
+              onNode={(node) => node.kind !== "group" && location.assign(nodeLink(node))}
             />
           )}
           <ul class="legend">
@@ -119,7 +119,7 @@ function FlowNotices({ flows }: { readonly flows: Polled<FlowsView> }): JSX.Elem
 
 interface TableProps {
   readonly edges: readonly MapEdge[];
-  readonly nodeLink: (node: MapNode) => string | undefined;
+  readonly nodeLink: (node: MapNode) => string;
   readonly edgeLink: (id: string) => string;
 }
 
@@ -151,7 +151,7 @@ function EdgeTable({ edges, nodeLink, edgeLink }: TableProps): JSX.Element {
                     </td>
                     <td>
                       <a href={edgeLink(edge.id)}>
-                        {edge.ports.slice(0, MAX_LISTED_PORTS).join(", ")}
+                        {edge.ports.slice(0, MAX_LISTED_PORTS).join("; ")}
                         {edge.ports.length > MAX_LISTED_PORTS && ` and ${edge.ports.length - MAX_LISTED_PORTS} more`}
                       </a>
                     </td>

@@ -39,6 +39,7 @@ interface Props {
 
 function Summary({ fleet }: Props): JSX.Element {
   const { healthy, typhas, agents, pods, rejectedObjects } = fleet;
+  const { unknown = 0 } = agents;
   const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
   const problems = fleet.problems.length + fleet.omittedProblems;
   const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");
@@ -55,8 +56,8 @@ function Summary({ fleet }: Props): JSX.Element {
         {
           name: "Connected agents",
           value: `${formatCount(agents.connected)}${agents.expected === null ? "" : ` of ${formatCount(agents.expected)}`}`,
-          note: `${formatCount(agents.missing)} missing, ${formatCount(agents.lagging)} lagging`,
-          tone: agents.missing > 0 ? "bad" : toneOf(agents.lagging, "warn"),
+          note: `${formatCount(agents.missing)} missing, ${formatCount(agents.lagging)} lagging${unknown === 0 ? "" : `, ${formatCount(unknown)} unknown`}`,
+          tone: agents.missing > 0 ? "bad" : toneOf(agents.lagging + unknown, "warn"),
         },
         {
           name: "Unprotected pods",
