@@ -184,6 +184,7 @@ test("the limit calculator shows and plots the server's projected limit, and rej
   await openPage("#/limit");
   await page.waitForSelector("[name=typhas]");
   for (const [name, value] of [
+    ["syncerTypes", "1"],
     ["typhas", "7"],
     ["nodes", "3000"],
   ] as const) {

@@ -45,6 +45,7 @@ function toDataset({ name, color, style, points }: Series, colors: Colors): Char
     borderDash: style === "limit" ? [6, 4] : [],
     pointRadius: style === "marker" ? 6 : style === "dots" || points.length === 1 ? 2 : 0,
     pointHoverRadius: 6,
+    ...(style !== "limit" && { clip: false }),
     order: style === "marker" ? 0 : 1,
   };
 }

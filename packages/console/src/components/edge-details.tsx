@@ -74,6 +74,7 @@ function Connection({ graph, connection }: { readonly graph: GraphView; readonly
           side !== undefined && (
             <div key={i} class="small">
               {name}: <VerdictTag verdict={side.verdict} /> <DecidedBy by={side} />
+              {side.policy === "" && <div class="dim">{side.why}</div>}
             </div>
           ),
       )}

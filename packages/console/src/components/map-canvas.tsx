@@ -86,9 +86,10 @@ function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[]
       const label = shorten(name);
       return { data: { id, label, width: 28 + 8.5 * label.length }, classes: kind };
     }),
-    ...edges.map(({ id, kind, source, target, ports }) => ({
+    ...edges.map(({ id, kind, source, target, ports, isOpen }) => ({
       data: { id, source: source.id, target: target.id, label: ports.length === 1 ? shorten(ports[0] ?? "") : `${ports[0]} +${ports.length - 1}` },
-      classes: isDense ? `${kind} dense` : kind,
+      // Unrestricted edges are faint, so that those which policy narrows stand out.
+      classes: [kind, ...(isOpen ? ["open"] : []), ...(isDense ? ["dense"] : [])],
     })),
   ];
 }
@@ -157,7 +158,7 @@ function styleOf(colors: Colors): StylesheetJson {
       selector: "edge",
       style: {
         ...text,
-        ...stroke(colors("dim")),
+        ...stroke(colors("good")),
         // Near the arrow, because edges cross in the middle.
         "target-label": "data(label)",
         "target-text-offset": 85,
@@ -173,6 +174,7 @@ function styleOf(colors: Colors): StylesheetJson {
         "text-background-padding": "2px",
       },
     },
+    { selector: "edge.open", style: { opacity: 0.5, width: 1 } },
     { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.4, "control-point-step-size": 12 } },
     { selector: "edge.denied", style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 } },
     { selector: "edge:loop", style: { "target-label": "" } },

@@ -33,4 +33,6 @@ test("forecastSeries() does not plot the loss of the only replica", () => {
 test("clippedMaximum() leaves out a limit only if it would flatten the load", () => {
   assert.equal(clippedMaximum(forecastSeries(INPUTS, 3000)), undefined);
   assert.equal(clippedMaximum(forecastSeries(INPUTS, 12)), 5);
+  // A lone Typha has the upper limit of 10,000. The limit of two Typhas reaches 961.
+  assert.equal(clippedMaximum(forecastSeries({ ...INPUTS, typhas: 2 }, 800)), 1500);
 });

@@ -11,16 +11,17 @@ export interface Series {
 }
 
 /** A limit that is this many times the peak load would flatten the load against the axis. */
-const MAX_LIMIT_RATIO = 8;
+const MAX_LIMIT_RATIO = 5;
 
-/** Returns the top of a y-axis that leaves out the limits, or undefined if the lowest limit fits on the chart. */
+/** Returns the top of a y-axis that leaves out the limits far above the load, or undefined if all limits fit. */
 export function clippedMaximum(series: readonly Series[]): number | undefined {
-  let peak = 1;
-  let lowestLimit = Infinity;
-  for (const { style, points } of series)
-    for (const { y } of points) {
-      if (style === "limit") lowestLimit = Math.min(lowestLimit, y);
-      else peak = Math.max(peak, y);
-    }
-  return lowestLimit > MAX_LIMIT_RATIO * peak ? Math.ceil(peak * 1.25) : undefined;
+  const valuesOf = (isLimit: boolean): number[] =>
+    series.flatMap(({ style, points }) => ((style === "limit") === isLimit ? points.map(({ y }) => y) : []));
+  const peak = valuesOf(false).reduce((a, b) => Math.max(a, b), 1);
+  const limits = valuesOf(true);
+  const fitting = limits.filter((limit) => limit <= MAX_LIMIT_RATIO * peak);
+  if (fitting.length === limits.length) return undefined;
+  const top = 1.1 * fitting.reduce((a, b) => Math.max(a, b), peak);
+  const step = Math.max(1, 10 ** Math.floor(Math.log10(top)) / 2);
+  return Math.ceil(top / step) * step;
 }

@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { computeConnectivity, type Connectivity, type Explainer, type Peer } from "@bulrush/explain";
+import { computeConnectivity, type Connectivity, type Explainer, isAllTraffic, type Peer, trafficText, type TrafficSet, unionOf } from "@bulrush/explain";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import { formatCount } from "../data/format.ts";
 import { allowedConnections, deniedConnection } from "./map-connections.ts";
@@ -24,6 +24,8 @@ interface Link {
   readonly source: MapNode;
   readonly target: MapNode;
   readonly connections: readonly MapConnection[];
+  /** Absent for a denied flow. */
+  readonly traffic?: TrafficSet;
 }
 
 /** The nodes and links of one namespace, or of the cluster. */
@@ -92,6 +94,7 @@ export class ConnectivityMap {
         source: nodes.get(connection.from) ?? EXTERNAL,
         target: nodes.get(connection.to) ?? EXTERNAL,
         connections: allowedConnections(connection),
+        traffic: connection.traffic,
       }),
     );
     return { nodes: [...nodes.values()], links, incomplete };
@@ -144,12 +147,14 @@ function mergeLinks(links: readonly Link[], shown: ReadonlySet<string>): readonl
     .map(([id, members]): MapEdge => {
       const { kind, source, target } = members[0] as Link;
       const connections = members.flatMap((link) => link.connections);
+      const traffic = unionOf([...new Set(members.flatMap((link) => link.traffic ?? []))]);
       return {
         id,
         kind,
         source: place(source),
         target: place(target),
-        ports: [...new Set(connections.map(({ ports }) => ports))].sort(compareStrings),
+        ports: kind === "allowed" ? trafficText(traffic).split("; ") : [...new Set(connections.map(({ ports }) => ports))].sort(compareStrings),
+        isOpen: isAllTraffic(traffic),
         connections: connections.slice(0, MAX_CONNECTIONS_PER_EDGE),
         total: connections.length,
       };

@@ -38,8 +38,10 @@ export interface MapEdge {
   readonly kind: "allowed" | "denied";
   readonly source: MapNode;
   readonly target: MapNode;
-  /** The distinct ports of the connections. */
+  /** The ports of all connections, such as `TCP 80, 443`. */
   readonly ports: readonly string[];
+  /** Whether the connections together allow all traffic. */
+  readonly isOpen: boolean;
   /** The first connections. `total` counts all of them. */
   readonly connections: readonly MapConnection[];
   readonly total: number;

@@ -1,11 +1,12 @@
-import type { ForecastInputs, LimitForecast, StatusView } from "@bulrush/proto/admin";
+import type { FleetView, ForecastInputs, LimitForecast, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { forecastSeries } from "../data/forecast-series.ts";
 import { formatCount } from "../data/format.ts";
-import type { Series } from "../data/series.ts";
-import { fetchJson } from "../data/use-polled.ts";
+import { clippedMaximum, type Series } from "../data/series.ts";
+import { fetchJson, usePolled } from "../data/use-polled.ts";
 import { LineChart } from "../components/line-chart.tsx";
+import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
 
 type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections", string>>;
@@ -21,6 +22,7 @@ const FIELDS: readonly (readonly [name: keyof Inputs, label: string])[] = [
 
 /** Renders this Typha's connection limit, the inputs to the limit, and a calculator for other cluster sizes. */
 export function LimitPage({ status }: { readonly status: StatusView | undefined }): JSX.Element {
+  const fleet = usePolled<FleetView>("/api/v1/fleet");
   if (status === undefined) return <p class="dim">Loading the connection limit …</p>;
   const { connections, balance } = status;
   return (
@@ -47,7 +49,8 @@ export function LimitPage({ status }: { readonly status: StatusView | undefined 
       />
       {balance?.problem !== null && balance?.problem !== undefined && <p class="notice warn">{balance.problem}</p>}
       {balance !== null && balance.peers.length > 0 && <Peers balance={balance} />}
-      <LimitCalculator key={balance === null ? "none" : "some"} status={status} />
+      <Pending polled={fleet} what="the fleet" />
+      {fleet.value !== undefined && <LimitCalculator status={status} cluster={clusterOf(status, fleet.value)} />}
     </>
   );
 }
@@ -82,17 +85,27 @@ function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"
   );
 }
 
-/** Returns the connections of all replicas, or undefined if a replica does not respond. */
-function totalStreams({ balance, connections }: StatusView): number | undefined {
-  const peers = balance?.peers ?? [];
-  if (peers.some(({ streams }) => streams === null)) return undefined;
-  return peers.reduce((sum, { streams }) => sum + (streams ?? 0), connections.streaming);
+/** The current size of the cluster. `nodes` is null if it is unknown. */
+interface Cluster {
+  readonly typhas: number;
+  readonly nodes: number | null;
+  /** Mean connections of the Typhas that respond. */
+  readonly load: number;
 }
 
-function inputsOf({ balance }: StatusView): Inputs {
+function clusterOf({ balance }: StatusView, { typhas, agents }: FleetView): Cluster {
+  const reports = typhas.flatMap(({ report }) => report ?? []);
   return {
-    typhas: String(balance?.typhas ?? 3),
-    nodes: String(balance?.nodes ?? 100),
+    typhas: balance?.typhas ?? reports.length,
+    nodes: balance?.nodes ?? agents.expected,
+    load: reports.reduce((sum, { streams }) => sum + streams, 0) / Math.max(1, reports.length),
+  };
+}
+
+function inputsOf({ balance }: StatusView, { typhas, nodes }: Cluster): Inputs {
+  return {
+    typhas: String(typhas),
+    nodes: String(nodes ?? 100),
     lower: String(balance?.settings.lower ?? 400),
     upper: String(balance?.settings.upper ?? 10_000),
     syncerTypes: String(balance?.settings.syncerTypes ?? 1),
@@ -103,8 +116,8 @@ function inputsOf({ balance }: StatusView): Inputs {
 /**
  * Renders the connection limit calculator. Typha computes the results with the formula that it uses for its own limit.
  */
-function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Element {
-  const [inputs, setInputs] = useState<Inputs>(() => inputsOf(status));
+function LimitCalculator({ status, cluster }: { readonly status: StatusView; readonly cluster: Cluster }): JSX.Element {
+  const [inputs, setInputs] = useState<Inputs>(() => inputsOf(status, cluster));
   const [result, setResult] = useState<{ readonly inputs: Inputs; readonly forecast: LimitForecast }>();
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
@@ -126,7 +139,7 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
   return (
     <section>
       <h2>What if</h2>
-      <form class="fields" onSubmit={(event) => event.preventDefault()}>
+      <form class="fields short" onSubmit={(event) => event.preventDefault()}>
         {FIELDS.map(([name, label]) => (
           <label key={name}>
             {label}
@@ -150,7 +163,7 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
                 { name: "Mean per Typha", value: mean === undefined || mean === null ? "–" : formatCount(mean) },
                 {
                   name: "Headroom",
-                  value: ratio === undefined || ratio === null ? "–" : `${ratio.toFixed(2)} times the mean`,
+                  value: ratio === undefined || ratio === null ? "–" : `${formatCount(ratio)}× the mean`,
                 },
               ]}
             />
@@ -162,7 +175,7 @@ function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Eleme
           </>
         )}
       </div>
-      {problem === undefined && result !== undefined && <ForecastPlot {...result} status={status} />}
+      {problem === undefined && result !== undefined && <ForecastPlot {...result} cluster={cluster} />}
     </section>
   );
 }
@@ -171,11 +184,11 @@ interface PlotProps {
   /** Inputs that Typha has accepted. */
   readonly inputs: Inputs;
   readonly forecast: LimitForecast;
-  readonly status: StatusView;
+  readonly cluster: Cluster;
 }
 
 /** Plots the limit and load up to twice the larger of the actual and the planned node count. */
-function ForecastPlot({ inputs, forecast, status }: PlotProps): JSX.Element {
+function ForecastPlot({ inputs, forecast, cluster: { typhas, nodes, load } }: PlotProps): JSX.Element {
   const { connections } = forecast;
   const planned: ForecastInputs = {
     typhas: Number(inputs.typhas),
@@ -185,16 +198,24 @@ function ForecastPlot({ inputs, forecast, status }: PlotProps): JSX.Element {
     syncerTypes: Number(inputs.syncerTypes),
     connections,
   };
-  const { nodes = null, typhas = null } = status.balance ?? {};
-  const total = totalStreams(status);
   // Reach at least the node count at which the load meets the lower limit. Below it, the limit is flat.
   const maxNodes = Math.max(2 * planned.nodes, 2 * (nodes ?? 0), planned.lower * Math.max(1, planned.typhas));
   const marker = (name: string, color: Series["color"], x: number, y: number): Series => ({ name, color, style: "marker", points: [{ x, y }] });
   const series = [
     ...forecastSeries(planned, maxNodes),
-    ...(nodes === null || typhas === null || total === undefined ? [] : [marker("Current cluster", "text", nodes, total / Math.max(1, typhas))]),
+    ...(nodes === null ? [] : [marker("Current cluster", "text", nodes, load)]),
     ...(planned.nodes === nodes && planned.typhas === typhas ? [] : [marker("What-if", "series-3", planned.nodes, forecast.mean ?? 0)]),
   ];
-  const label = "Connections per Typha by node count";
-  return <LineChart label={label} series={series} x="nodes" xRange={[0, maxNodes]} formatY={formatCount} />;
+  const yMax = clippedMaximum(series);
+  return (
+    <LineChart
+      label="Connections per Typha by node count"
+      series={series}
+      x="nodes"
+      xRange={[0, maxNodes]}
+      formatY={formatCount}
+      yMax={yMax}
+      note={yMax === undefined ? undefined : `Limits above ${formatCount(yMax)} are outside the range of this chart.`}
+    />
+  );
 }

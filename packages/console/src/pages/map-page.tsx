@@ -85,7 +85,9 @@ export function MapPage({ graph, query }: Props): JSX.Element {
             />
           )}
           <ul class="legend">
-            <LegendItem name="Allowed by policy" color="dim" style="line" />
+            <LegendItem name="Namespace" color="node" style="node" />
+            <LegendItem name="Workload" color="link" style="node" />
+            <LegendItem name="Allowed by policy" color="good" style="line" />
             <LegendItem name="Denied, as reported by agents" color="bad" style="limit" />
           </ul>
         </figure>

@@ -76,7 +76,8 @@ type Sample = ReplicaReport["history"][number];
 function Charts({ fleet }: Props): JSX.Element {
   const { connections, latency, xRange } = useMemo(() => chartsOf(fleet), [fleet]);
   const yMax = clippedMaximum(connections);
-  const limits = [...new Set(fleet.typhas.flatMap(({ report }) => report?.limit ?? []))].map(formatCount);
+  const limits = [...new Set(fleet.typhas.flatMap(({ report }) => report?.limit ?? []))];
+  const hidden = limits.filter((limit) => limit > (yMax ?? Infinity)).map(formatCount);
   return (
     <div class="columns">
       <LineChart
@@ -86,7 +87,7 @@ function Charts({ fleet }: Props): JSX.Element {
         xRange={xRange}
         formatY={formatCount}
         yMax={yMax}
-        note={yMax === undefined ? undefined : `The limit (${limits.join(", ")}) is far above the range of this chart.`}
+        note={hidden.length === 0 ? undefined : `The limit (${hidden.join(", ")}) is far above the range of this chart.`}
       />
       <LineChart
         label="Propagation latency (p99)"
