@@ -59,8 +59,9 @@ export function createFleet(components: FleetComponents) {
     }),
   };
   const onReport: SessionContext["onReport"] = (session, report) => {
-    if (report.type === "flow-report" || report.flowLogs) void addresses.start();
-    if (report.type === "flow-report") collector.add(session, report);
+    // A flow is named once, so the first reports wait for the index.
+    if (report.type === "flow-report") void addresses.start().then(() => collector.add(session, report));
+    else if (report.flowLogs) void addresses.start();
   };
   let sampled = 0;
   return {

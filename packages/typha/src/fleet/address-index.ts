@@ -15,16 +15,18 @@ const CHUNK_SIZE = 2000;
 export class AddressIndex {
   readonly #cache: SnapshotCache;
   readonly #paths = new Map<string, readonly string[]>();
-  #isStarted = false;
+  #indexing: Promise<void> | undefined;
 
   constructor(cache: SnapshotCache) {
     this.#cache = cache;
   }
 
-  /** Indexes the cache in the background, and follows its changes from then on. Idempotent. */
-  async start(): Promise<void> {
-    if (this.#isStarted) return;
-    this.#isStarted = true;
+  /** Indexes the cache in the background, and follows its changes from then on. Every call resolves once it is indexed. */
+  start(): Promise<void> {
+    return (this.#indexing ??= this.#index());
+  }
+
+  async #index(): Promise<void> {
     let indexed = this.#cache.head;
     this.#cache.onPublish(() => {
       for (let next = indexed.next; next !== undefined; indexed = next, next = next.next)
