@@ -5,7 +5,7 @@ import { launchPage, skipWithoutBrowser, waitForText, watchFaults } from "./brow
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
 
 const CLIENTS = 2;
-const HOSTILE = "<img/src=x/onerror=alert(1)>";
+const HOSTILE = "<img src=x onerror=alert(1)>";
 const skip = skipWithoutBrowser();
 
 let fixture: ConsoleFixture;
@@ -175,7 +175,7 @@ test("markup in names and URLs is shown as text", { skip }, async (t) => {
   const name = encodeURIComponent(HOSTILE);
   for (const route of ["overview", "clients", `map?namespace=${name}`, `explain?from=${name}&to=${name}&port=1`]) {
     await openPage(`#/${route}`);
-    await waitForText(page, /<img\/src=x\/onerror=alert\(1\)>/);
+    await waitForText(page, /<img src=x onerror=alert\(1\)>/);
     assert.equal(await page.$("img"), null, route);
   }
 });

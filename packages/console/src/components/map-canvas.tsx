@@ -42,8 +42,8 @@ export function MapCanvas(props: Props): JSX.Element {
       if (node === undefined) onEdge(id);
       else onNode(node);
     });
-    cy.on("mouseover", "node", ({ target }) => cy.edges().difference(target.connectedEdges()).addClass("faded"));
-    cy.on("mouseout", "node", () => cy.edges().removeClass("faded"));
+    cy.on("mouseover", "node", ({ target }) => cy.edges().difference(target.connectedEdges().addClass("hovered")).addClass("faded"));
+    cy.on("mouseout", "node", () => cy.edges().removeClass("faded hovered"));
     cy.on("mouseover mouseout", "*", ({ type }) => container.current?.classList.toggle("pointing", type === "mouseover"));
     cy.on("resize", () => fit(cy));
     return () => cy.destroy();
@@ -175,10 +175,12 @@ function styleOf(colors: Colors): StylesheetJson {
       },
     },
     { selector: "edge.open", style: { opacity: 0.5, width: 1 } },
-    { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.4, "control-point-step-size": 12 } },
+    { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.8, "control-point-step-size": 12 } },
+    { selector: "edge.dense.open", style: { opacity: 0.12 } },
     { selector: "edge.denied", style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 } },
-    { selector: "edge:loop", style: { "target-label": "" } },
-    { selector: "edge.faded", style: { opacity: 0.1 } },
+    { selector: "edge:loop", style: { "target-label": "", "control-point-step-size": 60 } },
+    { selector: "edge.faded", style: { opacity: 0.04 } },
+    { selector: "edge.hovered", style: { opacity: 1 } },
     {
       selector: "edge.chosen",
       style: { "target-label": "data(label)", opacity: 1, "z-index": 2, "underlay-color": colors("warn"), "underlay-opacity": 0.3, "underlay-padding": 6 },

@@ -130,13 +130,11 @@ function nodeOfPeer({ id, kind, workload }: Peer): MapNode {
 /** Returns the namespaces and workloads, with search matches first, then ends of denied flows, then workloads. */
 function rankNodes(nodes: readonly MapNode[], links: readonly Link[], isMatch: (node: MapNode) => boolean): MapNode[] {
   const denied = new Set(links.flatMap((link) => (link.kind === "denied" ? [link.source.id, link.target.id] : [])));
-  const degrees = new Map<string, number>();
   const ends = links.flatMap(endsOf);
-  for (const { id } of ends) degrees.set(id, (degrees.get(id) ?? 0) + 1);
   const rankOf = (each: MapNode): number => 4 * Number(isMatch(each)) + 2 * Number(denied.has(each.id)) + Number(each.kind === "workload");
   return distinct([...nodes, ...ends])
     .filter(({ kind }) => kind !== "group")
-    .sort((a, b) => rankOf(b) - rankOf(a) || (degrees.get(b.id) ?? 0) - (degrees.get(a.id) ?? 0) || compareIds(a, b));
+    .sort((a, b) => rankOf(b) - rankOf(a) || compareIds(a, b));
 }
 
 /** Merges links into one edge per kind and pair of nodes. A node that is not shown is replaced by its group. */
