@@ -56,14 +56,17 @@ async function clickOnMap(id: string): Promise<void> {
 
 /** Waits until the chart at `index` has pixels in the color of a CSS variable. */
 async function waitForColor(index: number, variable: string): Promise<void> {
-  await page.waitForFunction(`(() => {
+  await page.waitForFunction(
+    `(() => {
     const canvas = document.querySelectorAll('.chart canvas')[${index}];
     const swatch = document.querySelector('.swatch[style*="${variable}"]');
     if (!canvas?.width || !swatch) return false;
     const color = getComputedStyle(swatch).color.match(/\\d+/g).map(Number);
     const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
     return data.some((_, i) => i % 4 === 0 && color.every((value, channel) => Math.abs(data[i + channel] - value) < 3));
-  })()`, { polling: 200 });
+  })()`,
+    { polling: 200 },
+  );
 }
 
 test("the overview of either Typha shows both, with their limits, latency and limit changes", { skip }, async () => {
@@ -127,7 +130,10 @@ test("a click on a namespace shows its workloads, and a click on an edge shows i
   await openPage("#/map");
   await clickOnMap("namespace:shop");
   await clickOnMap("allowed workload:api workload:db");
-  await waitForText(page, /shop\/api → shop\/db TCP 5432[\s\S]*Ingress: allow by NetworkPolicy\/shop\/backend-to-db, rule 0/);
+  await waitForText(
+    page,
+    /shop\/api → shop\/db TCP 5432[\s\S]*Ingress: allow by NetworkPolicy\/shop\/backend-to-db, rule 0/,
+  );
   // The demo's policies allow only the API to reach the database.
   const intoDatabase = (await rowsOf("Edges")).filter(([, to, verdict]) => to === "db" && verdict === "allowed");
   assert.deepEqual(intoDatabase, [["api", "db", "allowed", "TCP 5432"]]);
@@ -145,7 +151,10 @@ test("the map shows flows that were reported to another Typha, and explains one 
   ]);
   await page.focus("[aria-label=Edges] tbody tr:nth-child(2) td:last-child a");
   await page.keyboard.press("Enter");
-  await waitForText(page, /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/);
+  await waitForText(
+    page,
+    /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/,
+  );
   await page.waitForFunction("document.activeElement.closest('aside') !== null");
   await clickOnMap("denied workload:web workload:db");
   await waitForText(page, /shop\/web → shop\/db TCP 5432/);
@@ -170,7 +179,9 @@ test("the Explain form follows links and the browser's history", { skip }, async
 test("markup in names and URLs is shown as text", { skip }, async (t) => {
   const client = fixture.connect(HOSTILE, HOSTILE);
   t.after(() => client.stop());
-  fixture.write("hostile", [{ apiVersion: "projectcalico.org/v3", kind: "GlobalNetworkSet", metadata: { name: HOSTILE } }]);
+  fixture.write("hostile", [
+    { apiVersion: "projectcalico.org/v3", kind: "GlobalNetworkSet", metadata: { name: HOSTILE } },
+  ]);
   t.after(() => fixture.write("hostile", []));
   const name = encodeURIComponent(HOSTILE);
   for (const route of ["overview", "clients", `map?namespace=${name}`, `explain?from=${name}&to=${name}&port=1`]) {
@@ -180,7 +191,9 @@ test("markup in names and URLs is shown as text", { skip }, async (t) => {
   }
 });
 
-test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", { skip }, async () => {
+test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", {
+  skip,
+}, async () => {
   await openPage("#/limit");
   await page.waitForSelector("[name=typhas]");
   for (const [name, value] of [

@@ -21,7 +21,15 @@ const DENIED_FLOWS: readonly ReportedFlow[] = [
   { source: "10.65.1.66", destination: "10.65.2.10", port: 9000, packets: 7 },
   { source: "10.65.1.10", destination: "10.65.2.11", port: 5432, packets: 12 },
   { source: "203.0.113.9", destination: "10.65.2.11", port: 22, packets: 3 },
-].map((flow) => ({ ...flow, verdict: "deny", direction: "ingress", protocol: "tcp", tier: "default", policy: "", rule: "" }));
+].map((flow) => ({
+  ...flow,
+  verdict: "deny",
+  direction: "ingress",
+  protocol: "tcp",
+  tier: "default",
+  policy: "",
+  rule: "",
+}));
 
 /** Typhas that serve the demo manifests and the web console, with a sync client for each node. */
 export interface ConsoleFixture {
@@ -38,9 +46,17 @@ export interface ConsoleFixture {
  * Starts the fixture, and resolves once all clients are in sync. The demo has two nodes. For more, the cluster also has
  * the objects of `largeCluster`, and the load generator simulates the other agents.
  */
-export async function startConsoleFixture({ typhas: count, nodes }: { typhas: number; nodes: number }): Promise<ConsoleFixture> {
+export async function startConsoleFixture({
+  typhas: count,
+  nodes,
+}: {
+  typhas: number;
+  nodes: number;
+}): Promise<ConsoleFixture> {
   const workDir = tempDirectory();
-  const [directory = "", services = "", site = ""] = ["manifests", "services", "site"].map((name) => join(workDir, name));
+  const [directory = "", services = "", site = ""] = ["manifests", "services", "site"].map((name) =>
+    join(workDir, name),
+  );
   const write = (target: string, name: string, objects: readonly object[]): void => {
     writeFileSync(join(workDir, name), objects.map((object) => JSON.stringify(object)).join("\n---\n"));
     renameSync(join(workDir, name), join(target, `${name}.yaml`));
@@ -53,25 +69,52 @@ export async function startConsoleFixture({ typhas: count, nodes }: { typhas: nu
   const typhas: TestTypha[] = [];
   const listed = Promise.withResolvers<void>();
   const clock = systemClock({ keepAlive: true });
-  const dependencies = {
-    openDatastore: () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock }),
-    openServices: () => listed.promise.then(() => openDatastoreWriter({ type: "file", directory: services }, { clock })),
+  const dependencies: Parameters<typeof startTestTypha>[0] = {
+    openDatastore: (onProblems) =>
+      openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock, onProblems }),
+    openServices: () =>
+      listed.promise.then(() => openDatastoreWriter({ type: "file", directory: services }, { clock })),
   };
-  const env = { TYPHA_CONSOLEDIR: site, TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes", TYPHA_K8SSERVICEPOLLINTERVALSECS: "1" };
-  for (let i = 1; i <= count; i++) typhas.push(await startTestTypha({ ...dependencies, serverName: `typha-${i}` }, env));
+  const env = {
+    TYPHA_CONSOLEDIR: site,
+    TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
+    TYPHA_K8SSERVICEPOLLINTERVALSECS: "1",
+  };
+  for (let i = 1; i <= count; i++)
+    typhas.push(await startTestTypha({ ...dependencies, serverName: `typha-${i}` }, env));
   write(services, "slices", typhas.map(endpointSlice));
   listed.resolve();
-  await waitFor("the Typhas are ready", () => typhas.every(({ health }) => health.summary().ready), { timeoutMs: 600_000 });
+  await waitFor("the Typhas are ready", () => typhas.every(({ health }) => health.summary().ready), {
+    timeoutMs: 600_000,
+  });
 
   const servers = typhas.map(({ port }) => ({ host: "127.0.0.1", port }));
   const clients = DEMO_NODES.map((hostname, i) =>
-    startTestClient({ servers: [must(servers[i % count], "a Typha")], hostname, info: "bulrush-agent", programVersion: "0.1.0" }),
+    startTestClient({
+      servers: [must(servers[i % count], "a Typha")],
+      hostname,
+      info: "bulrush-agent",
+      programVersion: "0.1.0",
+    }),
   );
   const elm = must(clients[1], "the client of elm");
   elm.reportNode({ type: "node-report", flowLogs: true, unprotectedPods: 0, rejected: [], omitted: 0 });
   elm.reportFlows(DENIED_FLOWS, 0);
-  const load = new LoadWorker({ ...verifyingPlan({ servers, tls: {}, verifying: 0 }), namePrefix: "node", light, dialRate: 200, ackEveryMs: 1000 }, undefined, testRandom);
-  await waitFor("the simulated agents are in sync", () => load.report().inSync === light, { timeoutMs: 600_000, intervalMs: 500 });
+  const load = new LoadWorker(
+    {
+      ...verifyingPlan({ servers, tls: {}, verifying: 0 }),
+      namePrefix: "node",
+      light,
+      dialRate: 200,
+      ackEveryMs: 1000,
+    },
+    undefined,
+    testRandom,
+  );
+  await waitFor("the simulated agents are in sync", () => load.report().inSync === light, {
+    timeoutMs: 600_000,
+    intervalMs: 500,
+  });
   return {
     urls: typhas.map(({ adminPort }) => `http://localhost:${adminPort}/`),
     write: (name, objects) => write(directory, name, objects),

@@ -14,7 +14,8 @@ export function simulatedNode(index: number): string {
  */
 export function largeCluster(nodes: number): readonly object[] {
   const objects: object[] = [];
-  for (let i = 0; i < nodes; i++) objects.push({ apiVersion: "v1", kind: "Node", metadata: { name: simulatedNode(i) } });
+  for (let i = 0; i < nodes; i++)
+    objects.push({ apiVersion: "v1", kind: "Node", metadata: { name: simulatedNode(i) } });
   const nameOf = (team: number): string => `team-${String(team % TEAMS).padStart(3, "0")}`;
   let pods = 0;
   for (let team = 0; team < TEAMS; team++) {

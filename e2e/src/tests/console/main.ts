@@ -48,7 +48,11 @@ if (values.help || directory === undefined) {
   const page = await launchPage();
   const save = async (name: string, width: number, height: number): Promise<void> => {
     await page.evaluate("scrollTo(0, 0)");
-    await page.screenshot({ path: join(directory, name), clip: { x: 0, y: 0, width, height }, captureBeyondViewport: false });
+    await page.screenshot({
+      path: join(directory, name),
+      clip: { x: 0, y: 0, width, height },
+      captureBeyondViewport: false,
+    });
     process.stdout.write(`${join(directory, name)}\n`);
   };
   try {

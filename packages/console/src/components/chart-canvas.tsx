@@ -1,4 +1,13 @@
-import { Chart, type ChartDataset, type ChartOptions, LinearScale, LineController, LineElement, PointElement, Tooltip } from "chart.js";
+import {
+  Chart,
+  type ChartDataset,
+  type ChartOptions,
+  LinearScale,
+  LineController,
+  LineElement,
+  PointElement,
+  Tooltip,
+} from "chart.js";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { formatCount } from "../data/format.ts";

@@ -40,7 +40,13 @@ export function EdgeTag({ edge: { kind } }: { readonly edge: MapEdge }): JSX.Ele
   return <span class={`tag ${kind === "denied" ? "bad" : "good"}`}>{kind}</span>;
 }
 
-function Connection({ graph, connection }: { readonly graph: GraphView; readonly connection: MapConnection }): JSX.Element {
+function Connection({
+  graph,
+  connection,
+}: {
+  readonly graph: GraphView;
+  readonly connection: MapConnection;
+}): JSX.Element {
   const { from, to, ports, flow, isPartial, report } = connection;
   const result = useAnswer(graph, "explain", flow);
   const verdict = result?.ok === true ? result.explanations[0]?.verdict : undefined;

@@ -29,7 +29,11 @@ export function LineChart({ note, ...chart }: Props): JSX.Element {
 }
 
 /** Renders a list item with a sample of a line, a marker or a map node. */
-export function LegendItem({ name, color, style }: Pick<Series, "name" | "color"> & { readonly style: Series["style"] | "node" }): JSX.Element {
+export function LegendItem({
+  name,
+  color,
+  style,
+}: Pick<Series, "name" | "color"> & { readonly style: Series["style"] | "node" }): JSX.Element {
   return (
     <li>
       <span class={`swatch ${style}`} style={{ color: `var(--${color})` }} /> {name}

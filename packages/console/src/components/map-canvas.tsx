@@ -1,4 +1,11 @@
-import cytoscape, { type Core, type ElementDefinition, type EventObject, type LayoutOptions, type Position, type StylesheetJson } from "cytoscape";
+import cytoscape, {
+  type Core,
+  type ElementDefinition,
+  type EventObject,
+  type LayoutOptions,
+  type Position,
+  type StylesheetJson,
+} from "cytoscape";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { MapEdge, MapNode } from "../graph/map-view.ts";
@@ -33,7 +40,13 @@ export function MapCanvas(props: Props): JSX.Element {
   const drawing = JSON.stringify(elements);
   useEffect(() => {
     // The wheel scrolls the page, so buttons zoom instead.
-    const cy = cytoscape({ container: container.current, userZoomingEnabled: false, autounselectify: true, minZoom: 0.1, maxZoom: 4 });
+    const cy = cytoscape({
+      container: container.current,
+      userZoomingEnabled: false,
+      autounselectify: true,
+      minZoom: 0.1,
+      maxZoom: 4,
+    });
     core.current = cy;
     cy.on("tap", ({ target }: EventObject) => {
       const { nodes, onEdge, onNode } = latest.current;
@@ -42,9 +55,13 @@ export function MapCanvas(props: Props): JSX.Element {
       if (node === undefined) onEdge(id);
       else onNode(node);
     });
-    cy.on("mouseover", "node", ({ target }) => cy.edges().difference(target.connectedEdges().addClass("hovered")).addClass("faded"));
+    cy.on("mouseover", "node", ({ target }) =>
+      cy.edges().difference(target.connectedEdges().addClass("hovered")).addClass("faded"),
+    );
     cy.on("mouseout", "node", () => cy.edges().removeClass("faded hovered"));
-    cy.on("mouseover mouseout", "*", ({ type }) => container.current?.classList.toggle("pointing", type === "mouseover"));
+    cy.on("mouseover mouseout", "*", ({ type }) =>
+      container.current?.classList.toggle("pointing", type === "mouseover"),
+    );
     cy.on("resize", () => fit(cy));
     return () => cy.destroy();
   }, []);
@@ -59,7 +76,12 @@ export function MapCanvas(props: Props): JSX.Element {
   };
   return (
     <>
-      <div ref={container} class="map-canvas" role="img" aria-label="Connectivity map. The Edges table lists the same edges." />
+      <div
+        ref={container}
+        class="map-canvas"
+        role="img"
+        aria-label="Connectivity map. The Edges table lists the same edges."
+      />
       <div class="row zoom">
         <button type="button" aria-label="Zoom in" onClick={() => zoom(1.4)}>
           +
@@ -77,9 +99,13 @@ export function MapCanvas(props: Props): JSX.Element {
 
 function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[] {
   // Most nodes may reach themselves, so those loops would only add clutter.
-  const edges = all.filter(({ id, kind, source, target }) => kind === "denied" || source.id !== target.id || id === selected);
+  const edges = all.filter(
+    ({ id, kind, source, target }) => kind === "denied" || source.id !== target.id || id === selected,
+  );
   const shorten = (text: string): string =>
-    text.length > MAX_LABEL_LENGTH ? `${text.slice(0, MAX_LABEL_LENGTH / 2)}…${text.slice(1 - MAX_LABEL_LENGTH / 2)}` : text;
+    text.length > MAX_LABEL_LENGTH
+      ? `${text.slice(0, MAX_LABEL_LENGTH / 2)}…${text.slice(1 - MAX_LABEL_LENGTH / 2)}`
+      : text;
   const isDense = edges.length > MAX_LABELED_EDGES;
   return [
     ...nodes.map(({ id, kind, name }) => {
@@ -87,7 +113,12 @@ function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[]
       return { data: { id, label, width: 28 + 8.5 * label.length }, classes: kind };
     }),
     ...edges.map(({ id, kind, source, target, ports, isOpen }) => ({
-      data: { id, source: source.id, target: target.id, label: ports.length === 1 ? shorten(ports[0] ?? "") : `${ports[0]} +${ports.length - 1}` },
+      data: {
+        id,
+        source: source.id,
+        target: target.id,
+        label: ports.length === 1 ? shorten(ports[0] ?? "") : `${ports[0]} +${ports.length - 1}`,
+      },
       // Unrestricted edges are faint, so that those which policy narrows stand out.
       classes: [kind, ...(isOpen ? ["open"] : []), ...(isDense ? ["dense"] : [])],
     })),
@@ -99,7 +130,13 @@ function draw(cy: Core, elements: ElementDefinition[]): void {
   const before = new Map(cy.nodes().map((node) => [node.id(), { ...node.position() }] as const));
   cy.elements().remove();
   cy.add(elements);
-  if (cy.nodes().length === before.size && cy.nodes().toArray().every((node) => before.has(node.id()))) {
+  if (
+    cy.nodes().length === before.size &&
+    cy
+      .nodes()
+      .toArray()
+      .every((node) => before.has(node.id()))
+  ) {
     cy.nodes().positions((node) => before.get(node.id()) ?? node.position());
     return;
   }
@@ -177,13 +214,23 @@ function styleOf(colors: Colors): StylesheetJson {
     { selector: "edge.open", style: { opacity: 0.5, width: 1 } },
     { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.8, "control-point-step-size": 12 } },
     { selector: "edge.dense.open", style: { opacity: 0.12 } },
-    { selector: "edge.denied", style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 } },
+    {
+      selector: "edge.denied",
+      style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 },
+    },
     { selector: "edge:loop", style: { "target-label": "", "control-point-step-size": 60 } },
     { selector: "edge.faded", style: { opacity: 0.04 } },
     { selector: "edge.hovered", style: { opacity: 1 } },
     {
       selector: "edge.chosen",
-      style: { "target-label": "data(label)", opacity: 1, "z-index": 2, "underlay-color": colors("warn"), "underlay-opacity": 0.3, "underlay-padding": 6 },
+      style: {
+        "target-label": "data(label)",
+        opacity: 1,
+        "z-index": 2,
+        "underlay-color": colors("warn"),
+        "underlay-opacity": 0.3,
+        "underlay-padding": 6,
+      },
     },
   ];
 }

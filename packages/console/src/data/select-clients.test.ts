@@ -37,7 +37,11 @@ test("selectClients() sorts in both directions and breaks ties by node name", ()
 });
 
 test("selectClients() filters by stream and searches nodes, addresses and versions case-insensitively", () => {
-  const clients = [client("Node-1"), client("two", { peer: "10.9.8.7:1" }), client("x", { syncer: "bgp", version: "v2" })];
+  const clients = [
+    client("Node-1"),
+    client("two", { peer: "10.9.8.7:1" }),
+    client("x", { syncer: "bgp", version: "v2" }),
+  ];
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: " node" })), ["Node-1"]);
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: "9.8" })), ["two"]);
   assert.deepEqual(names(selectClients(clients, { ...ALL, search: "V2" })), ["x"]);

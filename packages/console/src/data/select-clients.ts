@@ -44,7 +44,9 @@ export function selectClients(clients: readonly FleetClient[], query: ClientQuer
     (client) =>
       (stream === undefined || client.syncer === stream) &&
       (search === "" ||
-        [client.hostname, client.peer, client.typha, client.info, client.version ?? ""].some((text) => text.toLowerCase().includes(search))),
+        [client.hostname, client.peer, client.typha, client.info, client.version ?? ""].some((text) =>
+          text.toLowerCase().includes(search),
+        )),
   );
   const sign = isDescending ? -1 : 1;
   return matches.sort((a, b) => sign * COMPARE[order](a, b) || COMPARE.node(a, b) || COMPARE.stream(a, b));

@@ -1,5 +1,14 @@
 import { compareStrings } from "@bulrush/base";
-import { computeConnectivity, type Connectivity, type Explainer, isAllTraffic, type Peer, trafficText, type TrafficSet, unionOf } from "@bulrush/explain";
+import {
+  computeConnectivity,
+  type Connectivity,
+  type Explainer,
+  isAllTraffic,
+  type Peer,
+  trafficText,
+  type TrafficSet,
+  unionOf,
+} from "@bulrush/explain";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import { formatCount } from "../data/format.ts";
 import { allowedConnections, deniedConnection } from "./map-connections.ts";
@@ -49,7 +58,8 @@ export class ConnectivityMap {
 
   view({ namespace, search, denied }: MapQuery): MapView {
     const terms = search.toLowerCase().split(/\s+/).filter(Boolean);
-    const isMatch = ({ name }: MapNode): boolean => terms.length === 0 || terms.some((term) => name.toLowerCase().includes(term));
+    const isMatch = ({ name }: MapNode): boolean =>
+      terms.length === 0 || terms.some((term) => name.toLowerCase().includes(term));
     const deniedLinks = this.#deniedLinks(denied, namespace);
     const linksOf = (scope: Scope): Link[] =>
       [...deniedLinks, ...scope.links].filter(({ source, target }) => isMatch(source) || isMatch(target));
@@ -59,14 +69,19 @@ export class ConnectivityMap {
     const omissions: string[] = [];
     if (ranked.length > shown.length) {
       const noun = namespace === "" ? "namespaces" : "workloads and namespaces";
-      omissions.push(`Showing ${shown.length} of ${formatCount(ranked.length)} ${noun}; the others are grouped. Search to find them.`);
+      omissions.push(
+        `Showing ${shown.length} of ${formatCount(ranked.length)} ${noun}; the others are grouped. Search to find them.`,
+      );
       // If the whole cluster is too large, spend the effort on the namespaces that are shown.
       if (namespace === "" && allowed.incomplete.length > 0) {
         allowed = this.#allowed("", shown.map(({ name }) => name).sort(compareStrings));
-        omissions.push("Allowed edges of the grouped namespaces are listed only if they involve a namespace that is shown.");
+        omissions.push(
+          "Allowed edges of the grouped namespaces are listed only if they involve a namespace that is shown.",
+        );
       }
     }
-    if (allowed.incomplete.length > 0) omissions.push(`Some allowed edges are missing: ${allowed.incomplete.join("; ")}.`);
+    if (allowed.incomplete.length > 0)
+      omissions.push(`Some allowed edges are missing: ${allowed.incomplete.join("; ")}.`);
     const edges = mergeLinks(linksOf(allowed), new Set(shown.map(({ id }) => id)));
     return { nodes: distinct([...shown, ...edges.flatMap(endsOf)]).sort(compareIds), edges, omissions };
   }
@@ -108,12 +123,25 @@ export class ConnectivityMap {
       if (namespace !== expanded) return node("namespace", namespace);
       // A pod that is newer than the snapshot stands for itself.
       const [endpoint] = this.#explainer.state.endpointsOfWorkload(`${namespace}/${name}`);
-      return node("workload", endpoint === undefined ? name : this.#explainer.ownerOf(endpoint.id).slice(namespace.length + 1));
+      return node(
+        "workload",
+        endpoint === undefined ? name : this.#explainer.ownerOf(endpoint.id).slice(namespace.length + 1),
+      );
     };
     return flows
       .filter(({ verdict }) => verdict === "deny")
-      .filter(({ source, destination }) => expanded === "" || source.namespace === expanded || destination.namespace === expanded)
-      .map((flow): Link => ({ kind: "denied", source: nodeOf(flow.source), target: nodeOf(flow.destination), connections: [deniedConnection(flow)] }))
+      .filter(
+        ({ source, destination }) =>
+          expanded === "" || source.namespace === expanded || destination.namespace === expanded,
+      )
+      .map(
+        (flow): Link => ({
+          kind: "denied",
+          source: nodeOf(flow.source),
+          target: nodeOf(flow.destination),
+          connections: [deniedConnection(flow)],
+        }),
+      )
       .reverse();
   }
 }
@@ -131,7 +159,8 @@ function nodeOfPeer({ id, kind, workload }: Peer): MapNode {
 function rankNodes(nodes: readonly MapNode[], links: readonly Link[], isMatch: (node: MapNode) => boolean): MapNode[] {
   const denied = new Set(links.flatMap((link) => (link.kind === "denied" ? [link.source.id, link.target.id] : [])));
   const ends = links.flatMap(endsOf);
-  const rankOf = (each: MapNode): number => 4 * Number(isMatch(each)) + 2 * Number(denied.has(each.id)) + Number(each.kind === "workload");
+  const rankOf = (each: MapNode): number =>
+    4 * Number(isMatch(each)) + 2 * Number(denied.has(each.id)) + Number(each.kind === "workload");
   return distinct([...nodes, ...ends])
     .filter(({ kind }) => kind !== "group")
     .sort((a, b) => rankOf(b) - rankOf(a) || compareIds(a, b));
@@ -151,7 +180,10 @@ function mergeLinks(links: readonly Link[], shown: ReadonlySet<string>): readonl
         kind,
         source: place(source),
         target: place(target),
-        ports: kind === "allowed" ? trafficText(traffic).split("; ") : [...new Set(connections.map(({ ports }) => ports))].sort(compareStrings),
+        ports:
+          kind === "allowed"
+            ? trafficText(traffic).split("; ")
+            : [...new Set(connections.map(({ ports }) => ports))].sort(compareStrings),
         isOpen: isAllTraffic(traffic),
         connections: connections.slice(0, MAX_CONNECTIONS_PER_EDGE),
         total: connections.length,

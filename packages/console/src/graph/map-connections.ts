@@ -1,4 +1,12 @@
-import { type Connection, type Flow, type FlowEnd, isAllTraffic, samplePacket, type Traffic, trafficText } from "@bulrush/explain";
+import {
+  type Connection,
+  type Flow,
+  type FlowEnd,
+  isAllTraffic,
+  samplePacket,
+  type Traffic,
+  trafficText,
+} from "@bulrush/explain";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { MapConnection } from "./map-view.ts";
 import type { FlowInput } from "./messages.ts";

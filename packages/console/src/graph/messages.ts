@@ -26,7 +26,9 @@ export type Answer<Name extends keyof Questions> = ReturnType<Questions[Name]>;
 /** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
   | { readonly type: "load"; readonly headers: Record<string, string> }
-  | { [Name in keyof Questions]: { readonly type: Name; readonly id: number; readonly input: Input<Name> } }[keyof Questions];
+  | {
+      [Name in keyof Questions]: { readonly type: Name; readonly id: number; readonly input: Input<Name> };
+    }[keyof Questions];
 
 /** A message to the page from the web worker that runs the calculation graph. */
 export type WorkerResponse =

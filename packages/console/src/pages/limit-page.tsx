@@ -200,11 +200,18 @@ function ForecastPlot({ inputs, forecast, cluster: { typhas, nodes, load } }: Pl
   };
   // Reach at least the node count at which the load meets the lower limit. Below it, the limit is flat.
   const maxNodes = Math.max(2 * planned.nodes, 2 * (nodes ?? 0), planned.lower * Math.max(1, planned.typhas));
-  const marker = (name: string, color: Series["color"], x: number, y: number): Series => ({ name, color, style: "marker", points: [{ x, y }] });
+  const marker = (name: string, color: Series["color"], x: number, y: number): Series => ({
+    name,
+    color,
+    style: "marker",
+    points: [{ x, y }],
+  });
   const series = [
     ...forecastSeries(planned, maxNodes),
     ...(nodes === null ? [] : [marker("Current cluster", "text", nodes, load)]),
-    ...(planned.nodes === nodes && planned.typhas === typhas ? [] : [marker("What-if", "series-3", planned.nodes, forecast.mean ?? 0)]),
+    ...(planned.nodes === nodes && planned.typhas === typhas
+      ? []
+      : [marker("What-if", "series-3", planned.nodes, forecast.mean ?? 0)]),
   ];
   const yMax = clippedMaximum(series);
   return (

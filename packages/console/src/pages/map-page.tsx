@@ -25,7 +25,9 @@ interface Props {
 
 /** Renders which namespaces and workloads may reach each other, and the flows that agents have denied. */
 export function MapPage({ graph, query }: Props): JSX.Element {
-  const [namespace = "", search = "", selected = "", show = ""] = ["namespace", "search", "edge", "show"].map((name) => query.get(name) ?? "");
+  const [namespace = "", search = "", selected = "", show = ""] = ["namespace", "search", "edge", "show"].map(
+    (name) => query.get(name) ?? "",
+  );
   const flows = usePolled<FlowsView>("/api/v1/flows");
   const view = useAnswer(graph, "map", { namespace, search, denied: flows.value?.flows ?? [] }, namespace);
   const canvas = useModule(() => import("../components/map-canvas.tsx"));
@@ -73,7 +75,9 @@ export function MapPage({ graph, query }: Props): JSX.Element {
         <figure>
           {view === undefined || canvas.module === undefined || view.nodes.length === 0 ? (
             <p class="map-canvas dim">
-              {canvas.error ?? graph.error ?? (view?.nodes.length === 0 ? "No workloads match." : `${graph.progress ?? "Loading the map"} …`)}
+              {canvas.error ??
+                graph.error ??
+                (view?.nodes.length === 0 ? "No workloads match." : `${graph.progress ?? "Loading the map"} …`)}
             </p>
           ) : (
             <canvas.module.MapCanvas
@@ -93,7 +97,9 @@ export function MapPage({ graph, query }: Props): JSX.Element {
         </figure>
         <aside aria-label="Selected edge">
           {edge === undefined ? (
-            <p class="dim">Select an edge to see its ports and the rules that decide it. Select a namespace to see its workloads.</p>
+            <p class="dim">
+              Select an edge to see its ports and the rules that decide it. Select a namespace to see its workloads.
+            </p>
           ) : (
             <EdgeDetails key={edge.id} graph={graph} edge={edge} />
           )}
@@ -101,7 +107,9 @@ export function MapPage({ graph, query }: Props): JSX.Element {
       </div>
       <FlowNotices flows={flows} />
       <GraphBar graph={graph} />
-      {edges.length > 0 && <EdgeTable key={namespace} edges={edges} nodeLink={nodeLink} edgeLink={(id) => link({ edge: id })} />}
+      {edges.length > 0 && (
+        <EdgeTable key={namespace} edges={edges} nodeLink={nodeLink} edgeLink={(id) => link({ edge: id })} />
+      )}
     </>
   );
 }
@@ -112,9 +120,15 @@ function FlowNotices({ flows }: { readonly flows: Polled<FlowsView> }): JSX.Elem
   return (
     <>
       <Pending polled={flows} what="denied flows" />
-      {reportingAgents === 0 && <p class="notice">Denied flows are not shown, because no connected agent has flow logs enabled.</p>}
-      {unreachable.length > 0 && <p class="notice warn">Denied flows from unreachable Typhas are not shown: {unreachable.join(", ")}</p>}
-      {lostPackets > 0 && <p class="dim">Rate and size limits have discarded {formatCount(lostPackets)} sampled packets.</p>}
+      {reportingAgents === 0 && (
+        <p class="notice">Denied flows are not shown, because no connected agent has flow logs enabled.</p>
+      )}
+      {unreachable.length > 0 && (
+        <p class="notice warn">Denied flows from unreachable Typhas are not shown: {unreachable.join(", ")}</p>
+      )}
+      {lostPackets > 0 && (
+        <p class="dim">Rate and size limits have discarded {formatCount(lostPackets)} sampled packets.</p>
+      )}
     </>
   );
 }

@@ -87,7 +87,9 @@ function Charts({ fleet }: Props): JSX.Element {
         xRange={xRange}
         formatY={formatCount}
         yMax={yMax}
-        note={hidden.length === 0 ? undefined : `The limit (${hidden.join(", ")}) is far above the range of this chart.`}
+        note={
+          hidden.length === 0 ? undefined : `The limit (${hidden.join(", ")}) is far above the range of this chart.`
+        }
       />
       <LineChart
         label="Propagation latency (p99)"
@@ -114,12 +116,18 @@ function chartsOf({ typhas }: FleetView) {
   const perTypha = (style: Series["style"], read: (sample: Sample) => number | null): Series[] =>
     typhas.map(({ name, report }, i) => ({ name, color: seriesColor(i), style, points: pointsOf(report, read) }));
   const streams = perTypha("line", (sample) => sample.streams);
-  const limits = perTypha("limit", ({ limit }) => limit).map((series): Series => ({ ...series, name: "Limit", color: "bad" }));
+  const limits = perTypha("limit", ({ limit }) => limit).map(
+    (series): Series => ({ ...series, name: "Limit", color: "bad" }),
+  );
   // Use the Typhas' clocks, because the browser's may differ.
   const times = streams.flatMap(({ points }) => points.map(({ x }) => x));
   const end = times.length === 0 ? Date.now() : times.reduce((a, b) => Math.max(a, b));
   const start = times.reduce((a, b) => Math.min(a, b), end - MIN_TIME_RANGE_MS);
-  return { connections: [...streams, ...limits], latency: perTypha("dots", ({ p99Ms }) => p99Ms), xRange: [start, end] as const };
+  return {
+    connections: [...streams, ...limits],
+    latency: perTypha("dots", ({ p99Ms }) => p99Ms),
+    xRange: [start, end] as const,
+  };
 }
 
 function Problems({ fleet: { problems, omittedProblems } }: Props): JSX.Element {
@@ -144,7 +152,11 @@ function Problems({ fleet: { problems, omittedProblems } }: Props): JSX.Element 
   );
 }
 
-function Problem({ problem: { severity, kind, subject, message, remedy } }: { readonly problem: FleetProblem }): JSX.Element {
+function Problem({
+  problem: { severity, kind, subject, message, remedy },
+}: {
+  readonly problem: FleetProblem;
+}): JSX.Element {
   return (
     <li>
       <span class={`tag ${severity === "error" ? "bad" : "warn"}`}>{severity}</span> <strong>{kind}</strong>{" "}
@@ -189,7 +201,9 @@ function Typhas({ fleet }: Props): JSX.Element {
                     <td>
                       <State status={report.status} />
                     </td>
-                    <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>{formatCount(report.streams)}</td>
+                    <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>
+                      {formatCount(report.streams)}
+                    </td>
                     <td class="number">{formatCount(report.limit)}</td>
                     <td class="number">{ms(report.propagation.p50Ms)}</td>
                     <td class="number">{ms(report.propagation.p99Ms)}</td>
