@@ -15,7 +15,7 @@ const DENIED_EDGE = new URLSearchParams({ namespace: "shop", edge: "denied workl
 /** The route of each screenshot, and a selector that matches once the page has loaded. */
 const PAGES = {
   map: ["map", ".map-canvas canvas"],
-  "map-namespace": [`map?${DENIED_EDGE}`, ".map:has(canvas) aside .small .tag"],
+  "map-namespace": [`map?${DENIED_EDGE.toString()}`, ".map:has(canvas) aside .small .tag"],
   policies: ["policies", ".policies"],
   explain: ["explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80", ".steps"],
   clients: ["clients", "tbody tr"],

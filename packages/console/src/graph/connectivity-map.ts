@@ -1,12 +1,12 @@
 import { compareStrings } from "@bulrush/base";
 import {
   computeConnectivity,
+  type Connection,
   type Connectivity,
   type Explainer,
   isAllTraffic,
   type Peer,
   trafficText,
-  type TrafficSet,
   unionOf,
 } from "@bulrush/explain";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
@@ -34,7 +34,7 @@ interface Link {
   readonly target: MapNode;
   readonly connections: readonly MapConnection[];
   /** Absent for a denied flow. */
-  readonly traffic?: TrafficSet;
+  readonly traffic?: Connection["traffic"];
 }
 
 /** The nodes and links of one namespace, or of the cluster. */
