@@ -26,12 +26,13 @@ export async function adminToken(
   if (file !== undefined) return (await readFile(file, "utf8")).trim();
   const namespace = pod?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
-  const response = (pod?.transport ?? (await openKube(kubernetesSettings(io)))).fetch({
-    op: "Create token",
-    method: "POST",
-    path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,
-    body: JSON.stringify({ spec: { audiences: [ADMIN_AUDIENCE], expirationSeconds: TOKEN_SECS } }),
-  });
+  const create = async (): Promise<unknown> =>
+    (pod?.transport ?? (await openKube(kubernetesSettings(io)))).fetch({
+      op: "Create token",
+      method: "POST",
+      path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,
+      body: JSON.stringify({ spec: { audiences: [ADMIN_AUDIENCE], expirationSeconds: TOKEN_SECS } }),
+    });
   const operation = `create a token for ServiceAccount ${namespace}/${ADMIN_SERVICE_ACCOUNT} (to use your own, set --token-file)`;
-  return ((await request(operation, response)) as { status: { token: string } }).status.token;
+  return ((await request(operation, create())) as { status: { token: string } }).status.token;
 }
