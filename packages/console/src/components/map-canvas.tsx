@@ -155,8 +155,9 @@ function layoutOf(cy: Core): LayoutOptions {
       const angle = Math.PI * (1 + (2 * i + 1) / count);
       return { x: radiusX * Math.cos(angle), y: radiusY * Math.sin(angle) };
     }
-    const y = (2 * (i % rows) + 1) / rows - 1;
-    return { x: (i < rows ? -1 : 1) * radiusX * Math.sqrt(1 - y * y), y: radiusY * y };
+    // Alternate between the sides. Similar names are often connected, and an edge between neighbors is barely visible.
+    const y = (2 * Math.floor(i / 2) + 1) / rows - 1;
+    return { x: (i % 2 === 0 ? -1 : 1) * radiusX * Math.sqrt(1 - y * y), y: radiusY * y };
   };
   return { name: "preset", positions: Object.fromEntries(cy.nodes().map((node, i) => [node.id(), positionOf(i)])) };
 }
@@ -213,7 +214,7 @@ function styleOf(colors: Colors): StylesheetJson {
     },
     { selector: "edge.open", style: { opacity: 0.5, width: 1 } },
     { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.8, "control-point-step-size": 12 } },
-    { selector: "edge.dense.open", style: { opacity: 0.12 } },
+    { selector: "edge.dense.open", style: { opacity: 0.18 } },
     {
       selector: "edge.denied",
       style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 },

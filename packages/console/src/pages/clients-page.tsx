@@ -59,7 +59,7 @@ export function ClientsPage(): JSX.Element {
           <input
             type="search"
             value={query.search}
-            placeholder="node, address, Typha or version"
+            placeholder="node, Typha or version"
             onInput={({ currentTarget }) => setQuery({ ...query, search: currentTarget.value })}
           />
         </label>
@@ -101,7 +101,7 @@ function ClientTable({ rows, query, setQuery }: TableProps): JSX.Element {
     setQuery({ ...query, order, isDescending: query.order === order ? !query.isDescending : order === "lag" });
   return (
     <div class="scroll" tabIndex={0} role="region" aria-label="Clients">
-      <table>
+      <table class="nowrap">
         <thead>
           <tr>
             {COLUMNS.map(([order, title]) => (
