@@ -212,9 +212,9 @@ function styleOf(colors: Colors): StylesheetJson {
         "text-background-padding": "2px",
       },
     },
-    { selector: "edge.open", style: { opacity: 0.5, width: 1 } },
+    { selector: "edge.open", style: { "line-opacity": 0.45, width: 1 } },
     { selector: "edge.dense", style: { "target-label": "", width: 1, opacity: 0.8, "control-point-step-size": 12 } },
-    { selector: "edge.dense.open", style: { opacity: 0.18 } },
+    { selector: "edge.dense.open", style: { opacity: 0.4 } },
     {
       selector: "edge.denied",
       style: { ...stroke(colors("bad")), "line-style": "dashed", width: 2.5, opacity: 1, "z-index": 1 },
