@@ -11,3 +11,4 @@ export { Dispatcher } from "./graph/dispatcher.ts";
 export type { EndpointConflict } from "./graph/endpoint-claims.ts";
 export type { Rejection } from "./policy/policy-state.ts";
 export { nodeNets } from "./sets/nets.ts";
+export { ipSetsOfRule } from "./state/references.ts";

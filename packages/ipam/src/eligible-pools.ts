@@ -1,3 +1,4 @@
+import { compareStrings } from "@bulrush/base";
 import { type Cidr, parseCidr } from "@bulrush/ip";
 import { isObject, type NodeResource, type Resource } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
@@ -59,7 +60,7 @@ export function eligiblePools(
     .map((pool) => parsePool(pool))
     .filter((pool) => pool?.cidr.family === family)
     .filter((pool) => pool !== undefined)
-    .sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+    .sort((a, b) => compareStrings(a.name, b.name));
 }
 
 function publicKeyOf(kind: TunnelKind, { status }: NodeResource): string {

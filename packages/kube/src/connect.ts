@@ -1,8 +1,7 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { isIPv6 } from "node:net";
 import { join } from "node:path";
-import type { Clock } from "@bulrush/base";
+import { type Clock, joinHostPort } from "@bulrush/base";
 import { type CredentialSource, tokenFileReader } from "./credentials.ts";
 import { KubeError } from "./errors.ts";
 import { RateLimiter } from "./rate-limiter.ts";
@@ -57,7 +56,7 @@ function serviceAccountCredentials(settings: KubeSettings): CredentialSource {
   const readToken = tokenFileReader(join(directory, "token"));
   return {
     current: async () => ({
-      server: `https://${isIPv6(host) ? `[${host}]` : host}:${port}`,
+      server: `https://${joinHostPort(host, port)}`,
       headers: { authorization: `Bearer ${token ?? (await readToken())}` },
       ca: await readFile(caFile),
       cert: certFile && (await readFile(certFile)),

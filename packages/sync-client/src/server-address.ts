@@ -1,3 +1,4 @@
+import { joinHostPort } from "@bulrush/base";
 import { SyncClientError } from "./errors.ts";
 
 /** The network address of a sync server. */
@@ -25,5 +26,5 @@ export function parseServerAddress(text: string): ServerAddress {
 
 /** Formats an address as `host:port`, with IPv6 in brackets. The result also serves as the server's map key. */
 export function formatServerAddress({ host, port }: ServerAddress): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+  return joinHostPort(host, port);
 }

@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
@@ -93,7 +92,7 @@ test("createTypha() serves a directory over mutual TLS, reports client progress 
   const paths = client.messages.flatMap((message) => ("kvs" in message ? message.kvs.map((kv) => kv.path) : []));
   assert.ok(paths.includes("/calico/v1/policy/GlobalNetworkPolicy//first"), paths.join());
   // Typha is ready only when all four syncer types are in sync, and they sync independently.
-  while (!health.summary().ready) await setTimeout(5, undefined, { signal: t.signal });
+  await waitFor("Typha is ready", () => health.summary().ready);
 
   writeFileSync(join(directory, "b.yaml"), POLICY("second", 2));
   const delta = await client.when(

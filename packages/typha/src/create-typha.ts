@@ -16,7 +16,7 @@ import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { Pipeline } from "./pipeline/pipeline.ts";
-import { typhaService } from "./rebalance/list-typhas.ts";
+import { typhaService } from "./rebalance/typha-service.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { SyncListener } from "./server/listener.ts";

@@ -16,7 +16,7 @@ test("recommendSizing() changes only the values that are insufficient", () => {
   assert.equal(recommendSizing({ ...DEFAULTS, nodes: 1, typhas: 1 }), undefined);
 });
 
-test("recommendSizing() leaves room for every connection after the loss of one replica, and is stable", () => {
+test("recommendSizing() leaves capacity for every connection after the loss of one replica, and is stable", () => {
   const bound = fc.integer({ min: 1, max: 2000 });
   const inputs = fc.record({
     nodes: fc.integer({ min: 2, max: 6000 }),

@@ -17,6 +17,7 @@ export interface Sizing {
 export function recommendSizing(inputs: ForecastInputs): Sizing | undefined {
   const { nodes, syncerTypes, connections = 0 } = inputs;
   if (nodes < 2) return undefined;
+  // The same steps as the chart, except that surviving a failure takes at least two replicas.
   const typhas = Math.max(inputs.typhas, nodes < 5 ? 2 : Math.max(3, Math.floor(nodes / 200) + 2));
   const formula = unclampedLimit(syncerTypes, nodes, typhas - 1);
   // The formula falls short if there are more connections than the nodes account for.

@@ -7,8 +7,8 @@ import { get } from "node:https";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
+import { waitFor } from "@bulrush/testkit";
 import { kubeBinaries, skipWithoutKube } from "./binaries.ts";
 import { EtcdServer } from "./etcd-server.ts";
 import { ApiProxy } from "./api-proxy.ts";
@@ -83,12 +83,7 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
       roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "reader" },
       subjects: [{ kind: "ServiceAccount", name: "reader", namespace: "t2" }],
     });
-    let status = 403;
-    for (let i = 0; i < 500 && status === 403; i++) {
-      await sleep(10);
-      ({ status } = await reader.request("GET", "/api/v1/namespaces/t2/pods"));
-    }
-    assert.equal(status, 200);
+    await waitFor(async () => assert.equal((await reader.request("GET", "/api/v1/namespaces/t2/pods")).status, 200));
     assert.equal((await reader.request("GET", "/api/v1/namespaces/t1/pods")).status, 403);
     reader.close();
     const config = JSON.parse(readFileSync(kube.kubeconfigFor("reader", token), "utf8")) as {
@@ -226,8 +221,7 @@ describe("EtcdServer", { skip: skipWithoutKube() }, () => {
     const { pid, directory } = JSON.parse(line.toString()) as { readonly pid: number; readonly directory: string };
     assert.ok(readFileSync(`/proc/${pid}/cmdline`, "utf8").startsWith(kubeBinaries().etcd));
     parent.kill("SIGKILL");
-    for (let i = 0; i < 6000 && isAlive(pid); i++) await sleep(10);
-    assert.equal(isAlive(pid), false);
+    await waitFor("etcd has exited", () => !isAlive(pid));
     rmSync(directory, { recursive: true });
   });
 });

@@ -5,7 +5,6 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
@@ -96,12 +95,13 @@ labTests(import.meta.filename, () => {
   /** Starts an agent and waits until a dump of the node's state contains every string in `texts`. */
   const startAgent = async (texts: readonly string[], env: Record<string, string> = {}): Promise<Program> => {
     const agent = start([], env);
-    for (const deadline = performance.now() + 90_000; ; await sleep(200)) {
+    const check = (): void => {
       const state = nodeState();
       const missing = texts.filter((text) => !state.includes(text));
-      if (missing.length === 0) return agent;
-      assert.ok(performance.now() < deadline, `The agent did not create ${missing.join(", ")}\n${agent.logTail()}`);
-    }
+      assert.deepEqual(missing, []);
+    };
+    await waitFor("the agent has programmed the node", check, { intervalMs: 200, diagnostics: () => agent.logTail() });
+    return agent;
   };
   /** Probes from the server pod to the client pod over IPv4 and IPv6. Policy denies this direction. */
   const serverReachesClient = (expect: boolean): Promise<readonly boolean[]> => {

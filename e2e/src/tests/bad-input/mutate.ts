@@ -81,9 +81,3 @@ export function* generateMutations(
     }
   }
 }
-
-/** Returns a seeded generator of pseudorandom numbers in [0, 1). */
-export function seededRandom(seed: number): () => number {
-  let state = (seed % 0x7fff_fffe) + 1;
-  return () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff;
-}

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { seededRandom } from "@bulrush/base";
 import { type CommandIo, main } from "@bulrush/ctl";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
@@ -11,7 +12,7 @@ import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
 import { planLab } from "../../harness/lab/plan.ts";
 import { loadSemanticsCases } from "../../harness/oracles/semantics-cases.ts";
-import { generateMutations, seededRandom } from "./mutate.ts";
+import { generateMutations } from "./mutate.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";

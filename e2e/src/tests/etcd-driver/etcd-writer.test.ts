@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { applyResource, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { calico, codeOf, openWriter, networkSet, timeoutSignal } from "./fixture.ts";
@@ -204,8 +204,7 @@ describe("EtcdWriter on a real etcd", { skip: skipWithoutKube() }, () => {
     await create(networkSet("brief"), timeoutSignal(), { ttlSeconds: 1 });
     assert.ok((await mustGet("GlobalNetworkSet", "brief")).revision !== "");
     // Poll, because etcd can revoke a lease some time after its TTL.
-    const deadline = timeoutSignal();
-    while ((await writer.get(id("GlobalNetworkSet", "brief"), deadline)) !== undefined) await sleep(100);
+    await waitFor(async () => (await writer.get(id("GlobalNetworkSet", "brief"), timeoutSignal())) === undefined);
   });
 
   test("legacyVersion() returns the version that Calico v2 stored", async () => {

@@ -37,11 +37,11 @@ export interface Source {
   stop(): Promise<void>;
   /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
   ack(sequence: number): void;
-  /** Tells Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly. */
+  /** Reports to Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly. */
   reportProtection?(report: ProtectionReport): void;
-  /** Tells Typha about the node's rejected policies and flow log setting. Absent like `reportProtection`. */
+  /** Reports the node's rejected policies and flow log setting to Typha. Absent without Typha. */
   reportNode?(report: NodeReport): void;
-  /** Queues denied and logged flows for Typha. Absent like `reportProtection`. */
+  /** Queues denied and logged flows for Typha. Absent without Typha. */
   reportFlows?(flows: readonly ReportedFlow[], lost: number): void;
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { formatCount } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { MapConnection, MapEdge } from "../graph/map-view.ts";
-import { type GraphView, useAnswer } from "../graph/use-graph.ts";
+import { type GraphView, useQuery } from "../graph/use-graph.ts";
 import { Paged } from "./paged.tsx";
 import { DecidedBy, VerdictTag } from "./verdict.tsx";
 
@@ -48,7 +48,7 @@ function Connection({
   readonly connection: MapConnection;
 }): JSX.Element {
   const { from, to, ports, flow, isPartial, report } = connection;
-  const result = useAnswer(graph, "explain", flow);
+  const result = useQuery(graph, "explain", flow);
   const verdict = result?.ok === true ? result.explanations[0]?.verdict : undefined;
   const sides = [
     { name: "Egress", side: verdict?.egress },

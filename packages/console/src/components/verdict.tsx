@@ -2,11 +2,11 @@ import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/messages.ts";
-import { type GraphView, useAnswer } from "../graph/use-graph.ts";
+import { type GraphView, useQuery } from "../graph/use-graph.ts";
 
 /** Evaluates a flow against the loaded snapshot and renders the result. */
 export function Explanation({ graph, flow }: { readonly graph: GraphView; readonly flow: FlowInput }): JSX.Element | null {
-  const result = useAnswer(graph, "explain", flow);
+  const result = useQuery(graph, "explain", flow);
   if (result === undefined) return null;
   if (!result.ok) return <p class="notice bad">{result.problem}</p>;
   return (

@@ -40,6 +40,6 @@ addEventListener("message", ({ data }: MessageEvent<WorkerRequest>) => {
     load(data.headers).catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
     return;
   }
-  const answer = data.type === "map" ? graph?.map(data.input) : graph?.explain(data.input);
-  send({ type: "answer", id: data.id, answer });
+  const result = data.type === "map" ? graph?.map(data.input) : graph?.explain(data.input);
+  send({ type: "result", id: data.id, result });
 });

@@ -51,6 +51,6 @@ export interface MapView {
   readonly nodes: readonly MapNode[];
   /** Denied edges come first. */
   readonly edges: readonly MapEdge[];
-  /** Sentences that say what the map leaves out. */
+  /** Notices about the content that the map omits. */
   readonly omissions: readonly string[];
 }

@@ -15,27 +15,27 @@ export interface FlowInput {
   readonly ipVersion?: string;
 }
 
-/** The questions that the worker answers about the loaded snapshot. */
-export interface Questions {
+/** The queries that the worker runs against the loaded snapshot. */
+export interface Queries {
   explain(flow: FlowInput): ExplainResult;
   map(query: MapQuery): MapView;
 }
-export type Input<Name extends keyof Questions> = Parameters<Questions[Name]>[0];
-export type Answer<Name extends keyof Questions> = ReturnType<Questions[Name]>;
+export type Input<Name extends keyof Queries> = Parameters<Queries[Name]>[0];
+export type QueryResult<Name extends keyof Queries> = ReturnType<Queries[Name]>;
 
 /** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
   | { readonly type: "load"; readonly headers: Record<string, string> }
   | {
-      [Name in keyof Questions]: { readonly type: Name; readonly id: number; readonly input: Input<Name> };
-    }[keyof Questions];
+      [Name in keyof Queries]: { readonly type: Name; readonly id: number; readonly input: Input<Name> };
+    }[keyof Queries];
 
 /** A message to the page from the web worker that runs the calculation graph. */
 export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }
   | { readonly type: "loaded"; readonly snapshot: LoadedSnapshot }
-  | { readonly type: "answer"; readonly id: number; readonly answer: Answer<keyof Questions> | undefined };
+  | { readonly type: "result"; readonly id: number; readonly result: QueryResult<keyof Queries> | undefined };
 
 /** A loaded snapshot's metadata, and the policies and endpoints that the pages display. */
 export interface LoadedSnapshot {

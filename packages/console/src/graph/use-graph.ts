@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { authHeaders } from "../data/token.ts";
-import type { Answer, Input, LoadedSnapshot, Questions, WorkerResponse, WorkerRequest } from "./messages.ts";
+import type { Input, LoadedSnapshot, Queries, QueryResult, WorkerResponse, WorkerRequest } from "./messages.ts";
 
 /** The interface through which console pages use the web worker that runs the calculation graph. */
 export interface GraphView {
@@ -12,7 +12,10 @@ export interface GraphView {
   /** Loads Typha's current snapshot. */
   readonly load: () => void;
   /** Resolves with undefined if no snapshot is loaded or the worker fails. */
-  readonly ask: <Name extends keyof Questions>(type: Name, input: Input<Name>) => Promise<Answer<Name> | undefined>;
+  readonly query: <Name extends keyof Queries>(
+    type: Name,
+    input: Input<Name>,
+  ) => Promise<QueryResult<Name> | undefined>;
 }
 
 type State = Pick<GraphView, "snapshot" | "progress" | "error">;
@@ -23,18 +26,18 @@ type State = Pick<GraphView, "snapshot" | "progress" | "error">;
 export function useGraph(isEnabled: boolean): GraphView {
   const [state, setState] = useState<State>({ snapshot: undefined, progress: undefined, error: undefined });
   const worker = useRef<Worker>(undefined);
-  const pending = useRef(new Map<number, (answer: unknown) => void>());
+  const pending = useRef(new Map<number, (result: unknown) => void>());
   const nextId = useRef(0);
   const send = useCallback((message: WorkerRequest) => worker.current?.postMessage(message), []);
   const load = useCallback(() => {
     setState((last) => ({ ...last, progress: "Requesting the snapshot", error: undefined }));
     send({ type: "load", headers: authHeaders() });
   }, []);
-  const ask = useCallback(
-    <Name extends keyof Questions>(type: Name, input: Input<Name>) =>
-      new Promise<Answer<Name> | undefined>((resolve) => {
+  const query = useCallback(
+    <Name extends keyof Queries>(type: Name, input: Input<Name>) =>
+      new Promise<QueryResult<Name> | undefined>((resolve) => {
         const id = nextId.current++;
-        pending.current.set(id, resolve as (answer: unknown) => void);
+        pending.current.set(id, resolve as (result: unknown) => void);
         send({ type, id, input } as WorkerRequest);
       }),
     [],
@@ -47,7 +50,7 @@ export function useGraph(isEnabled: boolean): GraphView {
       else if (data.type === "failed") setState((last) => ({ ...last, progress: undefined, error: data.message }));
       else if (data.type === "loaded") setState({ snapshot: data.snapshot, progress: undefined, error: undefined });
       else {
-        pending.current.get(data.id)?.(data.answer);
+        pending.current.get(data.id)?.(data.result);
         pending.current.delete(data.id);
       }
     };
@@ -59,33 +62,33 @@ export function useGraph(isEnabled: boolean): GraphView {
     };
     load();
   }, [isEnabled]);
-  return { ...state, load, ask };
+  return { ...state, load, query };
 }
 
 /**
- * Returns the worker's answer for the loaded snapshot, and asks again when the input or the snapshot changes. At most
- * one question is outstanding, so typing does not queue work.
+ * Returns the worker's result for the loaded snapshot, and repeats the query when the input or the snapshot changes. At most
+ * one query is outstanding, so typing does not queue work.
  *
- * @param topic The previous answer is returned until the next one arrives, unless the topic has changed. By default,
+ * @param topic The previous result is returned until the next one arrives, unless the topic has changed. By default,
  * each input is its own topic.
  */
-export function useAnswer<Name extends keyof Questions>(
-  { snapshot, ask }: GraphView,
+export function useQuery<Name extends keyof Queries>(
+  { snapshot, query }: GraphView,
   type: Name,
   input: Input<Name>,
   topic: string = JSON.stringify(input),
-): Answer<Name> | undefined {
-  const [last, setLast] = useState<{ topic: string; answer: Answer<Name> | undefined }>();
+): QueryResult<Name> | undefined {
+  const [last, setLast] = useState<{ topic: string; result: QueryResult<Name> | undefined }>();
   const outstanding = useRef(Promise.resolve());
   useEffect(() => {
     if (snapshot === undefined) return;
     let isStale = false;
     outstanding.current = outstanding.current.then(async () => {
-      if (!isStale) setLast({ topic, answer: await ask(type, input) });
+      if (!isStale) setLast({ topic, result: await query(type, input) });
     });
     return () => {
       isStale = true;
     };
   }, [snapshot, JSON.stringify(input)]);
-  return last?.topic === topic ? last.answer : undefined;
+  return last?.topic === topic ? last.result : undefined;
 }

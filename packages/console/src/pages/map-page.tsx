@@ -10,7 +10,7 @@ import { formatCount } from "../data/format.ts";
 import { type Polled, usePolled } from "../data/use-polled.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { MapEdge, MapNode } from "../graph/map-view.ts";
-import { type GraphView, useAnswer } from "../graph/use-graph.ts";
+import { type GraphView, useQuery } from "../graph/use-graph.ts";
 
 const MAX_LISTED_PORTS = 4;
 
@@ -29,7 +29,7 @@ export function MapPage({ graph, query }: Props): JSX.Element {
     (name) => query.get(name) ?? "",
   );
   const flows = usePolled<FlowsView>("/api/v1/flows");
-  const view = useAnswer(graph, "map", { namespace, search, denied: flows.value?.flows ?? [] }, namespace);
+  const view = useQuery(graph, "map", { namespace, search, denied: flows.value?.flows ?? [] }, namespace);
   const canvas = useModule(() => import("../components/map-canvas.tsx"));
   const link = (changes: Readonly<Record<string, string>>): string => {
     const entries = Object.entries({ namespace, search, show, edge: selected, ...changes });
@@ -114,7 +114,7 @@ export function MapPage({ graph, query }: Props): JSX.Element {
   );
 }
 
-/** Says why denied flows may be missing from the map. */
+/** Explains why denied flows may be missing from the map. */
 function FlowNotices({ flows }: { readonly flows: Polled<FlowsView> }): JSX.Element {
   const { reportingAgents, unreachable = [], lostPackets = 0 } = flows.value ?? {};
   return (

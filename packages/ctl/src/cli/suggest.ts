@@ -8,7 +8,7 @@ const ALLOW_FILES = ":0\n";
 const NO_FILES = ":4\n";
 
 /**
- * Answers a completion script's request. `words` are the arguments up to the cursor; the last one may be empty.
+ * Handles a completion script's request. `words` are the arguments up to the cursor; the last one may be empty.
  * Returns one `VALUE<tab>DESCRIPTION` line per suggestion, and a directive.
  */
 export async function suggest(words: readonly string[], entries: readonly CommandEntry[]): Promise<string> {

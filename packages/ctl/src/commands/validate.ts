@@ -1,3 +1,4 @@
+import { pluralize } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import { ASSUMED_NODE, assumeCluster } from "@bulrush/datastore/manifests";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -58,9 +59,9 @@ async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
 function formatSummary(total: number, invalidCount: number, problems: readonly Problem[], io: CommandIo): string {
   const warnings = problems.filter((problem) => problem.severity === "warning").length;
   const parts = [
-    `${total} resource${total === 1 ? "" : "s"}`,
+    pluralize(total, "resource"),
     invalidCount === 0 ? io.out.style("green", "all valid") : io.out.style("red", `${invalidCount} invalid`),
   ];
-  if (warnings > 0) parts.push(io.out.style("yellow", `${warnings} warning${warnings === 1 ? "" : "s"}`));
+  if (warnings > 0) parts.push(io.out.style("yellow", pluralize(warnings, "warning")));
   return parts.join(", ");
 }

@@ -92,7 +92,9 @@ async function runConnectivity(args: Arguments, io: CommandIo): Promise<number> 
   else await printValue(io.out, format, result);
   for (const reason of incomplete) await io.err.write(`${io.err.style("yellow", "incomplete:")} ${reason}\n`);
   if (computed.incomplete.length > 0)
-    await io.err.write("Select less with -n, --from, --to or --group-by, or raise --max-steps or --max-connections.\n");
+    await io.err.write(
+      "Narrow the selection with -n, --from, --to or --group-by, or raise --max-steps or --max-connections.\n",
+    );
   return incomplete.length === 0 ? 0 : 1;
 }
 
@@ -145,6 +147,6 @@ async function printMermaid(result: Connectivity, { out, err }: CommandIo): Prom
   const { edges, characters } = MERMAID_LIMITS;
   if (result.connections.length > edges || text.length > characters)
     await err.write(
-      `${err.style("yellow", "warning:")} By default, Mermaid renders at most ${edges} edges and ${characters} characters. Select less with -n or --group-by.\n`,
+      `${err.style("yellow", "warning:")} By default, Mermaid renders at most ${edges} edges and ${characters} characters. Narrow the selection with -n or --group-by.\n`,
     );
 }

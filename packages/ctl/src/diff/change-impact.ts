@@ -1,5 +1,5 @@
-import type { DataplaneState } from "@bulrush/calc";
-import { type PolicyChain, setIdsOf } from "@bulrush/explain";
+import { type DataplaneState, ipSetsOfRule } from "@bulrush/calc";
+import type { PolicyChain } from "@bulrush/explain";
 import type { DataplaneRule } from "@bulrush/proto";
 
 /** The dataplane state before and after a change. */
@@ -38,7 +38,7 @@ export function analyzeImpact({ before, after }: StatePair): ChangeImpact {
       const [oldRules, newRules] = [a?.[field] ?? [], b?.[field] ?? []];
       if (
         JSON.stringify(oldRules, mapReplacer) !== JSON.stringify(newRules, mapReplacer) ||
-        oldRules.some((rule) => setIdsOf(rule).some((id) => changedSets.has(id)))
+        oldRules.some((rule) => ipSetsOfRule(rule).some((id) => changedSets.has(id)))
       )
         changedPolicies.add(`${direction} ${name}`);
     }

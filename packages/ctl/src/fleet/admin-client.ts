@@ -1,4 +1,4 @@
-/** Decides which Typhas a command talks to: the --admin URLs, the pods of a cluster, or the Typha on this host. */
+/** Decides which Typhas a command queries: the --admin URLs, the pods of a cluster, or the Typha on this host. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { messageOf } from "@bulrush/base";
@@ -91,7 +91,7 @@ export async function adminClients(args: Arguments, io: CommandIo): Promise<read
 }
 
 /**
- * Returns a client for the routes that any replica answers for the whole fleet. It keeps using one replica. If that one
+ * Returns a client for the routes that any replica serves for the whole fleet. It keeps using one replica. If that one
  * fails, it tries the others, and looks for new pods in the next request.
  */
 export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminClient {

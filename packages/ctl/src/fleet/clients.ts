@@ -1,3 +1,4 @@
+import { compareStrings } from "@bulrush/base";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { Arguments, Command, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -35,7 +36,7 @@ async function runClients(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const syncer = syncerOf(args);
   const connected = await fetchClients(await adminClients(args, io), syncer);
-  const sorted = connected.toSorted((a, b) => compareText(keyOf(a), keyOf(b)));
+  const sorted = connected.toSorted((a, b) => compareStrings(keyOf(a), keyOf(b)));
   if (format !== "text") {
     await printItems(io.out, format, sorted);
     return 0;
@@ -81,8 +82,4 @@ function rowOf(client: FleetClient): readonly string[] {
 
 function keyOf({ hostname, syncer, typha }: FleetClient): string {
   return `${hostname}\n${syncer}\n${typha}`;
-}
-
-function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,4 +1,4 @@
-import { printable } from "@bulrush/base";
+import { pluralize, printable } from "@bulrush/base";
 import { problemText, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, NodesView } from "@bulrush/proto/admin";
 
@@ -82,8 +82,4 @@ function formatNames(names: readonly string[]): string {
     .map((name) => printable(name))
     .join(", ");
   return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
-}
-
-function pluralize(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -75,7 +75,7 @@ export function flowFilter(args: Arguments): Predicate<FilteredFlow> {
   return (flow) => options.every((values) => values.length === 0 || values.some((matches) => matches(flow)));
 }
 
-/** Returns whether either end of a flow is in `namespace`. Undefined stands for all namespaces. */
+/** Returns whether either end of a flow is in `namespace`. Undefined means all namespaces. */
 export function isInNamespace({ source, destination }: FilteredFlow, namespace: string | undefined): boolean {
   return namespace === undefined || source.namespace === namespace || destination.namespace === namespace;
 }

@@ -1,4 +1,4 @@
-import { printable } from "@bulrush/base";
+import { joinHostPort, printable } from "@bulrush/base";
 import type { FlowRecord } from "@bulrush/dataplane";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 
@@ -31,5 +31,5 @@ function formatEnd({ address, namespace, name }: DeniedFlowView["source"], port:
 
 function withPort(address: string, port: number | undefined): string {
   if (port === undefined) return address;
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+  return joinHostPort(address, port);
 }

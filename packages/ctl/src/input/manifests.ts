@@ -1,3 +1,4 @@
+import { pluralize } from "@bulrush/base";
 import { budgetsFromEnvironment } from "@bulrush/datastore";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import {
@@ -102,7 +103,7 @@ export function summarizeInvalid(problems: readonly Problem[]): string | undefin
     if (severity === "error" && !enforceable)
       invalid.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
   if (invalid.size === 0) return undefined;
-  return `${invalid.size} resource${invalid.size === 1 ? "" : "s"} failed validation`;
+  return `${pluralize(invalid.size, "resource")} failed validation`;
 }
 
 /** Prints one line per problem to standard error, including the warning code if there is one. */

@@ -11,8 +11,8 @@ function run(line: string, input = "", env: Readonly<Record<string, string>> = {
   return runCli(argv, input, { PATH: "/nonexistent", ...env });
 }
 
-const APP = "@workloads-ignored/app.yaml";
-const DENY_ALL = "@workloads-ignored/deny-all.yaml";
+const APP = "@deployments/app.yaml";
+const DENY_ALL = "@deployments/deny-all.yaml";
 const FLOW = "--from default/web --to default/db -p 80";
 const INGRESS = "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web}}";
 
@@ -30,7 +30,7 @@ const CASES: readonly (readonly [line: string, code: number, output: RegExp, inp
   [`calc -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
   [`render -f ${DENY_ALL} -f @ingress-refused/app.yaml --hostname one`, 0, /deny-all/],
   [`diff --against ${APP} -f ${DENY_ALL}`, 1, /allow -> deny .*default\/web/],
-  [`diff --against @workloads-ignored/pods.yaml -f ${DENY_ALL}`, 1, /allow -> deny .*default\/web/],
+  [`diff --against @deployments/pods.yaml -f ${DENY_ALL}`, 1, /allow -> deny .*default\/web/],
   [
     `explain -f ${APP} -f ${DENY_ALL} ${FLOW}`,
     0,

@@ -81,7 +81,7 @@ async function runLimits(args: Arguments, io: CommandIo): Promise<number> {
 
 function readInputs(args: Arguments, live: LiveInputs | undefined): ForecastInputs {
   const nodes = parseCount(args, "nodes", 0, live?.nodes);
-  // The current connections say nothing about a cluster of another size.
+  // The current connections do not apply to a cluster of a different size.
   const current = nodes === live?.nodes && !args.has("syncer-types") ? live.connections : undefined;
   const connections = args.has("connections") ? parseCount(args, "connections", 0) : current;
   return {

@@ -1,4 +1,4 @@
-import { printable, pushAll } from "@bulrush/base";
+import { pluralize, printable, pushAll } from "@bulrush/base";
 import type { FlowText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
@@ -107,10 +107,6 @@ function flowText({ from, to, protocol, port }: FlowText): string {
 
 function isFailed({ error, differences }: FlowResult): boolean {
   return error !== undefined || differences.length > 0;
-}
-
-function pluralize(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 /** Quotes an attribute value. A parser would replace literal tabs and line breaks with spaces. */

@@ -92,7 +92,7 @@ kernelTests(import.meta.filename, () => {
     assert.match((await run("forward-chain", { FELIX_IPTABLESFILTERALLOWACTION: "RETURN" })).text, /^fail /);
   });
 
-  test("preflight --host judges the first CNI configuration, including chained plugins", async () => {
+  test("preflight --host checks the first CNI configuration, including chained plugins", async () => {
     writeFileSync(join(directory, "20-b.conf"), '{"type": "macvlan"}');
     assert.match((await run("cni")).text, /^pass Calico CNI is supported[^\n]*$/);
     setCni("aws-cni", "cilium-cni");

@@ -6,7 +6,7 @@ import { objectAt } from "./workloads.ts";
 
 /** Assigns addresses. The sides of a comparison share one plan, so that a pod has the same address in both. */
 export interface AddressPlan {
-  /** Says which network the addresses are from and why: `10.244.0.0/16, which no address rule matches`. */
+  /** Describes the chosen network and the reason: `10.244.0.0/16, which no address rule matches`. */
   readonly description: string;
   /** Returns the address of `namespace/name`, or undefined if the network is full. */
   addressOf(pod: string): string | undefined;

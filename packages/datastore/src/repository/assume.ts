@@ -1,3 +1,4 @@
+import { pluralize } from "@bulrush/base";
 /** Adds what a cluster would add to the manifests of a repository: running pods, Namespaces and ServiceAccounts. */
 import { hasPodAddress, identityOf, isFinishedPod, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import {
@@ -12,14 +13,14 @@ import {
 } from "@bulrush/model";
 import { type AddressPlan, planAddresses } from "./addresses.ts";
 import { readRepository } from "./read.ts";
-import { counted, listed, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
+import { listed, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** The node of unscheduled pods, unless {@link AssumeOptions.nodes} is set. */
 export const ASSUMED_NODE = "assumed-node";
 
 export interface AssumeOptions {
-  /** The nodes that receive the unscheduled pods in turn. */
+  /** The nodes to which unscheduled pods are assigned, round-robin. */
   readonly nodes?: readonly string[];
   /** Defaults to a plan for the repository's own resources. */
   readonly addresses?: AddressPlan;
@@ -87,9 +88,10 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
       ? `${workload.kind} ${workload.name} is ${metadata.namespace}/${metadata.name}`
       : [],
   );
-  if (renamed.length > 0) notes.push(`Names are in use twice: ${listed(renamed)}`);
+  if (renamed.length > 0) notes.push(`Renamed workloads whose name is already in use: ${listed(renamed)}`);
   const placed = resources.filter(({ hasAssumedAddress }) => hasAssumedAddress).length;
-  if (placed > 0) notes.push(`Assumed ${counted(placed, "running pod")} with addresses from ${addresses?.description}`);
+  if (placed > 0)
+    notes.push(`Assumed ${pluralize(placed, "running pod")} with addresses from ${addresses?.description}`);
   const namespaces = assumed.flatMap(({ resource: { kind, metadata } }) =>
     kind === "Namespace" && metadata.name !== "default" ? metadata.name : [],
   );

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from "node:path";
+import { pluralize } from "@bulrush/base";
 import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/convert";
 import { sameValue } from "@bulrush/model";
 import pMap from "p-map";
@@ -16,7 +17,7 @@ import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
 import { readLayout, type Build } from "./layout.ts";
 import { parseRepositoryFile } from "./parse.ts";
-import { counted, listed, type Repository, type RepositoryOptions } from "./repository.ts";
+import { listed, type Repository, type RepositoryOptions } from "./repository.ts";
 
 const BUILD_CONCURRENCY = 4;
 const NOTHING: ParsedManifest = { resources: [], problems: [] };
@@ -71,8 +72,8 @@ class RepositoryReader {
     // Other projects' policies come first, because their author may expect them to be evaluated.
     const kinds = this.#foreignKinds.toSorted().sort((a, b) => Number(isPolicyKind(b)) - Number(isPolicyKind(a)));
     const skipped = [
-      ...(kinds.length > 0 ? [`${counted(kinds.length, "object")} of other kinds (${listed(kinds)})`] : []),
-      ...(this.#otherFiles.size > 0 ? [`${counted(this.#otherFiles.size, "file")} without Kubernetes objects`] : []),
+      ...(kinds.length > 0 ? [`${pluralize(kinds.length, "object")} of other kinds (${listed(kinds)})`] : []),
+      ...(this.#otherFiles.size > 0 ? [`${pluralize(this.#otherFiles.size, "file")} without Kubernetes objects`] : []),
     ];
     const note = (names: readonly string[], text: (names: string) => string): readonly string[] =>
       names.length > 0 ? [text(listed(names.toSorted()))] : [];
@@ -113,7 +114,7 @@ class RepositoryReader {
     }
     const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
     for (const [directory, files] of Map.groupBy(unusedPolicies, (file) => dirname(file)))
-      this.#unusedPolicies.push(files.length > 1 ? `${counted(files.length, "file")} in ${directory}` : files.join());
+      this.#unusedPolicies.push(files.length > 1 ? `${pluralize(files.length, "file")} in ${directory}` : files.join());
     const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
     const parse = this.#parser(true);
     const read = await pMap(plain, ({ absolute, path }) => readManifestFile(absolute, path, this.#maxBytes, parse), {

@@ -29,7 +29,7 @@ export interface Repository {
   /** The definitions that differ from an earlier one in the same path, and are therefore not used. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
-  /** What was built, skipped, chosen or assumed, as one line of text per topic. */
+  /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */
   readonly notes: readonly string[];
   /** The Helm charts and Kustomize directories that contain policies but were not built. */
   readonly skippedPolicies: readonly string[];
@@ -46,9 +46,4 @@ const MAX_LISTED = 5;
 export function listed(names: Iterable<string>): string {
   const all = [...new Set(names)];
   return all.slice(0, MAX_LISTED).join(", ") + (all.length > MAX_LISTED ? ` and ${all.length - MAX_LISTED} more` : "");
-}
-
-/** Formats a count with a noun whose plural ends in "s". */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -51,11 +51,6 @@ export function failsafeRules(state: DataplaneState, { inbound, outbound }: Fail
   ];
 }
 
-/** Returns the IDs of all IP sets that a rule references. */
-export function setIdsOf(rule: DataplaneRule): readonly string[] {
-  return Object.entries(rule).flatMap(([field, value]) => (field.endsWith("_ids") ? (value as readonly string[]) : []));
-}
-
 /** Returns all CIDRs that a rule lists. */
 export function netsOf({ src_net = [], dst_net = [], not_src_net = [], not_dst_net = [] }: DataplaneRule): string[] {
   return [...src_net, ...dst_net, ...not_src_net, ...not_dst_net];

@@ -5,7 +5,7 @@ import type { Flow } from "../flow/flow.ts";
 type Range = PortRange;
 
 /**
- * The packets of one protocol that have any combination of the listed values. An absent list stands for all values.
+ * The packets of one protocol that have any combination of the listed values. An absent list means all values.
  * "icmp" is ICMPv6 over IPv6, and "other" is every protocol that has no name here.
  */
 export interface Traffic {

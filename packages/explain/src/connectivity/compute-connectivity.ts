@@ -17,7 +17,7 @@ import { type Party, Reachability } from "./reachability.ts";
 /** The defaults of `maxSteps` and `maxConnections`. */
 export const CONNECTIVITY_LIMITS = { maxSteps: 5_000_000, maxConnections: 100_000 } as const;
 
-/** A party with the peers, or the external addresses, that it stands for. */
+/** A party with the peers, or the external addresses, that it represents. */
 interface Group {
   readonly party: Party;
   readonly targets: readonly Target[];
@@ -58,18 +58,18 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
         narrow(groups, (target) => isDestination(target) && isInside(target)),
       ),
     ];
-    const hasRoom = (): boolean => {
+    const takeStep = (): boolean => {
       if (++steps + reachability.evaluations > maxSteps) incomplete.add(`the limit of ${maxSteps} steps was reached`);
       else if (table.size > maxConnections) incomplete.add(`the limit of ${maxConnections} connections was reached`);
       else return true;
       return false;
     };
-    fill(
+    fillTable(
       table,
       reachability,
       family,
       pairs.values().flatMap((list) => list),
-      hasRoom,
+      takeStep,
     );
     steps += reachability.evaluations;
     for (const reason of reachability.classifier.incomplete) incomplete.add(reason);
@@ -88,24 +88,25 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   };
 }
 
-/** A source and a destination. An empty pair only gives the caller a chance to stop. */
+/** A source and a destination. An empty pair counts as a step, so that the limit also bounds the search. */
 type Pair = readonly [source?: Group, destination?: Group];
 
-function fill(
+/** Adds the allowed traffic of `pairs` to `table`. Stops when `takeStep` reports that a limit is reached. */
+function fillTable(
   table: ConnectionTable,
   reachability: Reachability,
   family: Family,
   pairs: Iterable<Pair>,
-  hasRoom: () => boolean,
+  takeStep: () => boolean,
 ): void {
   for (const [source, destination] of pairs) {
-    if (!hasRoom()) return;
+    if (!takeStep()) return;
     if (source === undefined || destination === undefined) continue;
     const traffic = reachability.between(source.party, destination.party);
     if (traffic.length === 0) continue;
     for (const from of source.targets)
       for (const to of destination.targets) {
-        if (!hasRoom()) return;
+        if (!takeStep()) return;
         table.add(from, to, family, traffic);
       }
   }
@@ -136,6 +137,7 @@ function groupsOf(
   ];
 }
 
+/** Keeps the matching targets of each group, and drops the groups that have none. */
 function narrow(groups: readonly Group[], isKept: (target: Target) => boolean): readonly Group[] {
   return groups
     .map(({ party, targets }) => ({ party, targets: targets.filter(isKept) }))
@@ -174,6 +176,7 @@ function* candidatePairs(
   }
 }
 
+/** Yields each source with each selected domain name pattern in its egress rules. */
 function* domainPairs(
   reachability: Reachability,
   sources: readonly Group[],
@@ -224,7 +227,7 @@ function targetFilter(
   const isEndpointAddress = cidr !== undefined && isHostCidr(cidr) && named.size > 0;
   return (target) => {
     if ("peer" in target) return target.peer.kind === "domain" ? patterns.includes(target.peer.id) : named.has(target);
-    // A name can resolve to any address, so the addresses that no rule singles out are relevant to it.
+    // A name can resolve to any address, so it also selects the addresses that no rule lists.
     if (isDomain) return target.blocks[0].parent === undefined;
     return cidr !== undefined && !isEndpointAddress && target.blocks.some((block) => overlaps(block, cidr));
   };

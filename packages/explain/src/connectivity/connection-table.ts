@@ -17,7 +17,7 @@ interface Row extends Omit<Connection, "from" | "to"> {
 
 /** The traffic between two peers, or a peer and an external class, in one IP version. */
 interface Cell {
-  /** The first pair that was added, which is allowed the first of `sets`. */
+  /** The first pair that was added, whose traffic is the first of `sets`. */
   readonly from: Target;
   readonly to: Target;
   readonly family: Family;
@@ -26,7 +26,7 @@ interface Cell {
   pairs: number;
 }
 
-/** Accumulates allowed traffic by peer, and merges external addresses and IP versions that are allowed the same. */
+/** Accumulates allowed traffic by peer, and merges external addresses and IP versions with the same traffic. */
 export class ConnectionTable {
   readonly #cells = new Map<string, Cell>();
   readonly #numbers = new Map<Peer | ExternalClass, number>();
@@ -47,6 +47,7 @@ export class ConnectionTable {
     cell.pairs += pairs;
   }
 
+  /** Yields the merged connections, unsorted. */
   *rows(): Generator<Row> {
     const summaries = [...this.#cells.values()].map((cell) => ({ cell, summary: summarize(cell) }));
     const groups = Map.groupBy(summaries, ({ cell, summary }) => {

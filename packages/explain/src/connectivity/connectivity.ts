@@ -7,7 +7,7 @@ export interface ConnectivityOptions {
   /** Reports only connections with at least one end in these namespaces. Defaults to all namespaces. */
   readonly namespaces?: readonly string[];
   /**
-   * What one peer stands for. "other-namespaces" shows the workloads of `namespaces`, and every other namespace as one
+   * The granularity of peers. "other-namespaces" shows the workloads of `namespaces`, and every other namespace as one
    * peer. Defaults to "workload".
    */
   readonly groupBy?: "workload" | "namespace" | "other-namespaces";
@@ -21,7 +21,7 @@ export interface ConnectivityOptions {
   readonly to?: string;
   /**
    * Running pods that use the host network, which Typha does not serve. Policy treats them as their node's address. A pod
-   * without an address is assumed to have an IPv4 address that no rule singles out.
+   * without an address is assumed to have an IPv4 address that no rule lists.
    */
   readonly hostNetworkPods?: readonly PodResource[];
   /**
@@ -36,7 +36,7 @@ export interface ConnectivityOptions {
 /** A source or destination of connections. */
 export interface Peer {
   /**
-   * A unique name that is fit for display: `shop/web`, `shop`, `hostendpoint:node-1/eth0`, `10.0.0.0/8 except
+   * A unique name for display: `shop/web`, `shop`, `hostendpoint:node-1/eth0`, `10.0.0.0/8 except
    * 10.1.0.0/16` or `*.example.com`. If policy treats the pods of a workload differently, each group is a peer that is
    * named after its first pod, as in `shop/db[db-0]`.
    */
@@ -70,7 +70,7 @@ export interface Connection {
   readonly example: Flow;
 }
 
-/** Who may reach whom. Unless `incomplete` has an entry, policy denies all selected traffic that is not listed. */
+/** The allowed connections. Unless `incomplete` has an entry, policy denies all selected traffic that is not listed. */
 export interface Connectivity {
   /** The workloads in the selected namespaces, even if isolated, and all other ends of `connections`. Sorted by ID. */
   readonly peers: readonly Peer[];

@@ -35,7 +35,7 @@ export function classifyMembers(
     const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap(
       (ip) => parseAddress(ip ?? "") ?? [],
     );
-    // The first class is that of the IPv4 addresses that no rule singles out.
+    // The first class is that of the IPv4 addresses that no rule lists.
     const addresses = known.length > 0 ? known : [must(external[0], "external class").address];
     const host = hosts.length === 0 ? undefined : { name: node };
     return {

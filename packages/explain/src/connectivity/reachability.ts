@@ -1,8 +1,9 @@
+import { ipSetsOfRule } from "@bulrush/calc";
 import type { Address, Family } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { Trait } from "../classes/address-traits.ts";
 import type { Endpoint } from "../classes/endpoint-classes.ts";
-import { chainRules, failsafeRules, netsOf, setIdsOf } from "../classes/policy-chain.ts";
+import { chainRules, failsafeRules, netsOf } from "../classes/policy-chain.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
   ALL_TRAFFIC,
@@ -26,7 +27,7 @@ export interface Party {
   readonly traits: readonly Trait[];
   /** The endpoint that represents the class. */
   readonly endpoint?: Endpoint;
-  /** A member on another node than `endpoint`, if the class has one. */
+  /** A member on a different node from `endpoint`, if the class has one. */
   readonly remote?: Endpoint | undefined;
   readonly domain?: string;
 }
@@ -41,7 +42,7 @@ interface Side {
 }
 
 /** A peer that no CIDR or IP set contains. */
-const STRANGER: Party = { address: undefined, traits: [] };
+const UNMATCHED_PEER: Party = { address: undefined, traits: [] };
 const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, address: undefined };
 
 /**
@@ -77,7 +78,7 @@ export class Reachability {
 
   /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
   isOpen(party: Party, direction: Direction): boolean {
-    return this.#allowed(party, direction, STRANGER).length > 0;
+    return this.#allowed(party, direction, UNMATCHED_PEER).length > 0;
   }
 
   /** Returns the CIDRs and IP set IDs in the rules of `party`. */
@@ -96,7 +97,7 @@ export class Reachability {
       const rules = party.endpoint?.resolved.workload
         ? chainRules(this.#explainer.state, party.endpoint.chain, direction)
         : [];
-      const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...setIdsOf(rule)]));
+      const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...ipSetsOfRule(rule)]));
       this.#sides[direction].set(party, (side = { rules, references, allowed: new Map() }));
     }
     return side;
@@ -135,7 +136,7 @@ export class Reachability {
     const source = representative(from, to)?.resolved ?? EXTERNAL_END;
     const destination = representative(to, from)?.resolved ?? EXTERNAL_END;
     return this.#select([...rules, ...failsafeRules(state, failsafe)], from, to, (context) => {
-      // Finding the host endpoints of a node scans those of all nodes.
+      // Finding a node's host endpoints scans those of all nodes, so every 16 of them count as one evaluation.
       this.evaluations += state.hostEndpoints.size >> 4;
       const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, { failsafe });
       return verdicts.every(({ verdict }) => verdict !== "deny");
@@ -186,7 +187,7 @@ function hasHostPolicy({ endpoint }: Party): boolean {
   return endpoint !== undefined && (endpoint.resolved.host !== undefined || endpoint.hostTiers.length > 0);
 }
 
-/** Prefers a pod on another node than a host endpoint, because traffic within a node bypasses the host endpoint. */
+/** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */
 function representative({ endpoint, remote }: Party, other: Party): Endpoint | undefined {
   const node = other.endpoint?.resolved.host?.name;
   return node !== undefined && endpoint?.resolved.workload?.id.hostname === node ? (remote ?? endpoint) : endpoint;

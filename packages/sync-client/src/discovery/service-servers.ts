@@ -1,4 +1,4 @@
-import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
+import { Backoff, type Clock, messageOf, sleep, withTimeout } from "@bulrush/base";
 import type { EndpointSliceResource } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
@@ -114,23 +114,13 @@ class ServiceWatcher implements ServiceServers {
 
   async #list(): Promise<string> {
     const { feed, clock } = this.#options;
-    const timeout = new AbortController();
-    const { promise, reject } = Promise.withResolvers<never>();
-    const cancel = clock.after(LIST_TIMEOUT_MS, () => {
-      const error = new Error(`timed out after ${LIST_TIMEOUT_MS / 1000} s`);
-      timeout.abort(error);
-      reject(error);
-    });
-    try {
-      const signal = AbortSignal.any([this.#abort.signal, timeout.signal]);
-      const { slices, revision } = await Promise.race([feed.list(signal), promise]);
-      this.#slices = new Map(slices.map((slice) => [slice.metadata.name, slice]));
-      this.#lastError = "";
-      this.#update();
-      return revision;
-    } finally {
-      cancel();
-    }
+    const { slices, revision } = await withTimeout(clock, LIST_TIMEOUT_MS, (timeout) =>
+      feed.list(AbortSignal.any([this.#abort.signal, timeout])),
+    );
+    this.#slices = new Map(slices.map((slice) => [slice.metadata.name, slice]));
+    this.#lastError = "";
+    this.#update();
+    return revision;
   }
 
   #apply(events: readonly SliceEvent[]): void {

@@ -8,7 +8,7 @@ import { certificateViews } from "../fleet/certificates.ts";
 import { Fleet } from "../fleet/fleet.ts";
 import { FlowCollector } from "../fleet/flow-collector.ts";
 import type { History } from "../fleet/history.ts";
-import type { TyphaService } from "../rebalance/list-typhas.ts";
+import type { TyphaService } from "../rebalance/typha-service.ts";
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import type { SessionContext } from "../server/client-session.ts";
 import type { TlsFiles } from "../server/tls-material.ts";

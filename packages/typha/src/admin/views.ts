@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, compareStrings } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
 import { type HealthAggregator, programVersion } from "@bulrush/service";
@@ -93,7 +93,7 @@ export function clientsView(
         return (cache && clientView(session, cache, server.isDuplicate(session), nowMs)) ?? [];
       })
       // ISO 8601 timestamps of equal length sort chronologically.
-      .toSorted((a, b) => (a.connectedAt < b.connectedAt ? -1 : Number(a.connectedAt > b.connectedAt))),
+      .toSorted((a, b) => compareStrings(a.connectedAt, b.connectedAt)),
   };
 }
 

@@ -117,8 +117,8 @@ export class TokenVerifier {
     try {
       await this.#get("/api/v1/namespaces/default");
     } catch (error) {
-      const isAnswer = error instanceof KubeError && [403, 404].includes(Number(error.data["status"]));
-      if (!isAnswer) this.#lastOutageMs = this.#clock.monotonicMs();
+      const hasResponded = error instanceof KubeError && [403, 404].includes(Number(error.data["status"]));
+      if (!hasResponded) this.#lastOutageMs = this.#clock.monotonicMs();
     }
     if (!this.#isInGrace()) this.#lastHealthyMs = this.#clock.monotonicMs();
   }

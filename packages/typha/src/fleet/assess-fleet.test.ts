@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, PeerState, ReplicaReport } from "@bulrush/proto/admin";
-import { type Answer, assessFleet, type FleetFacts } from "./assess-fleet.ts";
+import { assessFleet, type FleetFacts, type ReplicaResult } from "./assess-fleet.ts";
 
 const NOW = "2030-01-01T00:00:00.000Z";
 
@@ -28,7 +28,11 @@ function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientVie
   };
 }
 
-function replica(state: Partial<PeerState>, report: Partial<ReplicaReport> = {}, ready = true): Answer<PeerState> {
+function replica(
+  state: Partial<PeerState>,
+  report: Partial<ReplicaReport> = {},
+  ready = true,
+): ReplicaResult<PeerState> {
   const status = {
     name: "t",
     version: "1",

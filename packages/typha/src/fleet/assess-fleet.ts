@@ -3,17 +3,19 @@ import { isToolClient, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, FleetProblem, FleetView, PeerState, ReplicaReport } from "@bulrush/proto/admin";
 
 /** A replica's response, or the reason why there is none. */
-export type Answer<T> = { readonly name: string; readonly address: string | null } & (
+export type ReplicaResult<T> = { readonly name: string; readonly address: string | null } & (
   | { readonly value: T }
   | { readonly value?: undefined; readonly error: string; readonly isTerminating: boolean }
 );
 
+/** The inputs of {@link assessFleet}. */
 export interface FleetFacts {
-  readonly replicas: readonly Answer<PeerState>[];
+  readonly replicas: readonly ReplicaResult<PeerState>[];
   /** Why the list of replicas may be incomplete. */
   readonly discoveryError: string | undefined;
   /** The Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: readonly string[] | undefined;
+  /** Unix time, against which certificate expiry is checked. */
   readonly nowMs: number;
 }
 
@@ -113,7 +115,7 @@ function discoveryProblems({ discoveryError, nodes }: FleetFacts): FleetProblem[
   return problems;
 }
 
-function replicaProblems(replica: Answer<PeerState>): FleetProblem[] {
+function replicaProblems(replica: ReplicaResult<PeerState>): FleetProblem[] {
   const { name, address } = replica;
   const terminating = warning(
     "TyphaTerminating",
@@ -286,12 +288,15 @@ function objectProblems(states: readonly PeerState[], agents: readonly ClientVie
   ];
 }
 
-/** Bounds the list, errors first, and escapes the text that agents and tenants control. */
+/**
+ * Bounds the list, errors first, and escapes the text that agents and tenants control. The cut is by rank within each
+ * kind, so that every kind keeps its first problems.
+ */
 function selectProblems(all: readonly FleetProblem[]): FleetProblem[] {
   return [...Map.groupBy(all, ({ kind }) => kind).values()]
-    .flatMap((group) => group.slice(0, MAX_PROBLEMS_PER_KIND).map((problem, turn) => ({ problem, turn })))
+    .flatMap((group) => group.slice(0, MAX_PROBLEMS_PER_KIND).map((problem, rank) => ({ problem, rank })))
     .map((entry, position) => ({ ...entry, position }))
-    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.turn - b.turn)
+    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.rank - b.rank)
     .slice(0, MAX_PROBLEMS)
     .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.position - b.position)
     .map(({ problem: { severity, kind, subject, message, remedy } }) => ({

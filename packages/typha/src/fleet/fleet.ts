@@ -1,4 +1,4 @@
-import { abortable, type Clock, compareStrings, messageOf } from "@bulrush/base";
+import { type Clock, compareStrings, messageOf, withTimeout } from "@bulrush/base";
 import {
   type FleetClientsView,
   type FleetView,
@@ -10,7 +10,7 @@ import {
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import { type Answer, assessFleet } from "./assess-fleet.ts";
+import { assessFleet, type ReplicaResult } from "./assess-fleet.ts";
 import { FlowTable } from "./flow-table.ts";
 
 export interface FleetOptions {
@@ -21,6 +21,7 @@ export interface FleetOptions {
   readonly tls: SyncTlsSettings | undefined;
   /** Lists the replicas in any state, possibly including this one. May reject. */
   readonly listReplicas: (signal: AbortSignal) => Promise<readonly TyphaReplica[]>;
+  /** Reads this replica's own state and flows, without a request. */
   readonly local: { readonly state: () => PeerState; readonly flows: (cursor: string | undefined) => PeerFlows };
   /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: () => readonly string[] | undefined;
@@ -35,7 +36,7 @@ const MAX_ADDRESSES = 2;
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 /**
- * Answers for all replicas by asking each for its local state. It sends requests only while someone reads it.
+ * Combines the local state of all replicas into the fleet views. It sends requests only while a view is being read.
  *
  * ```
  *  Service or Peers --> replicas --/v1/state--> assessFleet --> view(), clients()
@@ -50,7 +51,7 @@ export class Fleet {
   readonly #flowTotals = this.#cached(FLOWS_TTL_MS, () => this.#pullFlows());
   /** The last list that succeeded. */
   #replicas: readonly TyphaReplica[] = [];
-  /** The list entry under which this replica has answered its own request. */
+  /** The list entry under which this replica has responded to its own request. */
   #self: { readonly id: string; readonly address: string } | undefined;
   /** The flow cursor of each replica by address, and of this replica under null. */
   #cursors = new Map<string | null, string>();
@@ -60,10 +61,12 @@ export class Fleet {
     this.#flows = new FlowTable(`fleet-${options.instance}`);
   }
 
+  /** Returns the health of the fleet. A replica that does not respond is reported as a problem, not thrown. */
   async view(): Promise<FleetView> {
     return (await this.#states()).view;
   }
 
+  /** Returns the clients of all replicas that respond, and the names of the other replicas. */
   async clients(): Promise<FleetClientsView> {
     const { replicas, unreachable } = await this.#states();
     const clients = replicas.flatMap(
@@ -72,6 +75,7 @@ export class Fleet {
     return { clients, unreachable };
   }
 
+  /** Returns the flows that have changed since `cursor`, or all retained flows if the cursor is absent or unknown. */
   async flows(cursor: string | undefined): Promise<FlowsView> {
     const totals = await this.#flowTotals();
     return { ...this.#flows.since(cursor, this.#options.clock.nowMs()), ...totals };
@@ -80,15 +84,15 @@ export class Fleet {
   async #readStates() {
     const { clock, local, nodes } = this.#options;
     const { url: path, schema } = ROUTES.peerState;
-    const { answers, discoveryError } = await this.#askAll<PeerState>(local.state, (address, signal) =>
-      fetchReplica({ ...this.#request(address, signal), path, name: "state", schema: schema.response[200] }),
+    const { results, discoveryError } = await this.#queryAll<PeerState>(local.state, (address, signal) =>
+      fetchReplica({ ...this.#requestOptions(address, signal), path, name: "state", schema: schema.response[200] }),
     );
-    const named = answers.map((answer) => ({ ...answer, name: answer.value?.report.status.name ?? answer.name }));
+    const named = results.map((result) => ({ ...result, name: result.value?.report.status.name ?? result.name }));
     // Replicas on one host have the same host name.
     const replicas = named
-      .map((answer) => {
-        const isShared = named.some((other) => other !== answer && other.name === answer.name);
-        return isShared && answer.address !== null ? { ...answer, name: `${answer.name} (${answer.address})` } : answer;
+      .map((result) => {
+        const isShared = named.some((other) => other !== result && other.name === result.name);
+        return isShared && result.address !== null ? { ...result, name: `${result.name} (${result.address})` } : result;
       })
       .sort((a, b) => compareStrings(a.name, b.name));
     const view = assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() });
@@ -97,16 +101,21 @@ export class Fleet {
 
   async #pullFlows(): Promise<Omit<FlowsView, "flows" | "cursor">> {
     const { url, schema } = ROUTES.peerFlows;
-    const { answers, discoveryError } = await this.#askAll<PeerFlows>(
+    const { results, discoveryError } = await this.#queryAll<PeerFlows>(
       () => this.#options.local.flows(this.#cursors.get(null)),
       (address, signal) => {
         const path = `${url}?cursor=${encodeURIComponent(this.#cursors.get(address) ?? "")}`;
-        return fetchReplica({ ...this.#request(address, signal), path, name: "flows", schema: schema.response[200] });
+        return fetchReplica({
+          ...this.#requestOptions(address, signal),
+          path,
+          name: "flows",
+          schema: schema.response[200],
+        });
       },
     );
-    const totals = { lostPackets: 0, reportingAgents: 0, unreachable: unreachableNames(answers, discoveryError) };
+    const totals = { lostPackets: 0, reportingAgents: 0, unreachable: unreachableNames(results, discoveryError) };
     this.#cursors = new Map();
-    for (const { address, value } of answers) {
+    for (const { address, value } of results) {
       if (value === undefined) continue;
       this.#cursors.set(value.instance === this.#options.instance ? null : address, value.cursor);
       totals.lostPackets += value.lostPackets;
@@ -117,34 +126,37 @@ export class Fleet {
     return totals;
   }
 
-  #request(address: string, signal: AbortSignal) {
+  #requestOptions(address: string, signal: AbortSignal) {
     return { address, signal, tls: this.#options.tls, maxBytes: MAX_RESPONSE_BYTES };
   }
 
-  /** Returns one answer per replica, including this one, even if the list has several entries for a replica. */
-  async #askAll<T extends { readonly instance: string }>(
-    askSelf: () => T,
-    ask: (address: string, signal: AbortSignal) => Promise<T>,
-  ): Promise<{ readonly answers: readonly Answer<T>[]; readonly discoveryError: string | undefined }> {
+  /** Returns one result per replica, including this one, even if the list has several entries for a replica. */
+  async #queryAll<T extends { readonly instance: string }>(
+    readLocal: () => T,
+    request: (address: string, signal: AbortSignal) => Promise<T>,
+  ): Promise<{ readonly results: readonly ReplicaResult<T>[]; readonly discoveryError: string | undefined }> {
     const { instance, name } = this.#options;
     const discoveryError = await this.#discover();
     const others = this.#replicas.filter(({ id }) => id !== this.#self?.id);
-    const answers = await Promise.all(others.map((replica) => this.#ask(replica, ask)));
+    const results = await Promise.all(others.map((replica) => this.#query(replica, request)));
     const seen = new Set([instance]);
-    const distinct = answers.filter(
+    const distinct = results.filter(
       ({ value }) => value === undefined || (!seen.has(value.instance) && seen.add(value.instance)),
     );
-    return { answers: [{ name, address: this.#self?.address ?? null, value: askSelf() }, ...distinct], discoveryError };
+    return {
+      results: [{ name, address: this.#self?.address ?? null, value: readLocal() }, ...distinct],
+      discoveryError,
+    };
   }
 
-  async #ask<T extends { readonly instance: string }>(
+  async #query<T extends { readonly instance: string }>(
     { id, name, addresses, state }: TyphaReplica,
-    ask: (address: string, signal: AbortSignal) => Promise<T>,
-  ): Promise<Answer<T>> {
+    request: (address: string, signal: AbortSignal) => Promise<T>,
+  ): Promise<ReplicaResult<T>> {
     const errors: string[] = [];
     for (const address of addresses.slice(0, MAX_ADDRESSES)) {
       try {
-        const value = await this.#withTimeout((signal) => ask(address, signal));
+        const value = await withTimeout(this.#options.clock, TIMEOUT_MS, (signal) => request(address, signal));
         if (value.instance === this.#options.instance) this.#self ??= { id, address };
         return { name: name ?? address, address, value };
       } catch (error) {
@@ -158,22 +170,10 @@ export class Fleet {
   /** Updates `#replicas`, or returns why it could not. */
   async #listReplicas(): Promise<string | undefined> {
     try {
-      this.#replicas = await this.#withTimeout(this.#options.listReplicas);
+      this.#replicas = await withTimeout(this.#options.clock, TIMEOUT_MS, this.#options.listReplicas);
       return undefined;
     } catch (error) {
       return messageOf(error);
-    }
-  }
-
-  async #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const timeout = new AbortController();
-    const cancel = this.#options.clock.after(TIMEOUT_MS, () =>
-      timeout.abort(new Error(`timed out after ${TIMEOUT_MS / 1000} s`)),
-    );
-    try {
-      return await abortable(call(timeout.signal), timeout.signal);
-    } finally {
-      cancel();
     }
   }
 
@@ -184,7 +184,7 @@ export class Fleet {
   }
 }
 
-function unreachableNames(answers: readonly Answer<unknown>[], discoveryError: string | undefined): string[] {
-  const names = answers.flatMap(({ name, value }) => (value === undefined ? name : []));
+function unreachableNames(results: readonly ReplicaResult<unknown>[], discoveryError: string | undefined): string[] {
+  const names = results.flatMap(({ name, value }) => (value === undefined ? name : []));
   return discoveryError === undefined ? names : [...names, `unknown replicas (${discoveryError})`];
 }

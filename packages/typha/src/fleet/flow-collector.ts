@@ -72,6 +72,7 @@ export class FlowCollector {
     }
   }
 
+  /** Returns the flows that have changed since `cursor`, and the packets lost since startup. */
   view(cursor: string | undefined): Omit<PeerFlows, "reportingAgents"> {
     return {
       instance: this.#instance,

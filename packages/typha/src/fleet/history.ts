@@ -30,6 +30,7 @@ export class History {
     this.#cancel?.();
   }
 
+  /** Appends an event, evicting the oldest of its kind beyond the limit. `message` may contain untrusted text. */
   record(kind: BalanceEvent["kind"], reason: string, message: string): void {
     this.#events.push({ at: this.#now(), kind, reason, message: printable(message) });
     const isSameKind = (event: BalanceEvent): boolean => event.kind === kind;

@@ -1,4 +1,4 @@
-import { assert, type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { assert, type CancelTimer, type Clock, messageOf, withTimeout } from "@bulrush/base";
 import { type BalanceView, type ConnectionLimit, connectionLimit, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
@@ -32,6 +32,7 @@ export interface BalancedStream {
   readonly node?: string | undefined;
   /** Unix time at which the client connected. */
   readonly connectedAtMs: number;
+  /** Asks the client to move to one of `peers`, which are `host:port` addresses in order of preference. */
   goodbye(reason: string, peers: readonly string[], cause: "limit" | "imbalance"): void;
 }
 
@@ -69,6 +70,7 @@ const LOAD_POLL_INTERVAL_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 5000;
 /** Target time for shedding all excess connections. The drop interval is shortened if necessary to meet it. */
 const MAX_SHEDDING_MS = 150_000;
+/** Minimum interval between two shed connections. */
 const MIN_GAP_MS = 20;
 /** Minimum age of a client connection before Typha may close it to rebalance load. */
 const MIN_CONNECTION_AGE_MS = 45_000;
@@ -393,19 +395,10 @@ export class Balancer {
     this.#cancels.set(loop, this.#options.clock.after(delayMs, callback));
   }
 
-  async #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const timeout = new AbortController();
-    const { promise, reject } = Promise.withResolvers<never>();
-    const cancel = this.#options.clock.after(REQUEST_TIMEOUT_MS, () => {
-      const error = new Error(`timed out after ${REQUEST_TIMEOUT_MS / 1000} s`);
-      timeout.abort(error);
-      reject(error);
-    });
-    try {
-      return await Promise.race([call(AbortSignal.any([this.#stopping.signal, timeout.signal])), promise]);
-    } finally {
-      cancel();
-    }
+  #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withTimeout(this.#options.clock, REQUEST_TIMEOUT_MS, (timeout) =>
+      call(AbortSignal.any([this.#stopping.signal, timeout])),
+    );
   }
 }
 

@@ -21,7 +21,7 @@ test("StreamTypes counts the types of all replicas, except rare ones", () => {
   );
 });
 
-test("StreamTypes assumes every type until all replicas have answered", () => {
+test("StreamTypes assumes every type until all replicas have responded", () => {
   assert.deepEqual(multipliers([0, ONE, undefined], [60, ONE, undefined], [61, ONE, ONE]), [4, 4, 1]);
 });
 
@@ -29,7 +29,7 @@ test("StreamTypes falls only after ten minutes of lower counts", () => {
   assert.deepEqual(multipliers([0, TWO], [1, ONE], [9, TWO], [10, ONE], [19, ONE], [20, ONE]), [2, 2, 2, 2, 2, 1]);
 });
 
-test("StreamTypes does not fall while a replica is silent or no node is connected", () => {
+test("StreamTypes does not fall while a replica is unresponsive or no node is connected", () => {
   assert.deepEqual(
     multipliers([0, TWO], [1, ONE, undefined], [60, ONE, undefined], [61, {}], [120, {}]),
     [2, 2, 2, 2, 2],

@@ -14,7 +14,7 @@ type Load = Pick<ServerLoad, "types" | "nodeTypes" | "syncerTypes">;
  * that include every replica.
  *
  * Replicas agree because each uses the highest `counted` of all. `counted` never depends on another replica's
- * `counted`, or two replicas would keep an old value alive between them.
+ * `counted`, or two replicas would keep echoing an outdated value to each other.
  */
 export class StreamTypes {
   /** Undefined until the first complete count. */

@@ -8,7 +8,7 @@ import type { ServerMetrics } from "../server/server-metrics.ts";
 import { fetchLoad } from "./fetch-load.ts";
 import { type BalancedStream, Balancer } from "./balancer.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
-import type { TyphaService } from "./list-typhas.ts";
+import type { TyphaService } from "./typha-service.ts";
 
 export interface TyphaBalancerOptions {
   readonly config: TyphaConfig;

@@ -1,3 +1,4 @@
+import { compareStrings, joinHostPort } from "@bulrush/base";
 import type { EndpointSliceResource } from "@bulrush/model";
 
 /** One Typha replica behind the Service. */
@@ -47,12 +48,12 @@ export function typhaReplicas(
       const known = byId.get(id);
       // The slices of a dual-stack pod can disagree. Its ready addresses win.
       if (known?.state === "ready" && state !== "ready") continue;
-      const hostPorts = addresses.map((host) => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`));
+      const hostPorts = addresses.map((host) => joinHostPort(host, port));
       const all = new Set([...(known?.state === state ? known.addresses : []), ...hostPorts]);
       byId.set(id, { id, name: nameOf(endpoint), state, addresses: [...all].toSorted(byFamily) });
     }
   }
-  return [...byId.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  return [...byId.values()].toSorted((a, b) => compareStrings(a.id, b.id));
 }
 
 function nameOf(endpoint: { readonly addresses?: unknown; readonly targetRef?: Target }): string | undefined {
@@ -70,5 +71,5 @@ function identityOf(endpoint: { readonly targetRef?: Target; readonly nodeName?:
 function byFamily(a: string, b: string): number {
   const [isIPv6A, isIPv6B] = [a.startsWith("["), b.startsWith("[")];
   if (isIPv6A !== isIPv6B) return isIPv6A ? 1 : -1;
-  return a < b ? -1 : 1;
+  return compareStrings(a, b);
 }

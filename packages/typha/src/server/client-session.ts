@@ -52,7 +52,7 @@ export interface SessionContext extends StreamContext {
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
   isBehind(hello: Hello, revision: number): boolean;
   onReport(session: ClientSession, report: NodeReport | FlowReport): void;
-  /** Called when the server sends a healthy client away. `cause` is a stable identifier, and `reason` a sentence. */
+  /** Called when the server sheds a healthy client. `cause` is a stable identifier, and `reason` a sentence. */
   onShed(session: ClientSession, cause: string, reason: string): void;
   onStreaming(session: ClientSession): void;
   onClosed(session: ClientSession): void;
@@ -64,7 +64,7 @@ type State =
   | { readonly type: "waiting"; readonly deadlineMs: number; readonly hello: Hello; readonly cache: SnapshotCache }
   | { readonly type: "opening" }
   /**
-   * The client is receiving updates. Once it has been told to move to another server, `leaveByMs` is its deadline to
+   * The client is receiving updates. Once it has been asked to move to another server, `leaveByMs` is its deadline to
    * disconnect.
    */
   | { readonly type: "streaming"; readonly leaveByMs?: number }
@@ -75,7 +75,7 @@ type State =
 /** Goodbye codes of normal operation, which are logged at info level. */
 const EXPECTED_GOODBYES: ReadonlySet<GoodbyeCode> = new Set(["draining", "rebalancing", "stale", "superseded"]);
 
-/** The causes recorded for goodbye codes that send a healthy client away. */
+/** The causes recorded for goodbye codes that shed a healthy client. */
 const SHED_CAUSES: Partial<Record<GoodbyeCode, string>> = {
   draining: "draining",
   rebalancing: "upper-limit",

@@ -1,3 +1,4 @@
+import { pluralize } from "@bulrush/base";
 import type { NftOperation, TableReadback, TableState, Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 
@@ -84,7 +85,7 @@ function missingTableItems(missing: ReadonlySet<string>, drifted: readonly Tally
     const counts = (["chain", "set", "map"] as const)
       .map((kind) => [contents.filter(({ object }) => object.kind === kind).length, kind] as const)
       .filter(([number]) => number > 0)
-      .map(([number, kind]) => plural(number, kind));
+      .map(([number, kind]) => pluralize(number, kind));
     return { kind: "table", name, state: "missing", detail: counts.join(", ") };
   });
 }
@@ -108,13 +109,9 @@ function detailOf({ elementsAdded, elementsDeleted, object, rulesAdded, rulesDel
 
 function formatCounts(missing: number, unknown: number, noun: string): string {
   const parts: string[] = [];
-  if (missing > 0) parts.push(`${plural(missing, noun)} missing`);
-  if (unknown > 0) parts.push(`${plural(unknown, noun)} unknown`);
+  if (missing > 0) parts.push(`${pluralize(missing, noun)} missing`);
+  if (unknown > 0) parts.push(`${pluralize(unknown, noun)} unknown`);
   return parts.join(", ");
-}
-
-function plural(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 function count(operation: NftOperation, tally: Tally): void {

@@ -1,3 +1,5 @@
+import { joinHostPort } from "@bulrush/base";
+
 /** The address of an etcd cluster member. */
 export interface Endpoint {
   readonly host: string;
@@ -29,5 +31,5 @@ export function formatEndpoint({ host, port, isSecure }: Endpoint): string {
 
 /** Formats an endpoint as `HOST:PORT`, with brackets around an IPv6 address. */
 export function hostAndPort({ host, port }: Pick<Endpoint, "host" | "port">): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return joinHostPort(host, port);
 }
