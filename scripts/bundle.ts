@@ -155,7 +155,8 @@ async function bundle(builds: typeof BUILDS, target: string, modules: string): P
         entryPoints,
         outdir: join(target, "lib"),
         format: "esm",
-        // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it uses.
+        // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it
+        // uses.
         splitting: true,
         banner: { js: REQUIRE },
       }),

@@ -1,5 +1,6 @@
 /**
- * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm] [--long] [--concurrency N] [PATTERN...]
+ * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm] [--long] [--concurrency N]
+ * [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it.
  */

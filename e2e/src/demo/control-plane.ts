@@ -77,8 +77,8 @@ export class ControlPlane {
   }
 
   /**
-   * Waits until the running Typhas serve exactly `updates` and the agents of `hosts` have applied them. Returns the hosts
-   * of each running Typha.
+   * Waits until the running Typhas serve exactly `updates` and the agents of `hosts` have applied them. Returns the
+   * hosts of each running Typha.
    */
   async waitForSync(updates: readonly Update[], hosts: readonly string[]): Promise<Map<string, string[]>> {
     const replicas = await Promise.all(

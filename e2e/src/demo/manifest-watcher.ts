@@ -17,7 +17,9 @@ interface ScanResult {
   readonly directories: readonly string[];
 }
 
-/** Detects changes of a manifest file or directory. Changes between calls to `nextChange` are reported by the next call. */
+/**
+ * Detects changes of a manifest file or directory. Changes between calls to `nextChange` are reported by the next call.
+ */
 export class ManifestWatcher {
   readonly #path: string;
   #lastFingerprint: string;

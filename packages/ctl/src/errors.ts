@@ -8,7 +8,9 @@ export const CTL_ERROR_CODES = [
   "CTL_INPUT",
   /** The reader closed the output pipe. The command exits silently with code 0. */
   "CTL_OUTPUT_CLOSED",
-  /** Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff`, `shadow` and `test`. */
+  /**
+   * Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff`, `shadow` and `test`.
+   */
   "CTL_OUTPUT_FAILED",
 ] as const;
 export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];

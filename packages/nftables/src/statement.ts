@@ -105,8 +105,8 @@ export type Statement =
   /** Looks up the operand in a verdict map of the same table. If the key is absent, the next rule runs. */
   | { readonly kind: "vmap"; readonly key: Operand; readonly map: string }
   /**
-   * Sets the packet mark, or with `of` the conntrack mark, to `(mark & ~mask) | value`. `value` must have no bits outside
-   * `mask`. For an untracked packet, changing part of the conntrack mark ends the rule.
+   * Sets the packet mark, or with `of` the conntrack mark, to `(mark & ~mask) | value`. `value` must have no bits
+   * outside `mask`. For an untracked packet, changing part of the conntrack mark ends the rule.
    */
   | { readonly kind: "set-mark"; readonly of?: "ct"; readonly mask: number; readonly value: number }
   /** Logs the packet to the kernel log. The prefix is limited to 127 bytes. */

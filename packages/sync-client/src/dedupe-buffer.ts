@@ -200,8 +200,8 @@ export class DedupeBuffer {
 
   /**
    * Dequeues up to `maxUpdates` updates, or one entry with a status or progress mark, and records the result as
-   * delivered. Exceeds `maxUpdates` if a live consumer needs the updates as one batch. Returns undefined if the queue is
-   * empty or held.
+   * delivered. Exceeds `maxUpdates` if a live consumer needs the updates as one batch. Returns undefined if the queue
+   * is empty or held.
    */
   take(maxUpdates: number): BufferedStep | undefined {
     if (this.#pendingKVs === 0) this.#isReordered = false;

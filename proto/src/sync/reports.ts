@@ -25,7 +25,9 @@ export interface ReportedFlow {
   readonly port?: number;
 }
 
-/** An agent's recent flows. It has no node name and no times: the server uses the connection's identity and its clock. */
+/**
+ * An agent's recent flows. It has no node name and no times: the server uses the connection's identity and its clock.
+ */
 export interface FlowReport {
   readonly type: "flow-report";
   readonly flows: readonly ReportedFlow[];

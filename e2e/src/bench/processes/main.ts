@@ -1,6 +1,6 @@
 /**
- * Measures one cluster size: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID namespaces.
- * Prints benchmark rows as JSON lines.
+ * Measures one cluster size: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID
+ * namespaces. Prints benchmark rows as JSON lines.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
@@ -100,7 +100,9 @@ async function waitForKernels(): Promise<void> {
   }
 }
 
-/** Deletes and recreates remote pods at an even pace. A full event also rewrites the EndpointSlice and the IPAM block. */
+/**
+ * Deletes and recreates remote pods at an even pace. A full event also rewrites the EndpointSlice and the IPAM block.
+ */
 async function churn(kind: "pod" | "full"): Promise<number> {
   testbed.progress(`${kind} events`);
   for await (const _ of paced(CHURN_EVENTS, EVENTS_PER_SECOND))

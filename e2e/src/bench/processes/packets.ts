@@ -116,8 +116,8 @@ function openPath(from: NetNamespace, to: NetNamespace, address: Address, port: 
 }
 
 /**
- * Returns the CPU time in microseconds of a new TCP connection to a pod, for each number of policies that select the pod.
- * Each policy admits another client pod to another port, and only the last one matches, which is the worst case.
+ * Returns the CPU time in microseconds of a new TCP connection to a pod, for each number of policies that select the
+ * pod. Each policy admits another client pod to another port, and only the last one matches, which is the worst case.
  *
  * One thread runs both ends and the kernel's forwarding without blocking, so the elapsed time is CPU time. The thread's
  * own CPU clock would omit the forwarding on kernels that account for interrupts separately. The median of many short,

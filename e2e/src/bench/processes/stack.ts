@@ -33,7 +33,9 @@ export function machineCpuMs(): number {
   return ticks.reduce((sum, count) => sum + Number(count), 0) * TICK_MS;
 }
 
-/** Starts counting the bytes that are sent from a TCP port, including headers. Returns a function that reads the count. */
+/**
+ * Starts counting the bytes that are sent from a TCP port, including headers. Returns a function that reads the count.
+ */
 export function countBytesFrom(port: number): () => number {
   const table = `inet port-${port}`;
   execFileSync("nft", [
@@ -174,7 +176,9 @@ export class Stack {
     for (const program of this.#running.values()) program.child.kill(signal);
   }
 
-  /** Creates the network namespace of a local pod, as a CNI plugin does. Static neighbors keep ARP out of the results. */
+  /**
+   * Creates the network namespace of a local pod, as a CNI plugin does. Static neighbors keep ARP out of the results.
+   */
   addPod(pod: Pick<Pod, "namespace" | "name" | "address">): NetNamespace {
     const namespace = NetNamespace.create(`${this.name}-${pod.name}`);
     const [device, gateway, hostMac, podMac] = [deviceOf(pod), "169.254.1.1", "ee:ee:ee:ee:ee:ee", "02:00:00:00:00:01"];

@@ -64,8 +64,8 @@ export class Testbed {
   }
 
   /**
-   * Starts an API server and loads the workload. `bundle` and `calico` are the directories of the programs. This process
-   * must be root in new network, mount and PID namespaces.
+   * Starts an API server and loads the workload. `bundle` and `calico` are the directories of the programs. This
+   * process must be root in new network, mount and PID namespaces.
    */
   static async start(size: SizeName, bundle: string, calico?: string): Promise<Testbed> {
     prepareLab();

@@ -1,4 +1,6 @@
-/** The synthetic clusters of the `processes` and `scale` benchmarks, as the objects that an API server stores in etcd. */
+/**
+ * The synthetic clusters of the `processes` and `scale` benchmarks, as the objects that an API server stores in etcd.
+ */
 import { createHash } from "node:crypto";
 import { must, seededRandom } from "@bulrush/base";
 import { pod as podObject, podAddress } from "@bulrush/datastore/bench";
@@ -95,7 +97,9 @@ export class Workload {
     for (const block of this.#byBlock.keys()) yield this.#block(block);
   }
 
-  /** Deletes a pod, or recreates it. Returns the writes of the pod, its EndpointSlice and its IPAM block, in that order. */
+  /**
+   * Deletes a pod, or recreates it. Returns the writes of the pod, its EndpointSlice and its IPAM block, in that order.
+   */
   toggle(pod: Pod): readonly Write[] {
     if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
     return [this.#pod(pod), this.#slice(pod), this.#block(blockOf(pod))];

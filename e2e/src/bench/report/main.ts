@@ -1,4 +1,6 @@
-/** `npm run generate:performance`: writes the tables, plots and resource requests that follow from the stored results. */
+/**
+ * `npm run generate:performance`: writes the tables, plots and resource requests that follow from the stored results.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../../harness/paths.ts";

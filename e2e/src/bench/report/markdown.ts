@@ -4,7 +4,9 @@ export function table(header: readonly string[], rows: readonly (readonly string
   return [line(header), `|---|${"--:|".repeat(header.length - 1)}`, ...rows.map(line)].join("\n");
 }
 
-/** Replaces the text between each `<!-- generated: NAME -->` and the next `<!-- end -->`. Throws if a marker is missing. */
+/**
+ * Replaces the text between each `<!-- generated: NAME -->` and the next `<!-- end -->`. Throws if a marker is missing.
+ */
 export function fillBlocks(page: string, blocks: Readonly<Record<string, string>>): string {
   return Object.entries(blocks).reduce((text, [name, content]) => {
     const marker = `<!-- generated: ${name} -->`;

@@ -1,6 +1,6 @@
 /**
- * Measures one cluster size: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID namespaces.
- * Prints benchmark rows as JSON lines.
+ * Measures one cluster size: `main.ts SIZE BUNDLE [--quick]`. Must run as root in new network, mount and PID
+ * namespaces. Prints benchmark rows as JSON lines.
  */
 import { join } from "node:path";
 import { seededRandom } from "@bulrush/base";
@@ -21,7 +21,9 @@ const quick = process.argv.includes("--quick");
 /** The load is the same at every size, so that the results differ only by the size of the cluster. */
 const CLIENTS = 250;
 const EVENTS_PER_SECOND = 100;
-/** At full scale, under 1% of the pods are in the node's sets. Choosing these more often gives enough latency samples. */
+/**
+ * At full scale, under 1% of the pods are in the node's sets. Choosing these more often gives enough latency samples.
+ */
 const EVENTS_PER_SAMPLE = 10;
 /** Keeps the deletion and the recreation of a pod in order. */
 const MAX_WRITES_IN_FLIGHT = CHURN_GROUP;
@@ -67,7 +69,9 @@ async function startLightClients(): Promise<Program> {
   return program;
 }
 
-/** Writes full pod events and waits until the kernel has followed. Calls `everySecond` meanwhile. Returns their rate. */
+/**
+ * Writes full pod events and waits until the kernel has followed. Calls `everySecond` meanwhile. Returns their rate.
+ */
 async function churn(seconds: number, everySecond = (): void => {}): Promise<number> {
   const startMs = performance.now();
   const inFlight: Promise<void>[] = [];

@@ -5,7 +5,9 @@ import { goEnvironment, TOOLS_DIRECTORY } from "./binaries.ts";
 /** Directory of the Go module that pins the version of sigs.k8s.io/network-policy-api. */
 export const POLICY_API_MODULE: string = join(TOOLS_DIRECTORY, "cluster-policy");
 
-/** Downloads sigs.k8s.io/network-policy-api and returns its read-only directory. The default version is the pinned one. */
+/**
+ * Downloads sigs.k8s.io/network-policy-api and returns its read-only directory. The default version is the pinned one.
+ */
 export async function policyApiDirectory(version?: string): Promise<string> {
   // Outside a module, Go does not record another version in go.sum.
   const go = execa({ cwd: version === undefined ? POLICY_API_MODULE : "/", env: goEnvironment(), timeout: 120_000 });

@@ -75,8 +75,8 @@ export class SyncObserver {
   }
 
   /**
-   * Waits until Typha serves exactly `updates`, without the EndpointSlices that no rule needs, and returns a sequence number at or after that state. Rejects with the
-   * first differences after `timeoutMs`.
+   * Waits until Typha serves exactly `updates`, without the EndpointSlices that no rule needs, and returns a sequence
+   * number at or after that state. Rejects with the first differences after `timeoutMs`.
    */
   async waitForState(updates: readonly Update[], timeoutMs: number): Promise<number> {
     const expected = new Map(withoutUnusedSlices(updates).map(({ path, value }) => [path, contentsHash(path, value)]));

@@ -1,4 +1,6 @@
-/** Runs the commands of the install, upgrade, uninstall and migration guides, to verify that they work as documented. */
+/**
+ * Runs the commands of the install, upgrade, uninstall and migration guides, to verify that they work as documented.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -20,7 +20,8 @@ try {
     env: {
       PATH: `${kernel.programs}:${process.env["PATH"] ?? ""}`,
       BULRUSH_SEED: process.env["BULRUSH_SEED"] ?? "1",
-      // Under emulation, stripping the types of the agent's modules takes most of a minute. The cache limits it to once.
+      // Under emulation, stripping the types of the agent's modules takes most of a minute. The cache limits it to
+      // once.
       NODE_COMPILE_CACHE: "/var/cache/node",
     },
     timeoutMs: TIMEOUT_MS,

@@ -106,7 +106,9 @@ function send(socket: Socket, message: Buffer): Promise<unknown> {
   return new Promise((resolve) => socket.send(message, 53, TRUSTED, resolve));
 }
 
-/** Floods the queue with garbage, and with lookups that each return 30 new addresses, while the victim resolves names. */
+/**
+ * Floods the queue with garbage, and with lookups that each return 30 new addresses, while the victim resolves names.
+ */
 async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number): Promise<ScenarioFigures> {
   const random = seededRandom(seed);
   const corrupt = (message: Buffer): Buffer => {

@@ -16,7 +16,10 @@ import { largeCluster } from "./large-cluster.ts";
 const DEMO_MANIFESTS = join(REPOSITORY, "e2e/demo");
 const DEMO_NODES = ["oak", "elm"];
 
-/** Flows that the demo's policies deny on the node elm: lab/intern to shop/api, shop/web to shop/db, and one from outside. */
+/**
+ * Flows that the demo's policies deny on the node elm: lab/intern to shop/api, shop/web to shop/db, and one from
+ * outside.
+ */
 const DENIED_FLOWS: readonly ReportedFlow[] = [
   { source: "10.65.1.66", destination: "10.65.2.10", port: 9000, packets: 7 },
   { source: "10.65.1.10", destination: "10.65.2.11", port: 5432, packets: 12 },

@@ -1,5 +1,6 @@
 /**
- * Service traffic through IPVS must get the verdicts that the same traffic gets when it is sent straight to the backend.
+ * Service traffic through IPVS must get the verdicts that the same traffic gets when it is sent straight to the
+ * backend.
  *
  *     outside ──┐                   ┌── a client and a server pod on cali interfaces
  *     remote ───┴── node (agent) ───┼── a client and a server pod of the ptp plugin
@@ -128,7 +129,9 @@ function defineTests(): void {
     }
   }
 
-  /** Returns probes of a backend's port through its ClusterIP, or for outside clients its load balancer, and node port. */
+  /**
+   * Returns probes of a backend's port through its ClusterIP, or for outside clients its load balancer, and node port.
+   */
   function throughService(from: Peer, backend: Peer, target: number, connects: boolean, protocols?: Protocol[]) {
     const { clusterIp, loadBalancerIp } = serviceFor(backend);
     const { nodePort, port } = portFor(backend, target);

@@ -114,8 +114,9 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
 }
 
 /**
- * Runs `bulrush-agent hand-over`: waits until Felix is ready, then removes the tables and the saved state that a stopped
- * agent left behind. Returns at once on a node that has neither. Routes and devices stay, because Felix adopts them.
+ * Runs `bulrush-agent hand-over`: waits until Felix is ready, then removes the tables and the saved state that a
+ * stopped agent left behind. Returns at once on a node that has neither. Routes and devices stay, because Felix adopts
+ * them.
  *
  * @returns The exit code: 0 if Felix alone enforces policy, 1 if an item could not be removed, 2 for invalid settings.
  */

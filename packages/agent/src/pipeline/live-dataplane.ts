@@ -46,9 +46,9 @@ interface DataplaneInstance {
  *
  * Replay needs a second copy of the desired state in memory; its strings are shared with the graph.
  *
- * Invariants: `#state` holds the messages sent to `#active`. Apart from logs and flows, only the events of `#active` and a fatal
- * error of `#replacement` are forwarded. All other instances are stopped. `#endpointStatuses` holds the endpoint
- * statuses that were forwarded and not yet removed.
+ * Invariants: `#state` holds the messages sent to `#active`. Apart from logs and flows, only the events of `#active`
+ * and a fatal error of `#replacement` are forwarded. All other instances are stopped. `#endpointStatuses` holds the
+ * endpoint statuses that were forwarded and not yet removed.
  */
 export class LiveDataplane implements DataplaneHandle {
   readonly #start: StartDataplane;

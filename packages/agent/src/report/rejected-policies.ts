@@ -33,7 +33,10 @@ export class RejectedPolicies {
     return [...this.#current.graph, ...this.#current.dataplane];
   }
 
-  /** Replaces the list of policies that one stage of the agent has rejected, and logs the changes. Returns whether it changed. */
+  /**
+   * Replaces the list of policies that one stage of the agent has rejected, and logs the changes. Returns whether it
+   * changed.
+   */
   update(stage: Stage, next: readonly Rejection[]): boolean {
     const old = this.#current[stage];
     if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return false;

@@ -37,7 +37,9 @@ export interface Source {
   stop(): Promise<void>;
   /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
   ack(sequence: number): void;
-  /** Reports to Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly. */
+  /**
+   * Reports to Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly.
+   */
   reportProtection?(report: ProtectionReport): void;
   /** Reports the node's rejected policies and flow log setting to Typha. Absent without Typha. */
   reportNode?(report: NodeReport): void;

@@ -18,7 +18,9 @@ export class InternPool<T> {
     this.#copy = copy;
   }
 
-  /** Returns the cached value that equals `value`, caching it first if necessary. Equal values must have equal hashes. */
+  /**
+   * Returns the cached value that equals `value`, caching it first if necessary. Equal values must have equal hashes.
+   */
   intern(hash: number, value: T): T {
     const slot = (hash ^ (hash >>> 15)) & (this.#slots.length - 1);
     const cached = this.#slots[slot];

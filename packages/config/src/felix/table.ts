@@ -422,7 +422,9 @@ const SUPPORTED = {
   ...GRAPH,
 };
 
-/** Each `Nftables*` setting has an `Iptables*` twin, so that a host keeps the values that Felix used in iptables mode. */
+/**
+ * Each `Nftables*` setting has an `Iptables*` twin, so that a host keeps the values that Felix used in iptables mode.
+ */
 const IPTABLES_TWINS: SettingsTable = Object.fromEntries(
   Object.entries<Setting>(SUPPORTED)
     .filter(([name]) => name.startsWith("Nftables"))

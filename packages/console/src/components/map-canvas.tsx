@@ -125,7 +125,9 @@ function toElements({ nodes, edges: all, selected }: Props): ElementDefinition[]
   ];
 }
 
-/** Replaces the elements. If the nodes are the same, they stay in place, so that a new denied flow does not move them. */
+/**
+ * Replaces the elements. If the nodes are the same, they stay in place, so that a new denied flow does not move them.
+ */
 function draw(cy: Core, elements: ElementDefinition[]): void {
   const before = new Map(cy.nodes().map((node) => [node.id(), { ...node.position() }] as const));
   cy.elements().remove();

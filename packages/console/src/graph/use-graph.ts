@@ -66,8 +66,8 @@ export function useGraph(isEnabled: boolean): GraphView {
 }
 
 /**
- * Returns the worker's result for the loaded snapshot, and repeats the query when the input or the snapshot changes. At most
- * one query is outstanding, so typing does not queue work.
+ * Returns the worker's result for the loaded snapshot, and repeats the query when the input or the snapshot changes. At
+ * most one query is outstanding, so typing does not queue work.
  *
  * @param topic The previous result is returned until the next one arrives, unless the topic has changed. By default,
  * each input is its own topic.

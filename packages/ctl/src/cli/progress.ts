@@ -3,7 +3,9 @@ import type { Output } from "./io.ts";
 
 const INTERVAL_MS = 3000;
 
-/** Awaits `work`. While it is slow and `err` is a terminal, prints `describe()` with the elapsed time every few seconds. */
+/**
+ * Awaits `work`. While it is slow and `err` is a terminal, prints `describe()` with the elapsed time every few seconds.
+ */
 export async function withProgress<T>(err: Output, clock: Clock, describe: () => string, work: Promise<T>): Promise<T> {
   if (!err.terminal) return work;
   let elapsedMs = 0;

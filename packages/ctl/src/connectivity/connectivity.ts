@@ -117,7 +117,9 @@ function parseOptions(args: Arguments): ConnectivityOptions {
   };
 }
 
-/** Throws CTL_INPUT if the cluster or one of `namespaces` has no workloads, because an empty list reads as "all denied". */
+/**
+ * Throws CTL_INPUT if the cluster or one of `namespaces` has no workloads, because an empty list reads as "all denied".
+ */
 function requireWorkloads(
   { state }: Explainer,
   hostNetworkPods: readonly PodResource[],

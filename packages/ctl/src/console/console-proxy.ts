@@ -70,7 +70,9 @@ async function handle(
   await pipeline(upstream, response);
 }
 
-/** Accepts plain file names only, so that no other spelling of an API path, such as `/%61pi/`, passes without the key. */
+/**
+ * Accepts plain file names only, so that no other spelling of an API path, such as `/%61pi/`, passes without the key.
+ */
 function isStaticFile(pathname: string): boolean {
   return (
     pathname === "/" || /^\/(?!api\/)(?:[\w-]+\/)*[\w.-]+\.(?:html|js|css|map|svg|png|ico|woff2|txt)$/i.test(pathname)

@@ -47,7 +47,9 @@ export interface FlowChange {
    */
   readonly fromCount: number;
   readonly toCount: number;
-  /** The verdicts, of which exactly one is "allow". A verdict is "absent" if the source or destination does not exist. */
+  /**
+   * The verdicts, of which exactly one is "allow". A verdict is "absent" if the source or destination does not exist.
+   */
   readonly before: FlowVerdict["verdict"] | "absent";
   readonly after: FlowVerdict["verdict"] | "absent";
   readonly sides: readonly SideChange[];

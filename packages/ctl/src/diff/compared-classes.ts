@@ -102,7 +102,9 @@ function pathOf({ chain, hostTiers, addresses, resolved }: Endpoint): PolicyChai
   return { tiers: [...chain.tiers, ...hostTiers], profiles: chain.profiles, attributes };
 }
 
-/** Returns the class of the names whose most specific pattern is `domain`. A wildcard pattern stands for such a name. */
+/**
+ * Returns the class of the names whose most specific pattern is `domain`. A wildcard pattern stands for such a name.
+ */
 export function domainClass(domain: string): EndpointClass {
   const members = [{ id: domain }];
   const ends = [{ domain }, { domain }] as const;

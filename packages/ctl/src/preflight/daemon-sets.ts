@@ -62,7 +62,9 @@ export async function checkKubeProxy(containers: readonly NodeContainer[]): Prom
   return findings.length > 0 ? findings : notChecked("no DaemonSet runs kube-proxy", ON_A_NODE);
 }
 
-/** Returns kube-proxy's mode, or undefined if its configuration file is not in a ConfigMap. The file overrides flags. */
+/**
+ * Returns kube-proxy's mode, or undefined if its configuration file is not in a ConfigMap. The file overrides flags.
+ */
 async function proxyMode(proxy: NodeContainer): Promise<string | undefined> {
   if (!/--config[= ]/.test(proxy.commandLine))
     return /--proxy-mode[= ](\w+)/.exec(proxy.commandLine)?.[1] ?? "iptables";

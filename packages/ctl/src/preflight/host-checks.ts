@@ -39,7 +39,9 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
   };
 }
 
-/** Only root may list the tables of iptables-legacy. To another user, even with CAP_NET_ADMIN, there seem to be none. */
+/**
+ * Only root may list the tables of iptables-legacy. To another user, even with CAP_NET_ADMIN, there seem to be none.
+ */
 function asRoot<T>(inspect: () => T): () => Promise<T> {
   return once(() => {
     if (process.platform !== "linux" || process.geteuid?.() !== 0) throw inputError("this needs root on Linux");

@@ -85,7 +85,9 @@ function usesPodCidr(env: Variables): boolean {
   return /^(1|t|true)$/i.test(env["USE_POD_CIDR"] ?? "");
 }
 
-/** Compares the datastore variables, which have no FELIX_ prefix and decide which policies and routes the agent sees. */
+/**
+ * Compares the datastore variables, which have no FELIX_ prefix and decide which policies and routes the agent sees.
+ */
 function* datastoreFindings({ owner, values }: ContainerEnv, agentEnv: Variables): Iterable<Finding> {
   if (usesEtcd(values) && !usesEtcd(agentEnv))
     yield fail(

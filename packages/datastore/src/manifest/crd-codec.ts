@@ -19,8 +19,8 @@ const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
 
 /**
  * Converts a `crd.projectcalico.org/v1` object to its v3 resource. Restores the user's metadata from the annotation,
- * translates UIDs, and restores a policy's original name and implied types. Resources of other API versions are returned
- * unchanged.
+ * translates UIDs, and restores a policy's original name and implied types. Resources of other API versions are
+ * returned unchanged.
  */
 export function readCrd(resource: Resource): Resource {
   if (resource.apiVersion !== CALICO_CRD_V1) return resource;

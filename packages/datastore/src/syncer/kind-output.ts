@@ -21,8 +21,8 @@ interface KindOutputOptions {
 /**
  * Converts the items of one kind for one syncer, and queues the v1 updates and the kind's sync status in order.
  *
- * The output is blocked while it waits for space in the queue. If other syncers keep the watch going meanwhile, it keeps
- * only the latest update of each key and the latest status.
+ * The output is blocked while it waits for space in the queue. If other syncers keep the watch going meanwhile, it
+ * keeps only the latest update of each key and the latest status.
  *
  * Invariants:
  * - `#backlog` is empty unless the output is blocked, and has only keys that exist or that the syncer has received.

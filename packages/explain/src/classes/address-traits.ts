@@ -7,7 +7,9 @@ import { netsOf } from "./policy-chain.ts";
 export interface Trait {
   /** The CIDR or IP set ID that contains the address, as written in the rules. */
   readonly reference: string;
-  /** Identifies the trait. Traits with one reference differ in the state that has the IP set, or in the member's port. */
+  /**
+   * Identifies the trait. Traits with one reference differ in the state that has the IP set, or in the member's port.
+   */
   readonly id: number;
 }
 

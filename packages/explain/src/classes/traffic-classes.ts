@@ -13,7 +13,9 @@ const SET_FIELDS = {
   source: ["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"],
 } as const;
 
-/** Partitions traffic into classes that given rules cannot distinguish. The states must not change while it is in use. */
+/**
+ * Partitions traffic into classes that given rules cannot distinguish. The states must not change while it is in use.
+ */
 export class TrafficClassifier {
   /** One message for each limit that made `classify` leave out traffic. */
   readonly incomplete: Set<string> = new Set();

@@ -20,8 +20,8 @@ export interface ConnectivityOptions {
   /** Like `from`, for destinations. Also accepts a domain name. */
   readonly to?: string;
   /**
-   * Running pods that use the host network, which Typha does not serve. Policy treats them as their node's address. A pod
-   * without an address is assumed to have an IPv4 address that no rule lists.
+   * Running pods that use the host network, which Typha does not serve. Policy treats them as their node's address. A
+   * pod without an address is assumed to have an IPv4 address that no rule lists.
    */
   readonly hostNetworkPods?: readonly PodResource[];
   /**
@@ -48,7 +48,9 @@ export interface Peer {
   readonly workload?: string;
   /** The number of pods of a workload or namespace peer. */
   readonly pods?: number;
-  /** Set for a workload that uses the host network. Pod policy does not apply to it, and pod selectors do not match it. */
+  /**
+   * Set for a workload that uses the host network. Pod policy does not apply to it, and pod selectors do not match it.
+   */
   readonly isHostNetwork?: true;
   /** The addresses of a network peer: those in `cidr` that are not in `except` and belong to no endpoint. */
   readonly cidr?: string;
@@ -64,7 +66,9 @@ export interface Connection {
   readonly traffic: TrafficSet;
   /** A pair of peers has one connection for each IP version if the versions differ in what is allowed. */
   readonly ipVersions: readonly (4 | 6)[];
-  /** Set if `traffic` is the union over the pods of a namespace peer, and not all pairs of pods are allowed all of it. */
+  /**
+   * Set if `traffic` is the union over the pods of a namespace peer, and not all pairs of pods are allowed all of it.
+   */
   readonly isPartial?: true;
   /** One allowed flow of this connection, to pass to `Explainer.explain`. */
   readonly example: Flow;

@@ -54,8 +54,9 @@ export class Explainer {
   }
 
   /**
-   * Returns the workload that owns a pod, as `namespace/name`. Typha serves no owner references, so the name is the pod's
-   * `generateName` without the suffix of a ReplicaSet or a CronJob's Job. A pod without a `generateName` owns itself.
+   * Returns the workload that owns a pod, as `namespace/name`. Typha serves no owner references, so the name is the
+   * pod's `generateName` without the suffix of a ReplicaSet or a CronJob's Job. A pod without a `generateName` owns
+   * itself.
    */
   ownerOf(id: WorkloadEndpointID): string {
     return this.#directory.ownerOf(id);

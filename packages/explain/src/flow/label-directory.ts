@@ -96,8 +96,8 @@ export class LabelDirectory {
   }
 
   /**
-   * Explains whether an IP set's selector matches the endpoints, network sets or Nodes that have `address`. Returns "" for a
-   * Service's IP set.
+   * Explains whether an IP set's selector matches the endpoints, network sets or Nodes that have `address`. Returns ""
+   * for a Service's IP set.
    */
   describeMember(set: IpSetDescription, address: Address): string {
     if (set.kind === "service") return "";

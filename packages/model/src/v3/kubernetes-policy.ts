@@ -177,7 +177,9 @@ const egressPeer = clusterPeer({
 });
 export type ClusterPolicyPeer = Infer<typeof egressPeer>;
 
-/** Rejects domain names in a rule with another action. Nothing obliges a pod to look a name up, so a name cannot deny. */
+/**
+ * Rejects domain names in a rule with another action. Nothing obliges a pod to look a name up, so a name cannot deny.
+ */
 function domainNamesOnlyIn(allowing: "Accept" | "Allow") {
   return constraint<{ readonly action: string; readonly to: readonly ClusterPolicyPeer[] }>({
     message: `domainNames peers are supported only in ${allowing} rules`,

@@ -22,8 +22,8 @@ import { legacyChain } from "./legacy-chain.ts";
 /** Read-only access to the firewall chains of a network namespace. Calls are synchronous and throw NetlinkError. */
 export interface FirewallReader {
   /**
-   * Lists the nftables chains on the given hooks (default: forward). The kernel cannot filter by hook, so the cost grows with the total
-   * number of chains.
+   * Lists the nftables chains on the given hooks (default: forward). The kernel cannot filter by hook, so the cost
+   * grows with the total number of chains.
    */
   list(hooks?: readonly FirewallHook[]): FirewallChainRef[];
   /**

@@ -192,7 +192,9 @@ export class SnapshotEncoder {
   }
 }
 
-/** Sorts KVs so that similar values are adjacent, which improves compression: by path, but pods by name, not by node. */
+/**
+ * Sorts KVs so that similar values are adjacent, which improves compression: by path, but pods by name, not by node.
+ */
 function sortBySimilarity(kvs: readonly KV[]): KV[] {
   return kvs
     .map((kv) => ({ kv, order: kv.path.slice(Math.max(0, kv.path.indexOf("/workload/"))) }))

@@ -21,7 +21,9 @@ export class AddressIndex {
     this.#cache = cache;
   }
 
-  /** Indexes the cache in the background, and follows its changes from then on. Every call resolves once it is indexed. */
+  /**
+   * Indexes the cache in the background, and follows its changes from then on. Every call resolves once it is indexed.
+   */
   start(): Promise<void> {
     return (this.#indexing ??= this.#index());
   }

@@ -4,7 +4,9 @@ import type { ServerLoad } from "@bulrush/proto/admin";
 
 /** A type counts if at least this share of the nodes open it. Rarer types together fit in the limit's 20% headroom. */
 const MIN_SHARE = 0.05;
-/** How long complete counts must stay lower before the multiplier follows, so that a restart of agents cannot lower it. */
+/**
+ * How long complete counts must stay lower before the multiplier follows, so that a restart of agents cannot lower it.
+ */
 const HOLD_MS = 600_000;
 
 type Load = Pick<ServerLoad, "types" | "nodeTypes" | "syncerTypes">;

@@ -14,7 +14,8 @@ interface Conflicts<Session> {
 }
 
 /**
- * The streaming sessions, by syncer type and node name. An agent in shadow mode does not conflict with an enforcing one.
+ * The streaming sessions, by syncer type and node name. An agent in shadow mode does not conflict with an enforcing
+ * one.
  *
  * Invariant: a session is in exactly one set of `#byName` and in `#byType`, from `add` to `remove`.
  */

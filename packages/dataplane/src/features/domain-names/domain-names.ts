@@ -146,7 +146,8 @@ export class DomainNames implements Reconciler {
    *
    * 1. The pod has resolved the address for this set, even if it has expired: true.
    * 2. The pod has lost a pattern that had the address: true if one of the address's names matches this set.
-   * 3. Otherwise the address may have been forgotten at a restart or eviction: true if a domain name rule marked the flow.
+   * 3. Otherwise the address may have been forgotten at a restart or eviction: true if a domain name rule marked the
+   *    flow.
    */
   isResolved({ mark, original, reply }: Flow, set: string): boolean {
     const pod = this.#podsByAddress.get(original.source);

@@ -10,8 +10,8 @@ export const DNS_QUEUE = 25_353;
 /** Packets per second that one pod address can queue in each direction. Further packets are not inspected. */
 const POD_LIMIT: Statement = { kind: "limit", rate: 2000, unit: "second", burst: 200, over: false };
 /**
- * Drops a resolver's TCP segments over the limit. If a SYN-ACK passed unseen, the bytes of its connection could continue
- * the stream of an earlier one at an offset that the pod chooses, and record data would be parsed as a reply.
+ * Drops a resolver's TCP segments over the limit. If a SYN-ACK passed unseen, the bytes of its connection could
+ * continue the stream of an earlier one at an offset that the pod chooses, and record data would be parsed as a reply.
  */
 const DROP_TCP = { statements: [equals(meta("l4proto"), "tcp"), verdict(DROP)] };
 

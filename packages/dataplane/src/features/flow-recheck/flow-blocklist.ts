@@ -24,11 +24,13 @@ const BLOCK_MS = 60_000;
 /** Maximum number of blocked flows per IP family. */
 const MAX_FLOWS = 10_000;
 /**
- * How much longer a TCP flow stays blocked if idle connections are covered. An idle connection is reset only by its next
- * packet, and Linux sends the first keepalive probe after two hours.
+ * How much longer a TCP flow stays blocked if idle connections are covered. An idle connection is reset only by its
+ * next packet, and Linux sends the first keepalive probe after two hours.
  */
 const IDLE_BLOCK_MS = 3 * 3_600_000;
-/** Maximum number of TCP flows per IP family that stay blocked after {@link BLOCK_MS}. The oldest are released first. */
+/**
+ * Maximum number of TCP flows per IP family that stay blocked after {@link BLOCK_MS}. The oldest are released first.
+ */
 const MAX_IDLE_FLOWS = 2_000;
 /** Set elements per transaction (two or three per flow), chosen to fit in the smallest netlink send buffer. */
 const BATCH_ELEMENTS = 2000;

@@ -26,7 +26,9 @@ export interface FirstPacket {
   readonly icmp?: { readonly type: number; readonly code: number } | undefined;
   /** Returns true for an address of this host. If absent, rules that match on address types have an unknown outcome. */
   readonly isLocal?: (address: string) => boolean;
-  /** Returns true if the destination counts as a member of a set that is learned from DNS. If absent, it always does. */
+  /**
+   * Returns true if the destination counts as a member of a set that is learned from DNS. If absent, it always does.
+   */
   readonly isResolved?: (set: string) => boolean;
 }
 

@@ -93,8 +93,8 @@ export function droppingChains({ chains }: TableReadback): BaseChainName[] {
 /**
  * Returns a transaction that gives each dropping base chain of a filter table its accept rules, in a chain of their
  * own, and removes them from the other base chains. A new jump takes the position of Felix's last rule, so the host's
- * rules keep their precedence. Like Felix's, a jump that belongs at the top of INPUT or OUTPUT returns there if the host
- * inserts a dropping rule ahead of it. Run this transaction ahead of the removal of Felix's rules.
+ * rules keep their precedence. Like Felix's, a jump that belongs at the top of INPUT or OUTPUT returns there if the
+ * host inserts a dropping rule ahead of it. Run this transaction ahead of the removal of Felix's rules.
  */
 export function planAcceptRules(table: TableReadback, desired: AcceptRules): Transaction {
   const ref = { family: table.family, name: table.name };

@@ -152,7 +152,9 @@ export class IptablesTakeover implements Reconciler {
     }
   }
 
-  /** Reads a table, unless a cheaper listing shows that it needs no change. kube-proxy's nat table can be very large. */
+  /**
+   * Reads a table, unless a cheaper listing shows that it needs no change. kube-proxy's nat table can be very large.
+   */
   #read(family: "ip" | "ip6", name: string): TableReadback | undefined {
     const { nft } = this.#host.kernel;
     const isRelevant =
