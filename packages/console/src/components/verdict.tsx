@@ -1,7 +1,7 @@
 import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
-import type { FlowInput } from "../graph/messages.ts";
+import type { FlowInput } from "../graph/flow-input.ts";
 import { type GraphView, useQuery } from "../graph/use-graph.ts";
 
 /** Evaluates a flow against the loaded snapshot and renders the result. */

@@ -4,7 +4,8 @@ import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import { ConnectivityMap } from "./connectivity-map.ts";
 import type { MapQuery, MapView } from "./map-view.ts";
-import type { FlowInput, FlowExplanation, ExplainResult, LoadedSnapshot } from "./messages.ts";
+import type { FlowInput } from "./flow-input.ts";
+import type { FlowExplanation, ExplainResult, LoadedSnapshot } from "./messages.ts";
 import { listPolicies } from "./policy-list.ts";
 
 /** Runs the agents' calculation graph for all hosts on one Typha snapshot, without a dataplane. */

@@ -9,7 +9,7 @@ import {
 } from "@bulrush/explain";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { MapConnection } from "./map-view.ts";
-import type { FlowInput } from "./messages.ts";
+import type { FlowInput } from "./flow-input.ts";
 
 /** Splits a connection by protocol and port range, because a different rule may allow each. */
 export function allowedConnections({ from, to, traffic, isPartial, example }: Connection): MapConnection[] {

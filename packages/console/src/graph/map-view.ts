@@ -1,6 +1,6 @@
 /** The connectivity map as plain data, which the worker posts to the page. */
 import type { DeniedFlowView } from "@bulrush/proto/admin";
-import type { FlowInput } from "./messages.ts";
+import type { FlowInput } from "./flow-input.ts";
 
 export interface MapQuery {
   /** The namespace whose workloads to show, or "" to show namespaces only. */

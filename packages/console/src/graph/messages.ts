@@ -1,19 +1,7 @@
 import type { FlowVerdict } from "@bulrush/explain";
+import type { FlowInput } from "./flow-input.ts";
 import type { MapQuery, MapView } from "./map-view.ts";
 import type { ListedTier } from "./policy-list.ts";
-
-/** A flow as the user entered it in the Explain form. */
-export interface FlowInput {
-  readonly from: string;
-  readonly to: string;
-  readonly protocol: string;
-  /** The destination port, or "" for protocols without ports. */
-  readonly port: string;
-  readonly sourcePort?: string;
-  readonly icmpType?: string;
-  readonly icmpCode?: string;
-  readonly ipVersion?: string;
-}
 
 /** The queries that the worker runs against the loaded snapshot. */
 export interface Queries {

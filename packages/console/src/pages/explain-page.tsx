@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { routeHash } from "../data/use-route.ts";
-import type { FlowInput } from "../graph/messages.ts";
+import type { FlowInput } from "../graph/flow-input.ts";
 import type { GraphView } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Explanation } from "../components/verdict.tsx";
