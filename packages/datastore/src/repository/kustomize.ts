@@ -38,6 +38,11 @@ const COMMANDS = [
 ] as const;
 const TIMEOUT_MS = 120_000;
 const MAX_OUTPUT_BYTES = 128 * 1024 * 1024;
+/**
+ * Kustomize passes the `ref` of a remote base to `git fetch` unchecked. Over the file and SSH transports,
+ * `?ref=--upload-pack=COMMAND` would run a command that the repository under review chooses.
+ */
+const GIT_ENV = { GIT_ALLOW_PROTOCOL: "https:http", GIT_TERMINAL_PROMPT: "0" };
 
 /** Builds an absolute directory. Returns undefined if neither `kustomize` nor `kubectl` is on the PATH of `env`. */
 export async function buildKustomization(
@@ -46,14 +51,14 @@ export async function buildKustomization(
 ): Promise<{ readonly output: string } | { readonly error: string } | undefined> {
   for (const [program, verb] of COMMANDS) {
     try {
-      const options = { env, timeout: TIMEOUT_MS, maxBuffer: MAX_OUTPUT_BYTES };
+      const options = { env: { ...env, ...GIT_ENV }, timeout: TIMEOUT_MS, maxBuffer: MAX_OUTPUT_BYTES };
       return { output: (await promisify(execFile)(program, [verb, directory], options)).stdout };
     } catch (error) {
       if (hasCode(error, "ENOENT")) continue;
       const { stderr = "", killed } = error as { readonly stderr?: string; readonly killed?: boolean };
-      // Lines that start with "#" are deprecation warnings.
+      // Lines that start with "#" are deprecation warnings. Some builds of kubectl add a klog header.
       const reason = stderr
-        .replace(/^#.*$|^error: /gim, "")
+        .replace(/^#.*$|^error: |^[EIW]\d{4} .*?\] (?:"command failed" err=)?/gim, "")
         .replace(/\s+/g, " ")
         .trim();
       const fallback = killed === true ? `no result after ${TIMEOUT_MS / 1000} s` : messageOf(error);
