@@ -146,7 +146,7 @@ labTests(import.meta.filename, () => {
     );
     assert.match(
       ctl("flows"),
-      new RegExp(`denied ingress world/server ${DENIED_CLIENT}:\\d+ -> ${SERVER}:7002 tcp by tier default end of tier`),
+      new RegExp(`denied ingress world/server ${DENIED_CLIENT}:\\d+ -> ${SERVER}:7002 tcp by the end of tier default`),
     );
   });
 

@@ -65,7 +65,7 @@ labTests(import.meta.filename, () => {
     await waitFor("the flow is printed", () =>
       assert.match(
         output,
-        /denied ingress world\/stranger-far \(\S+\) -> world\/server \(10.65.1.10:7002\) tcp on host-a by tier default end of tier/,
+        /denied ingress world\/stranger-far \(\S+\) -> world\/server \(10.65.1.10:7002\) tcp on host-a by the end of tier default/,
       ),
     );
 

@@ -17,7 +17,8 @@ export function formatLocalFlow(flow: FlowRecord): string {
 
 function formatLine(at: string, flow: DeniedFlowView | FlowRecord, traffic: string): string {
   const { verdict, direction, tier, policy, rule, packets } = flow;
-  const decider = [tier && `tier ${tier}`, policy, rule].filter((part) => part !== "");
+  const parts = rule === "end of tier" ? ["the end of tier", tier] : [tier && `tier ${tier}`, policy, rule];
+  const decider = parts.filter((part) => part !== "");
   const count = packets === 1 ? [] : [`(${packets} packets)`];
   return [at, verdict === "deny" ? "denied" : "logged", direction, traffic, "by", ...decider, ...count]
     .map((part) => printable(part))

@@ -99,7 +99,8 @@ function formatRecommendation(sizing: Sizing | undefined): string {
   const flags = Object.entries(sizing.helmValues).map(([path, value]) => `--set ${path}=${value}`);
   if (flags.length === 0) return "\nThese replicas and bounds survive the loss of one Typha.\n";
   const { typhas, lower, upper } = sizing;
-  return `\nRecommended to survive the loss of one Typha: ${typhas} replicas, bounds ${lower} to ${upper}.\nHelm values: ${flags.join(" ")}\n`;
+  const rule = "This survives the loss of one Typha, with at most 200 nodes on each remaining replica.";
+  return `\nRecommended: ${typhas} replicas, bounds ${lower} to ${upper}.\n${rule}\nHelm values: ${flags.join(" ")}\n`;
 }
 
 function parseCount(args: Arguments, name: string, min: number, defaultValue?: number): number {

@@ -130,7 +130,7 @@ function replicaProblems(replica: ReplicaResult<PeerState>): FleetProblem[] {
           error(
             "TyphaUnreachable",
             name,
-            `Typha ${name} does not respond at ${address}: ${replica.error}`,
+            `Typha ${name} does not respond${name === address ? "" : ` at ${address}`}: ${replica.error}`,
             "Check that the replica is running, and that the other replicas can reach its sync port",
           ),
         ];
