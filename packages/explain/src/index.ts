@@ -18,7 +18,7 @@ export { resolveFlow } from "./flow/packet.ts";
 export { AddressTraits } from "./classes/address-traits.ts";
 export { classifyEndpoints, type Endpoint, type EndpointVersions } from "./classes/endpoint-classes.ts";
 export { classifyExternal, type ExternalClass } from "./classes/external-addresses.ts";
-export { allRules, type PolicyChain } from "./classes/policy-chain.ts";
+export { allRules, chainRules, type PolicyChain } from "./classes/policy-chain.ts";
 export { TrafficClassifier } from "./classes/traffic-classes.ts";
 export {
   isAllTraffic,

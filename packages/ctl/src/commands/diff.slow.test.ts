@@ -185,7 +185,7 @@ test("diff reports an incomplete comparison and exits with 2 when --max-flows is
   const all = /\((\d+) flows evaluated/.exec((await runCli(argv)).out)?.[1];
   const { code, out } = await runCli([...argv, "--max-flows", "1"]);
   assert.equal(code, 2);
-  assert.match(out, new RegExp(`^incomplete: 1 of ${all} flows were evaluated: raise --max-flows$`, "m"));
+  assert.match(out, /^incomplete: stopped at the limit of 1 evaluated flows: raise --max-flows$/m);
   const atLimit = await runCli([...argv, "--max-flows", String(all)]);
   assert.deepEqual([atLimit.code, atLimit.out.includes("incomplete")], [1, false]);
 });

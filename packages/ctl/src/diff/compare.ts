@@ -13,7 +13,7 @@ import {
 import { decidedBy } from "../flow/print-verdict.ts";
 import { analyzeImpact } from "./change-impact.ts";
 import { comparedClasses, domainClass, type EndpointClass, type Member } from "./compared-classes.ts";
-import { type CandidateFlow, countFlows, flowsOf } from "./flows.ts";
+import { type CandidateFlow, flowsOf } from "./flows.ts";
 
 /** A change in the verdict or deciding rule on one side of a flow. */
 export interface SideChange {
@@ -68,6 +68,7 @@ export interface Comparison {
   /** Reasons that the comparison is incomplete, such as a limit being reached. Empty if it is complete. */
   readonly incomplete: readonly string[];
   readonly endpointClasses: number;
+  /** The most traffic classes that were evaluated for one pair of endpoint classes. */
   readonly trafficClasses: number;
   /** For each class that `changes` names, the workloads that own its pods, or its address ranges. */
   readonly members: Readonly<Record<string, readonly Member[]>>;
@@ -91,12 +92,20 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
   const domains = new Set(rules.flatMap((rule) => rule.dst_domains ?? []));
   const classes = [...addressed, ...[...domains].map(domainClass)];
   const classifier = new TrafficClassifier(states);
-  const traffic = classifier.classify(rules);
+  // Host policy applies to the traffic of other endpoints too. Without it, only the rules of the two ends matter.
+  const shared = states.some(({ hostEndpoints }) => hostEndpoints.size > 0) ? classifier.classify(rules) : undefined;
+  let trafficClasses = 0;
+  const trafficOf = (source: EndpointClass, target: EndpointClass): readonly Traffic[] => {
+    const traffic = shared ?? classifier.classify([...(source.rules?.egress ?? []), ...(target.rules?.ingress ?? [])]);
+    trafficClasses = Math.max(trafficClasses, traffic.length);
+    return traffic;
+  };
   const pending = new Map<string, PendingChange>();
-  const total = countFlows(classes, traffic.length);
+  let isTruncated = false;
   let evaluatedFlows = 0;
-  for (const candidate of flowsOf(classes, traffic)) {
-    if (evaluatedFlows >= maxFlows) break;
+  for (const candidate of flowsOf(classes, trafficOf)) {
+    isTruncated = evaluatedFlows >= maxFlows;
+    if (isTruncated) break;
     evaluatedFlows++;
     const [a, b] = pair.map((explainer, i) => {
       const [source, destination] = [candidate.source.ends[i], candidate.to.ends[i]];
@@ -116,10 +125,10 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
     evaluatedFlows,
     incomplete: [
       ...classifier.incomplete,
-      ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
+      ...(isTruncated ? [`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`] : []),
     ],
     endpointClasses: classes.length,
-    trafficClasses: traffic.length,
+    trafficClasses,
     members: Object.fromEntries(
       changes.flatMap(({ from, to, source, target }) => [
         [from, source.members],

@@ -1,6 +1,7 @@
 import { must } from "@bulrush/base";
 import {
   type AddressTraits,
+  chainRules,
   classifyEndpoints,
   classifyExternal,
   type Endpoint,
@@ -13,6 +14,7 @@ import {
   type PolicyChain,
 } from "@bulrush/explain";
 import { formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
+import type { DataplaneRule } from "@bulrush/proto";
 import { type ChangeImpact, DIRECTIONS, type Direction } from "./change-impact.ts";
 
 /** One source or destination, before and after a change. An end is undefined where the endpoint does not exist. */
@@ -34,6 +36,8 @@ export interface EndpointClass extends ComparedEnd {
   readonly families: readonly (4 | 6)[];
   /** Set for a domain name, which cannot be a source. */
   readonly isDestinationOnly?: boolean;
+  /** The rules of the endpoints' own policies and profiles, in both states. */
+  readonly rules?: Readonly<Record<Direction, readonly DataplaneRule[]>>;
   /** The directions in which the endpoints' verdicts may differ between the two states. */
   readonly affectedDirections: readonly Direction[];
 }
@@ -72,8 +76,11 @@ function endpointClass(pair: ExplainerPair, members: readonly EndpointVersions[]
     const [explainer, { id, resolved }] = latest(pair, versions);
     return resolved.workload === undefined ? id : explainer.ownerOf(resolved.workload.id);
   });
+  const rulesOf = (direction: Direction): readonly DataplaneRule[] =>
+    pair.flatMap(({ state }, i) => (first[i] ? chainRules(state, first[i].chain, direction) : []));
   return {
     ...comparedEnd(pair, first),
+    rules: { egress: rulesOf("egress"), ingress: rulesOf("ingress") },
     ...(second !== undefined && { other: comparedEnd(pair, second) }),
     count: members.length,
     members: [...new Set(owners)].sort().map((id) => ({ id })),
