@@ -1,7 +1,7 @@
 /** Checks repositories with the real Kustomize, which is part of kubectl, and the real Helm. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
@@ -61,6 +61,34 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     const { code, err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(code, 1);
     assert.match(err, /^error: dev\/kustomization\.yaml: .* failed: .*absent\.yaml/m);
+  });
+
+  test("a repository cannot run a command through a plugin or a remote base", async () => {
+    const directory = tempDirectory();
+    const [script, marker] = [join(directory, "run.sh"), join(directory, "ran")];
+    writeFileSync(script, `#!/bin/sh\ntouch ${marker}\n`, { mode: 0o755 });
+    const annotations = { "config.kubernetes.io/function": `exec: {path: ${script}}` };
+    const plugin = { apiVersion: "example.com/v1", kind: "Plugin", metadata: { name: "p", annotations } };
+    const root = withOverlays({
+      plugin: JSON.stringify({ generators: [JSON.stringify(plugin)] }),
+      remote: JSON.stringify({ resources: [`file://${directory}//base?ref=--upload-pack=${script}`] }),
+    });
+    const { err } = await runCli(["validate", "-f", root], "", env);
+    assert.equal(existsSync(marker), false);
+    assert.match(err, /^error: plugin\/kustomization\.yaml: [^]*^error: remote\/kustomization\.yaml: /m);
+  });
+
+  test("diff compares a changed kustomization, and is incomplete if one that it did not build changes", async () => {
+    const tree = (own: string, prod: string): string => {
+      const root = withOverlays({ prod: `{namespace: ${prod}, resources: [../base]}` });
+      writeFileSync(join(root, "kustomization.yaml"), `{commonAnnotations: {note: ${own}}, resources: [base]}`);
+      return root;
+    };
+    const diff = (root: string) => runCli(["diff", "--against", tree("a", "a"), "--prune", "-f", root], "", env);
+    assert.equal((await diff(tree("b", "a"))).code, 0);
+    const { code, out } = await diff(tree("a", "b"));
+    assert.match(out, /incomplete: a change in \S+prod\/kustomization\.yaml/);
+    assert.equal(code, 2);
   });
 
   test("the Kustomize and Helm commands of the how-to guide print the documented output", () => {

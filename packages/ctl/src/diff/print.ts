@@ -1,4 +1,4 @@
-import { pushAll } from "@bulrush/base";
+import { printable, pushAll } from "@bulrush/base";
 import { trafficText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import type { Comparison, FlowChange, SideChange } from "./compare.ts";
@@ -12,7 +12,7 @@ export function comparisonText(comparison: Comparison, out: Output): string {
   lines.push(formatSummary(comparison));
   if (added.length > 0) lines.push(`added endpoints: ${formatTruncatedList(added)}`);
   if (removed.length > 0) lines.push(`removed endpoints: ${formatTruncatedList(removed)}`);
-  for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${reason}`));
+  for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
   return `${lines.join("\n")}\n`;
 }
 
@@ -54,9 +54,10 @@ function sideText({ side, before, after }: SideChange): string {
   return `${side}: was ${formatDecision(before)}; now ${formatDecision(after)}`;
 }
 
-function formatSummary({ changes, evaluatedFlows, endpointClasses, trafficClasses }: Comparison): string {
+function formatSummary({ changes, incomplete, evaluatedFlows, endpointClasses, trafficClasses }: Comparison): string {
   const opened = changes.filter(({ after }) => after === "allow").length;
-  const totals = changes.length === 0 ? "no flow changes" : `${opened} opened, ${changes.length - opened} closed`;
+  const unchanged = incomplete.length === 0 ? "no flow changes" : "no flow changes found";
+  const totals = changes.length === 0 ? unchanged : `${opened} opened, ${changes.length - opened} closed`;
   return `${totals} (${evaluatedFlows} flows evaluated: ${endpointClasses} endpoint classes, ${trafficClasses} traffic classes)`;
 }
 

@@ -12,6 +12,7 @@ import {
   requireContent,
   requireEndpoints,
 } from "../input/repository.ts";
+import { omissions } from "./omissions.ts";
 import { withRunningPods } from "./running-pods.ts";
 import { applyChange } from "./state-change.ts";
 
@@ -54,20 +55,7 @@ export async function readStates(
         problems,
       };
   if (!before.updates.some(isEndpoint)) requireEndpoints(after);
-  const ignored = [
-    ...newAlternatives(applied, against),
-    ...(args.has("prune") ? newAlternatives(against, applied) : []),
-  ];
-  const incomplete = [...new Set(ignored)].map(
-    (file) => `a change in ${file} was not compared, because another definition was used: pass one directory`,
-  );
-  return { before, after, incomplete };
-}
-
-/** Returns the files with an unused definition that `other` does not have, such as an edit to a second overlay. */
-function newAlternatives({ alternatives }: Repository, other: Repository): readonly string[] {
-  const known = new Set(other.alternatives.map(({ resource }) => JSON.stringify(resource)));
-  return alternatives.flatMap(({ resource, source }) => (known.has(JSON.stringify(resource)) ? [] : source.file));
+  return { before, after, incomplete: omissions(...inputs, args.has("prune")) };
 }
 
 function checkUsage(args: Arguments): void {

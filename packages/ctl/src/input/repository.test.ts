@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { type CliResult, runCli, TESTDATA } from "../testing/run-cli.ts";
@@ -132,8 +132,114 @@ test("diff is incomplete if only a definition that was not chosen changes", asyn
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: a change in prod\/db\.json was not compared/);
+  assert.match(out, /incomplete: NetworkPolicy db is defined again in prod\/db\.json/);
   assert.equal(code, 2);
+});
+
+/** Returns a {@link cluster} of web and db with further files. */
+function repository(files: Readonly<Record<string, string>>): string {
+  const directory = cluster(deployment("web"), deployment("db"));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text);
+  }
+  return directory;
+}
+
+const CHART = { "chart/Chart.yaml": "name: c", "chart/templates/p.yaml": "kind: NetworkPolicy\nspec: {{ .Values.a }}" };
+const OPEN = list(dbPolicy("open"));
+
+for (const [title, before, after, reason] of [
+  ["a chart's template", CHART, { ...CHART, "chart/templates/p.yaml": "kind: NetworkPolicy" }, /change in \S+chart/],
+  ["a chart's values", CHART, { ...CHART, "chart/values.yaml": "a: 1" }, /change in \S+chart/],
+  ["a chart's helpers", CHART, { ...CHART, "chart/templates/_h.tpl": "x" }, /change in \S+chart/],
+  ["a deleted chart", CHART, {}, /change in \S+chart/],
+  [
+    "a policy next to a chart's policies",
+    CHART,
+    { ...CHART, "p.json": list(dbPolicy("none", { podSelector: { matchLabels: { app: "none" } } })) },
+    /policies in \S+chart/,
+  ],
+  [
+    "a Kustomize directory that is not built",
+    {},
+    { "k/kustomization.yaml": "resources: [../../x]" },
+    /change in \S+k /,
+  ],
+  [
+    "a policy that only one of two overlays loses",
+    { "dev/p.json": OPEN, "prod/p.json": OPEN },
+    { "dev/p.json": OPEN },
+    /defined again in prod/,
+  ],
+  [
+    "a policy that another overlay hides",
+    { "dev/p.json": list(deployment("db"), dbPolicy("open")) },
+    { "dev/p.json": list(deployment("db"), dbPolicy("open")), "p.json": list(dbPolicy("wide")) },
+    /Deployment db is defined again/,
+  ],
+] as const) {
+  test(`diff is incomplete if the change is ${title}`, async () => {
+    const base = repository(before);
+    assert.equal((await run(`diff --against ${base} --prune -f ${repository(before)}`)).code, 0);
+    const { code, out } = await run(`diff --against ${base} --prune -f ${repository(after)}`);
+    assert.match(out, reason);
+    assert.equal(code, 2);
+  });
+}
+
+test("diff is incomplete if it adds a policy that only one of the merged deployments has", async () => {
+  const base = repository({ "dev/p.json": list(deployment("db"), dbPolicy("open")) });
+  assert.equal((await run(`diff --against ${base} -f ${base}`)).code, 0);
+  assert.equal((await run(`diff --against ${base} -f -`, OPEN)).code, 2);
+});
+
+test("diff splits traffic only at the ports of the two ends", async () => {
+  const names = Array.from({ length: 30 }, (_, i) => `w${i}`);
+  const policies = names.map((app, i) => ({
+    ...dbPolicy(app),
+    spec: { podSelector: { matchLabels: { app } }, ingress: [{ ports: [{ port: 1000 + 2 * i }] }] },
+  }));
+  const base = cluster(...names.map((name) => deployment(name)));
+  // Each pair has three ranges of TCP ports and four other classes. All policies together have 61 ranges.
+  const { out } = await run(`diff --against ${base} -f - --max-flows ${31 * 30 * 7}`, list(...policies));
+  assert.doesNotMatch(out, /incomplete/);
+  assert.match(out, /-> default\/w29 {2}TCP \d-1057, 1059-65535/);
+});
+
+for (const [apiVersion, kind] of [
+  ["apps/v1", "Pod"],
+  ["v1", "pod"],
+  ["v1", "Pdo"],
+  ["core/v1", "Namespace"],
+  ["apps.k8s.io/v1", "Deployment"],
+  ["apps/v1", "CronJob"],
+]) {
+  test(`validate rejects ${kind} of ${apiVersion}`, async () => {
+    const object = { apiVersion, kind, metadata: { name: "a" }, spec: { containers: [] } };
+    const { code, err } = await run("validate -f -", list(deployment("web"), object));
+    assert.match(err, /Unknown kind/);
+    assert.equal(code, 1);
+  });
+}
+
+test("Rollouts and DeploymentConfigs stand for their pods", async () => {
+  const input = list(
+    { ...deployment("web"), apiVersion: "argoproj.io/v1alpha1", kind: "Rollout" },
+    { ...deployment("db"), apiVersion: "apps.openshift.io/v1", kind: "DeploymentConfig" },
+    { apiVersion: "argoproj.io/v1alpha1", kind: "Rollout", metadata: { name: "b" }, spec: { workloadRef: {} } },
+  );
+  const { out, err } = await run(`explain -f - -f ${DENY_ALL} ${FLOW}`, input);
+  assert.match(out, /^deny/);
+  assert.doesNotMatch(err, /error/);
+});
+
+test("validate reports a dangling link to a manifest", async () => {
+  const directory = repository({});
+  symlinkSync("absent", join(directory, "policy.yaml"));
+  const { code, err } = await run(`validate -f ${directory}`);
+  assert.match(err, /policy\.yaml: Cannot access/);
+  assert.equal(code, 1);
 });
 
 test("validate reports an error in a pod template at its workload", async () => {

@@ -42,6 +42,8 @@ export interface ListFilter {
   includesFile(name: string): boolean;
   /** Applies to files and directories. */
   excludes(name: string): boolean;
+  /** Whether a dangling symlink with an included name is an error. A watched directory has them during updates. */
+  readonly reportsDangling?: boolean;
 }
 
 const MANIFESTS: ListFilter = { includesFile: isManifestName, excludes: () => false };
@@ -94,7 +96,7 @@ export async function listManifestFiles(
         }
       } catch (error) {
         // The entry was removed after readdir, or is a dangling symlink.
-        if (hasCode(error, "ENOENT")) continue;
+        if (hasCode(error, "ENOENT") && !(filter.reportsDangling && filter.includesFile(name))) continue;
         inaccessible.push(child);
         report(child, `Cannot access the path: ${messageOf(error)}`);
       }

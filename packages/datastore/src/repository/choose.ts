@@ -13,7 +13,7 @@ import { asWorkloadProblem } from "./workloads.ts";
  */
 export function chooseDefinitions(
   inputs: readonly (readonly RepositoryResource[])[],
-): Omit<Repository, "skippedPolicies"> {
+): Omit<Repository, "skippedPolicies" | "skipped"> {
   const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
   const groups = Map.groupBy(definitions, ({ entry }) => `${entry.workload?.kind} ${identityOf(entry.resource)}`);
   const resources: RepositoryResource[] = [];
@@ -23,10 +23,10 @@ export function chooseDefinitions(
   for (const group of groups.values()) {
     const chosen = group.reduce((best, next) => (next.input > best.input ? next : best));
     resources.push(chosen.entry);
+    for (const other of group) if (other !== chosen && other.input === chosen.input) alternatives.push(other.entry);
     const different = group.filter(({ entry }) => !sameValue(entry.resource, chosen.entry.resource));
     if (different.length > 0) contested.push(chosen.entry);
     for (const { entry, input } of different) {
-      if (input === chosen.input) alternatives.push(entry);
       const { resource, source, workload } = entry;
       const issues = [...validateResource(resource)];
       const { file, line } = chosen.entry.source;

@@ -9,7 +9,7 @@ import { type Kustomization, KUSTOMIZATION_NAMES, readKustomization } from "./ku
 export interface Build {
   /** Its kustomization file. */
   readonly file: ManifestFile;
-  /** The files in the tree that it includes, directly or indirectly. */
+  /** That file, and the files in the tree that it includes directly or indirectly. */
   readonly inputs: readonly ManifestFile[];
 }
 
@@ -25,12 +25,16 @@ export interface Layout {
   readonly problems: readonly Problem[];
 }
 
+/** Template helpers and packaged subcharts. */
+const CHART_PART = /\.(?:tpl|tgz)$/;
+
 /** Throws DATASTORE_NOT_FOUND or DATASTORE_FAILED if the directory cannot be listed. */
 export async function readLayout(directory: string, maxFiles: number): Promise<Layout> {
   const root = resolve(directory);
   const { files, problems } = await listManifestFiles(root, maxFiles, {
-    includesFile: (name) => isManifestName(name) || KUSTOMIZATION_NAMES.includes(name),
+    includesFile: (name) => isManifestName(name) || KUSTOMIZATION_NAMES.includes(name) || CHART_PART.test(name),
     excludes: (name) => name === "node_modules",
+    reportsDangling: true,
   });
   if (basename(root) === "templates" && existsSync(resolve(root, "../Chart.yaml")))
     return { plain: [], builds: [], charts: [{ path: "..", inputs: files }], unused: [], problems };
@@ -39,7 +43,7 @@ export async function readLayout(directory: string, maxFiles: number): Promise<L
 
   const chartFiles = directoriesWith(["Chart.yaml"], files);
   const byChart = Map.groupBy(files, (file) => enclosing(chartFiles, file.absolute));
-  const rest = byChart.get(undefined) ?? [];
+  const rest = (byChart.get(undefined) ?? []).filter(({ path }) => !CHART_PART.test(path));
   const charts = [...byChart].flatMap(([file, inputs]) => (file ? { path: dirname(file.path), inputs } : []));
 
   const kustomizationFiles = directoriesWith(KUSTOMIZATION_NAMES, rest);
@@ -62,7 +66,8 @@ export async function readLayout(directory: string, maxFiles: number): Promise<L
     )
     .map(([path, file]) => {
       const paths = closureOf(path);
-      return { file, inputs: rest.filter(({ absolute }) => paths.has(absolute)) };
+      const nested = [...paths].flatMap((included) => kustomizationFiles.get(included) ?? []);
+      return { file, inputs: [file, ...nested, ...rest.filter(({ absolute }) => paths.has(absolute))] };
     });
   const used = new Set(builds.flatMap(({ inputs }) => inputs));
   const { plain = [], unused = [] } = Object.groupBy(

@@ -54,17 +54,22 @@ function readRepositoryObject(object: ManifestObject, options: ParseOptions): Pa
   if (lookupKind(apiVersion, kind) !== undefined)
     return (kind.endsWith("NetworkPolicy") ? readPolicy : readObject)(object, options.namespace);
   if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
-  // A group without a dot belongs to Kubernetes, so a near miss there is not another project's kind.
-  const nearest =
-    /^[^./]*(?:\/|$)/.test(apiVersion) && objectAt(value, "spec")["template"]
-      ? nearestName(kind, WORKLOAD_KINDS.keys())
-      : undefined;
-  if (nearest !== undefined) {
+  if (isMistyped(apiVersion, kind, value)) {
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
   }
   options.onSkipped(kind);
   return NOTHING;
+}
+
+/** Returns whether an unknown type in an API group of Kubernetes itself was meant as a kind that is read. */
+function isMistyped(apiVersion: string, kind: string, value: unknown): boolean {
+  if (!/^(?:[^./]*|[^/]*\.k8s\.io)(?:\/|$)/.test(apiVersion)) return false;
+  if ([...READ_KINDS].some((known) => known.toLowerCase() === kind.toLowerCase())) return true;
+  const { template, jobTemplate, containers } = objectAt(value, "spec");
+  return (
+    Boolean(template ?? jobTemplate ?? containers) && nearestName(kind, ["Pod", ...WORKLOAD_KINDS.keys()]) !== undefined
+  );
 }
 
 /** Returns whether an object that is not a complete manifest was meant as one of a kind that is read. */

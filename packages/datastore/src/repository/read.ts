@@ -1,9 +1,11 @@
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pluralize } from "@bulrush/base";
 import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/convert";
 import { sameValue } from "@bulrush/model";
 import pMap from "p-map";
-import { FILE_CONCURRENCY, type ManifestFile } from "../manifest/list-files.ts";
+import { asDatastoreError, FILE_CONCURRENCY, type ManifestFile } from "../manifest/list-files.ts";
 import { isDirectory, readStream } from "../manifest/load.ts";
 import { type ParsedManifest, parseManifest } from "../manifest/parse.ts";
 import {
@@ -17,7 +19,7 @@ import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
 import { readLayout, type Build } from "./layout.ts";
 import { parseRepositoryFile } from "./parse.ts";
-import { listed, type Repository, type RepositoryOptions } from "./repository.ts";
+import { listed, type Repository, type RepositoryOptions, type SkippedInput } from "./repository.ts";
 
 const BUILD_CONCURRENCY = 4;
 const NOTHING: ParsedManifest = { resources: [], problems: [] };
@@ -40,12 +42,14 @@ export async function readRepository(paths: readonly string[], options: Reposito
     problems: [...inputs.flat().flatMap(({ problems }) => problems), ...chosen.problems],
     notes: [...reader.notes(), ...chosen.notes],
     skippedPolicies: [...reader.skippedPolicies].sort(),
+    skipped: reader.skipped,
   };
 }
 
 /** Reads paths, and records what it builds and skips. */
 class RepositoryReader {
   readonly skippedPolicies = new Set<string>();
+  readonly skipped: SkippedInput[] = [];
   readonly #options: RepositoryOptions;
   readonly #maxBytes: number;
   readonly #foreignKinds: string[] = [];
@@ -110,9 +114,12 @@ class RepositoryReader {
     for (const { path, inputs } of charts) {
       const name = join(root, path);
       this.#charts.push(name);
+      this.skipped.push({ path: name, digest: await digestOf(inputs) });
       if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
     }
     const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
+    for (const file of await this.#unusedInputs(unused))
+      this.skipped.push({ path: join(root, file.path), digest: await digestOf([file]) });
     for (const [directory, files] of Map.groupBy(unusedPolicies, (file) => dirname(file)))
       this.#unusedPolicies.push(files.length > 1 ? `${pluralize(files.length, "file")} in ${directory}` : files.join());
     const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
@@ -128,6 +135,7 @@ class RepositoryReader {
     const result = await buildKustomization(dirname(file.absolute), this.#options.env ?? process.env);
     if (result === undefined) {
       this.#unbuilt.push(name);
+      this.skipped.push({ path: name });
       if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
       return NOTHING;
     }
@@ -154,6 +162,15 @@ class RepositoryReader {
     return { resources: resources.map(relocate), problems: problems.map(relocate) };
   }
 
+  /** Returns the unused files that are policies, or that belong to a kustomization that was not built. */
+  async #unusedInputs(unused: readonly ManifestFile[]): Promise<readonly ManifestFile[]> {
+    const policies = new Set((await this.#policyFiles(unused)).map(({ path }) => path));
+    const directories = unused.flatMap(({ path }) =>
+      KUSTOMIZATION_NAMES.includes(basename(path)) ? dirname(path) : [],
+    );
+    return unused.filter(({ path }) => policies.has(path) || directories.some((name) => path.startsWith(`${name}/`)));
+  }
+
   /** Returns the files that define a network policy. They need not be valid YAML. */
   async #policyFiles(files: readonly ManifestFile[]): Promise<readonly { path: string; text: string }[]> {
     const found: { path: string; text: string }[] = [];
@@ -164,6 +181,20 @@ class RepositoryReader {
       });
     return found;
   }
+}
+
+/** Hashes the relative paths and the contents of files. */
+async function digestOf(files: readonly ManifestFile[]): Promise<string> {
+  const hash = createHash("sha256");
+  for (const { path, absolute, bytes } of files) {
+    hash.update(`${path}\0${bytes}\0`);
+    try {
+      if (bytes > 0) for await (const chunk of createReadStream(absolute, { end: bytes - 1 })) hash.update(chunk);
+    } catch (error) {
+      throw asDatastoreError(absolute, error);
+    }
+  }
+  return hash.digest("hex");
 }
 
 function isPolicyKind(kind: string): boolean {

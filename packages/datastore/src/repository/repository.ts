@@ -26,13 +26,22 @@ export interface RepositoryResource extends ManifestResource {
 export interface Repository {
   /** The resources without duplicates. */
   readonly resources: readonly RepositoryResource[];
-  /** The definitions that differ from an earlier one in the same path, and are therefore not used. */
+  /** The definitions that are not used, because the same path has an earlier one. They may equal it. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
   /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */
   readonly notes: readonly string[];
   /** The Helm charts and Kustomize directories that contain policies but were not built. */
   readonly skippedPolicies: readonly string[];
+  /** The inputs that may define policies or workloads but were not evaluated. */
+  readonly skipped: readonly SkippedInput[];
+}
+
+/** A Helm chart, a Kustomize directory that was not built, or a policy or overlay file that no build includes. */
+export interface SkippedInput {
+  readonly path: string;
+  /** A hash of its files. Absent for a Kustomize directory, which can include files from anywhere. */
+  readonly digest?: string;
 }
 
 export interface RepositoryOptions extends LoadOptions {

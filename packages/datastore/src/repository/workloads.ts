@@ -19,11 +19,12 @@ interface WorkloadKind {
 
 const APPS = /^(?:apps|extensions)\//;
 const GENERATED = /^-[a-z0-9]{5}$/;
+const REPLICA = /^-[a-z0-9]{1,10}-[a-z0-9]{5}$/;
 
 /** If workloads have the same name, the stand-in of the kind that is listed first keeps it. */
 export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
   Object.entries<WorkloadKind>({
-    Deployment: { apiVersion: APPS, podSuffix: /^-[a-z0-9]{1,10}-[a-z0-9]{5}$/ },
+    Deployment: { apiVersion: APPS, podSuffix: REPLICA },
     StatefulSet: {
       apiVersion: APPS,
       podSuffix: /^-\d+$/,
@@ -47,6 +48,8 @@ export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
       labels: (name, spec) =>
         spec["manualSelector"] === true ? {} : { "job-name": name, "batch.kubernetes.io/job-name": name },
     },
+    Rollout: { apiVersion: /^argoproj\.io\//, podSuffix: REPLICA },
+    DeploymentConfig: { apiVersion: /^apps\.openshift\.io\//, podSuffix: /^-\d+-[a-z0-9]{5}$/ },
     // KubeVirt runs a virtual machine in a launcher pod that has the template's labels.
     VirtualMachine: {
       apiVersion: /^kubevirt\.io\//,
@@ -62,7 +65,9 @@ export function objectAt(value: unknown, ...path: readonly string[]): JsonObject
   return isObject(found) ? found : {};
 }
 
-export function isWorkload({ apiVersion, kind }: JsonObject): boolean {
+export function isWorkload({ apiVersion, kind, spec }: JsonObject): boolean {
+  // Such a Rollout uses the pod template of a Deployment.
+  if (objectAt(spec)["workloadRef"] !== undefined) return false;
   return WORKLOAD_KINDS.get(String(kind))?.apiVersion.test(String(apiVersion)) === true;
 }
 
@@ -100,7 +105,11 @@ export function readWorkload(
   const workload: Workload = {
     kind,
     name: typeof name === "string" ? name : "",
-    selector: objectAt(spec, "selector", ...(kind === "ReplicationController" ? [] : ["matchLabels"])) as StringMap,
+    selector: objectAt(
+      spec,
+      "selector",
+      ...(["ReplicationController", "DeploymentConfig"].includes(kind) ? [] : ["matchLabels"]),
+    ) as StringMap,
     ...(owner !== undefined && { owner }),
   };
   const template = objectAt(value, ...templatePath(kind));
@@ -170,7 +179,8 @@ export function isPodOf({ kind, name, selector }: Workload, pod: ResourceMetadat
   const owner = controllerOf(pod);
   if (owner !== undefined) {
     const parent = owner
-      .replace(/^ReplicaSet(\/.*)-[^-]+$/, "Deployment$1")
+      .replace(/^ReplicaSet(\/.*)-[^-]+$/, kind === "Rollout" ? "Rollout$1" : "Deployment$1")
+      .replace(/^ReplicationController(\/.*)-\d+$/, "DeploymentConfig$1")
       .replace(/^Job(\/.*)-\d+$/, "CronJob$1")
       .replace(/^VirtualMachineInstance\//, "VirtualMachine/");
     return [owner, parent].includes(`${kind}/${name}`);
