@@ -96,7 +96,8 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
   const shared = states.some(({ hostEndpoints }) => hostEndpoints.size > 0) ? classifier.classify(rules) : undefined;
   let trafficClasses = 0;
   const trafficOf = (source: EndpointClass, target: EndpointClass): readonly Traffic[] => {
-    const traffic = shared ?? classifier.classify([...(source.rules?.egress ?? []), ...(target.rules?.ingress ?? [])]);
+    const own = [...(source.rules?.egress ?? []), ...(target.rules?.ingress ?? [])];
+    const traffic = shared ?? classifier.classify(own, target.addresses);
     trafficClasses = Math.max(trafficClasses, traffic.length);
     return traffic;
   };

@@ -13,7 +13,7 @@ import {
   type Peer,
   type PolicyChain,
 } from "@bulrush/explain";
-import { formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
+import { type Address, formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import { type ChangeImpact, DIRECTIONS, type Direction } from "./change-impact.ts";
 
@@ -38,6 +38,8 @@ export interface EndpointClass extends ComparedEnd {
   readonly isDestinationOnly?: boolean;
   /** The rules of the endpoints' own policies and profiles, in both states. */
   readonly rules?: Readonly<Record<Direction, readonly DataplaneRule[]>>;
+  /** The addresses of the one or two endpoints that are evaluated, in both states. */
+  readonly addresses?: readonly Address[];
   /** The directions in which the endpoints' verdicts may differ between the two states. */
   readonly affectedDirections: readonly Direction[];
 }
@@ -80,6 +82,7 @@ function endpointClass(pair: ExplainerPair, members: readonly EndpointVersions[]
     pair.flatMap(({ state }, i) => (first[i] ? chainRules(state, first[i].chain, direction) : []));
   return {
     ...comparedEnd(pair, first),
+    addresses: [...first, ...(second ?? [])].flatMap((endpoint) => endpoint?.addresses ?? []),
     rules: { egress: rulesOf("egress"), ingress: rulesOf("ingress") },
     ...(second !== undefined && { other: comparedEnd(pair, second) }),
     count: members.length,

@@ -198,9 +198,11 @@ test("diff splits traffic only at the ports of the two ends", async () => {
   const names = Array.from({ length: 30 }, (_, i) => `w${i}`);
   const policies = names.map((app, i) => ({
     ...dbPolicy(app),
-    spec: { podSelector: { matchLabels: { app } }, ingress: [{ ports: [{ port: 1000 + 2 * i }] }] },
+    spec: { podSelector: { matchLabels: { app } }, ingress: [{ ports: [{ port: i < 15 ? 1000 + 2 * i : "http" }] }] },
   }));
-  const base = cluster(...names.map((name) => deployment(name)));
+  const base = cluster(
+    ...names.map((name, i) => deployment(name, {}, [{ name: "http", containerPort: 1000 + 2 * i }])),
+  );
   // Each pair has three ranges of TCP ports and four other classes. All policies together have 61 ranges.
   const { out } = await run(`diff --against ${base} -f - --max-flows ${31 * 30 * 7}`, list(...policies));
   assert.doesNotMatch(out, /incomplete/);

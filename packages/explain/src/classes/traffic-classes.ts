@@ -1,4 +1,5 @@
 import type { DataplaneState } from "@bulrush/calc";
+import { type Address, type Cidr, containsAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule, PortRange, RuleProtocol } from "@bulrush/proto";
 import { protocolNumber } from "../flow/packet.ts";
 import { ALL_VALUES, splitRanges, type Traffic } from "./traffic-set.ts";
@@ -13,6 +14,12 @@ const SET_FIELDS = {
   source: ["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"],
 } as const;
 
+/** A member of an IP set of addresses and ports. */
+interface PortMember {
+  readonly network: Cidr | undefined;
+  readonly port: number;
+}
+
 /**
  * Partitions traffic into classes that given rules cannot distinguish. The states must not change while it is in use.
  */
@@ -20,32 +27,46 @@ export class TrafficClassifier {
   /** One message for each limit that made `classify` leave out traffic. */
   readonly incomplete: Set<string> = new Set();
   readonly #states: readonly DataplaneState[];
-  /** The ports of an IP set's members, by protocol and set ID. */
-  readonly #memberPorts = new Map<string, readonly PortRange[]>();
+  /** The members of IP sets, by protocol and set ID. */
+  readonly #members = new Map<string, readonly PortMember[]>();
 
   constructor(states: readonly DataplaneState[]) {
     this.#states = states;
   }
 
-  /** Splits traffic at the protocols, ICMP types and codes, and ports of `rules`, their named ports and Services. */
-  classify(rules: readonly DataplaneRule[]): readonly Traffic[] {
+  /**
+   * Splits traffic at the protocols, ICMP types and codes, and ports of `rules`, their named ports and Services.
+   *
+   * @param destinations If set, the classes hold only for traffic to these addresses, whose named ports are used.
+   */
+  classify(rules: readonly DataplaneRule[], destinations?: readonly Address[]): readonly Traffic[] {
     return [
-      ...PORT_PROTOCOLS.flatMap((protocol) => this.#portClasses(rules, protocol)),
+      ...PORT_PROTOCOLS.flatMap((protocol) => this.#portClasses(rules, protocol, destinations)),
       ...icmpClasses(rules),
       ...otherClasses(rules),
     ];
   }
 
-  #portClasses(all: readonly DataplaneRule[], protocol: (typeof PORT_PROTOCOLS)[number]): readonly Traffic[] {
+  #portClasses(
+    all: readonly DataplaneRule[],
+    protocol: (typeof PORT_PROTOCOLS)[number],
+    destinations: readonly Address[] | undefined,
+  ): readonly Traffic[] {
     const rules = all.filter(
       (rule) => rule.protocol === undefined || numberOf(rule.protocol) === protocolNumber(protocol),
     );
     const split = (side: keyof typeof SET_FIELDS, limit: number): readonly PortRange[] => {
       const prefix = side === "source" ? "src" : "dst";
       const ids = new Set(rules.flatMap((rule) => SET_FIELDS[side].flatMap((field) => rule[field] ?? [])));
+      const addresses = side === "destination" ? destinations : undefined;
+      const members = [...ids].flatMap((id) =>
+        this.#membersOf(id, protocol).filter(
+          ({ network }) => !addresses || !network || addresses.some((it) => containsAddress(network, it)),
+        ),
+      );
       const ranges = splitRanges(ALL_VALUES.ports, [
         ...rules.flatMap((rule) => [...(rule[`${prefix}_ports`] ?? []), ...(rule[`not_${prefix}_ports`] ?? [])]),
-        ...[...ids].flatMap((id) => this.#portsOfSet(id, protocol)),
+        ...[...new Set(members.map(({ port }) => port))].map(single),
       ]);
       if (ranges.length > limit)
         this.incomplete.add(`${protocol}: ${limit} of ${ranges.length} ${side} port classes were evaluated`);
@@ -57,19 +78,18 @@ export class TrafficClassifier {
     );
   }
 
-  #portsOfSet(id: string, protocol: string): readonly PortRange[] {
+  #membersOf(id: string, protocol: string): readonly PortMember[] {
     const key = `${protocol} ${id}`;
-    const cached = this.#memberPorts.get(key);
+    const cached = this.#members.get(key);
     if (cached !== undefined) return cached;
-    const ports = new Set<number>();
+    const members: PortMember[] = [];
     for (const state of this.#states)
       for (const member of state.ipSets.get(id)?.members ?? []) {
-        const [, name, port] = /,([a-z]+):(\d+)$/.exec(member) ?? [];
-        if (name === protocol) ports.add(Number(port));
+        const [, address = "", name, port] = /^(.*),([a-z]+):(\d+)$/.exec(member) ?? [];
+        if (name === protocol) members.push({ network: parseCidr(address), port: Number(port) });
       }
-    const ranges = [...ports].map(single);
-    this.#memberPorts.set(key, ranges);
-    return ranges;
+    this.#members.set(key, members);
+    return members;
   }
 }
 
