@@ -65,7 +65,7 @@ export function* generateMutations(
   field: string,
   sampleRate: number,
   random: () => number,
-): Generator<Mutation & { readonly original: Resource }> {
+): Generator<Mutation & { readonly original: Resource; readonly path: Path }> {
   const seen = new Set<string>();
   for (const resource of resources) {
     for (const path of fieldPaths(resource)) {
@@ -76,7 +76,7 @@ export function* generateMutations(
       for (const value of FUZZ_VALUES) {
         if (random() >= sampleRate) continue;
         const name = `${resource.kind} ${resource.metadata.name}: ${path.join(".")} = ${JSON.stringify(value).slice(0, 40)}`;
-        yield { original: resource, resource: withValueAt(resource, path, value), name };
+        yield { original: resource, path, resource: withValueAt(resource, path, value), name };
       }
     }
   }

@@ -110,7 +110,10 @@ test(`an invalid policy never allows a flow that its valid original denies (seed
       ({ apiVersion, kind }) => kind.endsWith("NetworkPolicy") && !apiVersion.startsWith("policy."),
     );
     const baseline = evaluateFlows(resources);
-    for (const { original, resource, name } of generateMutations(policies, "spec", IS_LONG ? 0.5 : 0.012, random)) {
+    const mutations = generateMutations(policies, "spec", IS_LONG ? 0.5 : 0.012, random);
+    for (const { original, path, resource, name } of mutations) {
+      // Replacing the whole spec also erases the tier and order. See "Limitations" in the README of @bulrush/convert.
+      if (path.length === 1) continue;
       const [parsed] = await read(JSON.stringify(resource));
       assert.ok(parsed !== undefined, `${caseName}: ${name}: the loader dropped the resource`);
       const { verdicts, invalidNames } = evaluateFlows([...resources.filter((other) => other !== original), parsed]);

@@ -103,3 +103,8 @@ test("keeps the selector of a policy whose rule raises an exception", () => {
   const policy = policyOf({ ...SPEC, ingress: [rule] });
   assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY]]);
 });
+
+test("denies both directions, last in the default tier, when the spec is not an object", () => {
+  const { tier, order, inbound_rules, outbound_rules } = policyOf([SPEC]);
+  assert.deepEqual([tier, order, inbound_rules, outbound_rules], ["default", undefined, [DENY], [DENY]]);
+});
