@@ -169,7 +169,7 @@ export const TYPHA_TABLE = {
   K8sServicePollIntervalSecs: {
     type: seconds(),
     default: 30,
-    doc: "Interval between counts of replicas and nodes, plus up to 10% jitter.",
+    doc: "Interval between counts of replicas and nodes, plus up to 10% jitter. It is shorter just after startup.",
   },
   K8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of Typha's Service." },
   K8sServiceName: { type: text(), default: "calico-typha", doc: "Name of Typha's Service." },

@@ -102,7 +102,19 @@ const cases: readonly [
   ],
   ["an unprotected pod", [serving(agent("a", { protection: UNPROTECTED }))], "UnprotectedPod", false],
   ["an object that two replicas reject", [OK, REJECTED, REJECTED], "ObjectRejected", false],
-  ["a policy that failed closed", [serving(agent("a", { nodeReport: FAILED_CLOSED }))], "PolicyFailedClosed", false],
+  [
+    "a policy that failed closed",
+    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, unprotectedPods: 0 } }))],
+    "PolicyFailedClosed",
+    false,
+  ],
+  [
+    "unprotected pods that no ack names yet",
+    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, rejected: [] } }))],
+    "UnprotectedPod",
+    false,
+  ],
+  ["an agent that has applied nothing yet", [serving(agent("a", { appliedSequence: null }))], "AgentStarting", false],
   ["a stale replica", [OK, replica({ staleMs: 200_000 }, {}, false)], "TyphaStale", false],
   ["a replica that is not ready", [OK, replica({}, {}, false)], "TyphaNotReady", false],
   [

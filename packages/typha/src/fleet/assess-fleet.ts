@@ -1,4 +1,4 @@
-import { compareStrings, printable } from "@bulrush/base";
+import { compareStrings, pluralize, printable } from "@bulrush/base";
 import { isToolClient, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, FleetProblem, FleetView, PeerState, ReplicaReport } from "@bulrush/proto/admin";
 
@@ -247,17 +247,31 @@ function duplicateAgent(node: string, connections: readonly ClientView[]): Fleet
   ];
 }
 
-function agentProblems({ hostname, protection, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
+function agentProblems(agent: ClientView): FleetProblem[] {
+  const { hostname, protection, appliedSequence, unappliedMs = 0 } = agent;
+  // This is an error because an agent that crashes before each first report never starts to lag.
   if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS)
     return [
-      warning(
+      error(
         "AgentStarting",
         hostname,
         `The agent on node ${hostname} has not reported its status yet`,
         "Check again in a few seconds",
       ),
     ];
-  return (protection?.problems ?? []).map(({ kind, subject, message, remedy }) =>
+  const problems = protection?.problems ?? [];
+  const count = unprotectedPods(agent);
+  // The count and the problems arrive in separate messages.
+  if (problems.length === 0 && count > 0)
+    return [
+      error(
+        "UnprotectedPod",
+        hostname,
+        `Node ${hostname} has ${pluralize(count, "unprotected pod")}`,
+        `Run bulrushctl endpoints --node ${hostname}`,
+      ),
+    ];
+  return problems.map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
   );
 }

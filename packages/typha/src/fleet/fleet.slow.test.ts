@@ -31,11 +31,11 @@ const FLOW: ReportedFlow = {
   packets: 1,
 };
 
-async function start(t: TestContext, directory: string, serverName: string, peers: readonly number[] = []) {
+async function start(t: TestContext, directory: string, serverName: string, peers: readonly number[] = [], env = {}) {
   const clock = systemClock({ keepAlive: true });
   const open = () => openDatastore({ type: "file", directory, debounceMs: 1 }, { clock });
   const TYPHA_PEERS = peers.map((port) => `127.0.0.1:${port}`).join();
-  const started = await startTestTypha({ openDatastore: open, serverName }, { ...TLS, TYPHA_PEERS });
+  const started = await startTestTypha({ openDatastore: open, serverName }, { ...TLS, TYPHA_PEERS, ...env });
   t.after(() => started.typha.stop());
   await waitFor("Typha is ready", () => assert.ok(started.health.summary().ready));
   const query = async <T>(path: string) =>
@@ -90,6 +90,16 @@ test("a Typha reports the clients of its peers, and does not blame the agents of
     const { problems, agents } = await own.query<FleetView>("fleet");
     assert.deepEqual([problems[0]?.kind, agents.missing, agents.unknown], ["TyphaUnreachable", 0, 2]);
   });
+});
+
+test("a connection that is shed at the upper limit is in the events, with its reason", async (t) => {
+  const { port, query } = await start(t, tempDirectory(), "own", [], { TYPHA_MAXCONNECTIONSUPPERLIMIT: "3" });
+  const crowd = await Promise.all(["a", "b", "c"].map((node) => connect(port, node)));
+  await dial(port, clientTls("client-cn"), testHello("d"), "127.0.0.2").next("welcome");
+  await Promise.any(crowd.map((client) => client.next("goodbye")));
+  const [event, ...others] = (await query<FleetView>("fleet")).typhas[0]?.report?.events ?? [];
+  assert.deepEqual([event?.kind, event?.reason, others], ["shed", "upper-limit", []]);
+  assert.match(event?.message ?? "", /^Shed [abc] \(felix\): .* limit of 3 connections/);
 });
 
 test("many readers cause one request to a peer that never responds", async (t) => {

@@ -226,3 +226,34 @@ test("Balancer times out listing replicas after 5 s", async () => {
   assert.equal(balancer.view().problem, "timed out after 5 s");
   balancer.stop();
 });
+
+test("a new replica has its limit soon after it is in sync, and then polls at the configured interval", async (t) => {
+  const clock = new ManualClock(1e12);
+  const cluster = { nodes: undefined as number | undefined, lists: 0 };
+  const balancer = new Balancer({
+    settings: SETTINGS,
+    clock,
+    random: () => 0,
+    logger: silentLogger,
+    metrics: { setLimit() {}, shed() {}, setStuck() {}, setReconnected() {} },
+    instance: "own",
+    async listTyphas() {
+      cluster.lists++;
+      return ["a:1", "b:1"].map((id) => ({ id, addresses: [id] }));
+    },
+    countNodes: () => cluster.nodes,
+    fetchLoad: () => Promise.reject(new Error("refused")),
+    streams: () => [],
+    acceptsClients: () => true,
+  });
+  balancer.start();
+  t.after(() => balancer.stop());
+  await clock.advance(1000);
+  cluster.nodes = 10;
+  await clock.advance(2000);
+  assert.equal(balancer.view().limit, SETTINGS.lower);
+  await clock.advance(60_000);
+  cluster.lists = 0;
+  await clock.advance(300_000);
+  assert.equal(cluster.lists, 10);
+});

@@ -66,6 +66,8 @@ export type Reserve = string | undefined;
 
 /** Maximum interval between polls of the other replicas' connection load, before jitter. */
 const LOAD_POLL_INTERVAL_MS = 10_000;
+/** Interval between counts of replicas and nodes while the datastore is not in sync. */
+const MIN_POLL_INTERVAL_MS = 2000;
 /** Timeout for listing replicas and for fetching a replica's load. */
 const REQUEST_TIMEOUT_MS = 5000;
 /** Target time for shedding all excess connections. The drop interval is shortened if necessary to meet it. */
@@ -114,6 +116,8 @@ export class Balancer {
   #isLooping = false;
   /** Monotonic deadline for shedding the excess connections, or undefined if there is no excess. */
   #sheddingUntilMs: number | undefined = undefined;
+  /** Monotonic time of the last poll at which the number of nodes was unknown. */
+  #unsyncedAtMs = -Infinity;
   #isStarted = false;
 
   constructor(options: BalancerOptions) {
@@ -189,7 +193,7 @@ export class Balancer {
   }
 
   async #poll(): Promise<void> {
-    const { logger, countNodes, listTyphas, settings } = this.#options;
+    const { clock, logger, countNodes, listTyphas, settings } = this.#options;
     try {
       const endpoints = await this.#withTimeout(listTyphas);
       this.#peers.setEndpoints(endpoints);
@@ -207,7 +211,12 @@ export class Balancer {
     }
     this.#nodes = countNodes();
     this.#updateLimit();
-    this.#schedule("poll", settings.pollIntervalMs * (1 + 0.1 * this.#options.random()), () => void this.#poll());
+    // A new replica has no node count at first, and is listed only after its readiness probe. The interval therefore
+    // starts short and doubles.
+    if (this.#nodes === undefined) this.#unsyncedAtMs = clock.monotonicMs();
+    const sinceMs = clock.monotonicMs() - this.#unsyncedAtMs;
+    const intervalMs = Math.min(settings.pollIntervalMs, Math.max(MIN_POLL_INTERVAL_MS, sinceMs));
+    this.#schedule("poll", intervalMs * (1 + 0.1 * this.#options.random()), () => void this.#poll());
   }
 
   #updateLimit(): void {

@@ -15,6 +15,8 @@ interface Fixture {
   readonly server: SyncServer;
   readonly client: FakeTransport;
   readonly session: ClientSession;
+  /** The cause of each shed that the server has reported. */
+  readonly shed: readonly string[];
 }
 
 async function settle(): Promise<void> {
@@ -24,7 +26,8 @@ async function settle(): Promise<void> {
 /** Creates a server with one client that is in sync. */
 async function createFixture(): Promise<Fixture> {
   const clock = new ManualClock(1_000_000);
-  const { cache, server } = memoryServer(clock);
+  const shed: string[] = [];
+  const { cache, server } = memoryServer(clock, { onShed: (_, cause) => shed.push(cause) });
   cache.publish({ updates: [settingUpdate("a=1@1")], status: "in-sync", nowMs: clock.nowMs() });
   const client = new FakeTransport("10.0.0.1:4000");
   server.accept(client);
@@ -33,7 +36,7 @@ async function createFixture(): Promise<Fixture> {
   const [session] = server.sessions();
   assert.ok(session !== undefined);
   client.messages.splice(0);
-  return { clock, cache, server, client, session };
+  return { clock, cache, server, client, session, shed };
 }
 
 function publish({ cache, clock }: Fixture, text: string): void {
@@ -84,4 +87,15 @@ test("a drain does not wait for a handover to time out", async () => {
   assert.equal(client.closed, true);
   await drained;
   server.close();
+});
+
+test("a shed client is reported once, with the first cause", async () => {
+  for (const cause of ["imbalance", "draining"]) {
+    const { session, server, clock, shed } = await createFixture();
+    if (cause === "imbalance") session.handOver("100 streams", [], cause);
+    void server.drain();
+    await clock.advance(6100);
+    assert.deepEqual(shed, [cause]);
+    server.close();
+  }
 });

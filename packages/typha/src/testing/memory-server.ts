@@ -2,6 +2,7 @@ import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
 import type { ManualClock } from "@bulrush/testkit";
 import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
+import type { SessionContext } from "../server/client-session.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
 import { SyncServer } from "../server/sync-server.ts";
@@ -15,12 +16,14 @@ export function memoryServer(
     yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve)),
     upstreamAgeMs = () => 0,
     suggestPeers = () => [],
+    onShed = () => {},
   }: {
     readonly epoch?: string;
     readonly metrics?: Metrics;
     readonly yieldToEventLoop?: () => Promise<void>;
     readonly upstreamAgeMs?: () => number;
     readonly suggestPeers?: () => readonly string[];
+    readonly onShed?: SessionContext["onShed"];
   } = {},
 ): { readonly cache: SnapshotCache; readonly server: SyncServer } {
   const cache = new SnapshotCache({
@@ -34,6 +37,7 @@ export function memoryServer(
     settings: DEFAULT_SERVER_SETTINGS,
     streams: [{ cache, upstreamAgeMs }],
     suggestPeers,
+    onShed,
     clock,
     random: () => 0.5,
     defer: setImmediate,
