@@ -18,6 +18,8 @@ const DISCOVERY_TIMEOUT_MS = 15_000;
 export interface Installation {
   readonly transport: KubeTransport;
   readonly namespace: string;
+  /** True if only pod labels point to the namespace, which may then belong to a tenant. */
+  readonly isGuessed?: boolean;
 }
 
 /**
@@ -66,7 +68,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
       throw inputError(
         `Several namespaces have Typha pods: ${[namespace, ...others].join(", ")}. Set --bulrush-namespace.`,
       );
-    if (namespace !== undefined) return { transport, namespace };
+    if (namespace !== undefined) return { transport, namespace, isGuessed: namespace !== "kube-system" };
     if (list !== undefined) tried.push(`No pod in ${where} has the labels ${TYPHA_PODS}`);
   }
   const { server } = await transport.credentials();

@@ -10,6 +10,7 @@ const texts = [
   `eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ4In0.${SECRET}`,
   `Authorization: Bearer ${SECRET}`,
   `https://root:${SECRET}@etcd:2379`,
+  `https://root:p@${SECRET}@etcd:2379`,
   `--etcd-password=${SECRET} --next`,
   `{"msg":"Loaded","apiKey":"two words ${SECRET}"}`,
   `{"msg":"{\\"token\\":\\"${SECRET}\\"}"}`,

@@ -19,7 +19,7 @@ const PATTERNS: readonly RegExp[] = [
   /()LS0tLS1CRUdJTi[\w+/=]+/g,
   /()\beyJ[\w-]+\.[\w-]+\.[\w-]*/g,
   /(\b(?:Bearer|Basic) +)(?!token\b|realm\b)[\w.~+/=-]+/g,
-  /(:\/\/)[^\s/@"]+(?=@)/g,
+  /(:\/\/)[^\s/"]+(?=@)/g,
   new RegExp(String.raw`(${SECRET_WORD}(?:\\?"? ?=|\\?": ?|: ) ?)(?:\\?"[^"\n]*"|'[^'\n]*'|[^\s"',&]+)`, "gi"),
 ];
 

@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
-import type { KubeTransport } from "@bulrush/kube";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
+import type { Installation } from "../cluster/installation.ts";
 import { settingOf } from "../tls/tls-options.ts";
 
 /** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
@@ -14,15 +14,19 @@ const TOKEN_SECS = 600;
  * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
  *
  * @param pod The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that a pod that only
- * has Typha's labels cannot obtain the token of another namespace.
+ * has Typha's labels cannot obtain the token of another namespace. A configured token is never sent to a guessed namespace.
  */
 export async function adminToken(
   args: Arguments,
   io: CommandIo,
   challenge: string,
-  pod?: { readonly transport: KubeTransport; readonly namespace: string },
+  pod?: Installation,
 ): Promise<string> {
   const file = args.get("token-file") ?? settingOf(io.env, "BULRUSH_ADMIN_TOKEN_FILE");
+  if (file !== undefined && pod?.isGuessed === true)
+    throw new Error(
+      `the token was not sent, because only pod labels indicate that Bulrush is in namespace ${pod.namespace}. To confirm it, set --bulrush-namespace`,
+    );
   if (file !== undefined) return (await readFile(file, "utf8")).trim();
   const namespace = pod?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");

@@ -35,7 +35,7 @@ export const clients: Command = {
 async function runClients(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const syncer = syncerOf(args);
-  const connected = await fetchClients(await adminClients(args, io), syncer);
+  const { clients: connected } = await fetchClients(await adminClients(args, io), syncer, args, io);
   const sorted = connected.toSorted((a, b) => compareStrings(keyOf(a), keyOf(b)));
   if (format !== "text") {
     await printItems(io.out, format, sorted);

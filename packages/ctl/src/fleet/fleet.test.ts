@@ -135,6 +135,24 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
 });
 
+test("on a Typha's host, clients, lag and wait do not mistake that replica for the fleet", async (t) => {
+  const other = await runTypha(t, CLUSTER, {}, "other");
+  const own = await runTypha(t, CLUSTER, { TYPHA_PEERS: `${other.addr},127.0.0.1:1` });
+  other.connectAgent("node-b");
+  await runUntil(["clients", "--admin", other.admin], ({ out }) => out.includes("node-b"));
+  const run = (...argv: string[]) =>
+    runCli(argv, "", {
+      DATASTORE_TYPE: "etcdv3",
+      ETCD_ENDPOINTS: "http://127.0.0.1:1",
+      TYPHA_ADMINPORT: new URL(own.admin).port,
+    });
+  const { out, err } = await run("clients");
+  assert.match(out, /node-b/, err);
+  assert.match(err, /no response from 127\.0\.0\.1:1\n/);
+  assert.equal((await run("lag", "--max-lag", "600000")).code, 1);
+  assert.match((await run("wait", "-f", own.directory, "--timeout", "0")).err, /is one of 3 Typhas/);
+});
+
 const invalidCases: readonly [argv: readonly string[], code: number, message: RegExp][] = [
   [["clients", "--admin", "localhost:9097"], 2, /--admin localhost:9097 is not an http\(s\) URL/],
   [["clients", "--admin", "https://x"], 2, /https:\/\/x needs --ca-file/],

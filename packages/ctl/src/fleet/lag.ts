@@ -13,7 +13,7 @@ export const lag: Command = {
   usage: ["lag [--admin URL]... [--syncer TYPE] [--max-lag MS] [-o FORMAT]"],
   description: [
     "Show the recent propagation latency from the datastore to clients (median, 90th and 99th percentile, maximum) for each Typha and syncer type. Then list the lagging clients, worst first, with the number of unapplied sequences and the age of the oldest update not yet written to the client's socket.",
-    "With --max-lag, exit with 1 if any client exceeds the threshold.",
+    "With --max-lag, exit with 1 if any client exceeds the threshold, or if a Typha does not respond.",
   ],
   options: [
     ...ADMIN_OPTIONS,
@@ -36,7 +36,10 @@ async function runLag(args: Arguments, io: CommandIo): Promise<number> {
   const maxLagMs = parseMaxLag(args);
   const syncer = syncerOf(args);
   const admins = await adminClients(args, io);
-  const [connected, caches] = await Promise.all([fetchClients(admins, syncer), fetchCaches(admins)]);
+  const [{ clients: connected, isComplete }, caches] = await Promise.all([
+    fetchClients(admins, syncer, args, io),
+    fetchCaches(admins),
+  ]);
   const propagation = caches
     .filter(({ cache }) => syncer === undefined || cache.syncer === syncer)
     .map(({ typha, cache }) => ({ typha, syncer: cache.syncer, ...cache.propagation }));
@@ -54,7 +57,7 @@ async function runLag(args: Arguments, io: CommandIo): Promise<number> {
     await io.out.write(`\n${behind.length} of ${connected.length} clients are behind\n`);
     if (behind.length > 0) await printRows(io.out, ["NODE", "SYNCER", "TYPHA", "BEHIND BY", "LAG"], behind.map(rowOf));
   }
-  return maxLagMs !== undefined && connected.some(({ lagMs }) => lagMs > maxLagMs) ? 1 : 0;
+  return maxLagMs !== undefined && (!isComplete || connected.some(({ lagMs }) => lagMs > maxLagMs)) ? 1 : 0;
 }
 
 function isBehind({ behind, lagMs }: FleetClient): boolean {

@@ -1,11 +1,18 @@
 import { pushAll, sleep, systemClock } from "@bulrush/base";
 import { plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { ClientsView, CompareResponse, ComparedKV, CompareRequest, NodesView } from "@bulrush/proto/admin";
+import type {
+  ClientsView,
+  CompareResponse,
+  ComparedKV,
+  CompareRequest,
+  FleetView,
+  NodesView,
+} from "@bulrush/proto/admin";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
-import { usageError } from "../errors.ts";
+import { inputError, usageError } from "../errors.ts";
 import {
   affectsEnforcement,
   CONTEXT_NAMESPACE_OPTION,
@@ -87,6 +94,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     .flatMap((text) => text.split(","))
     .filter((name) => name !== "");
   let admins = await adminClients(args, io);
+  if (!args.has("admin") && nodes.length === 0) await refuseHiddenReplicas(admins);
   const clock = systemClock({ keepAlive: true });
   const matchedSequences: MatchedSequences = new Map();
   const startMs = clock.monotonicMs();
@@ -120,6 +128,17 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     // The missing agents may be connected to a replica that has started since.
     admins = await adminClients(args, io).catch(() => admins);
   }
+}
+
+/** Throws CTL_INPUT if only this host's Typha was found and it has other replicas, whose caches it cannot compare. */
+async function refuseHiddenReplicas([admin]: readonly AdminClient[]): Promise<void> {
+  if (admin === undefined || !URL.canParse(admin.url)) return;
+  // The caller retries a Typha that is starting, and the agents of other replicas still count as missing.
+  const fleet = await admin.get<FleetView>("/api/v1/fleet").catch(() => undefined);
+  if (fleet !== undefined && fleet.typhas.length > 1)
+    throw inputError(
+      `${admin.url} is one of ${fleet.typhas.length} Typhas, and wait must query all of them. Run it with a kubeconfig, or set --admin for each replica.`,
+    );
 }
 
 function toCompared({ path, value }: Update): ComparedKV {

@@ -19,18 +19,22 @@ export interface RunningTypha {
   connectAgent(hostname: string, isStalled?: boolean): SyncClient;
 }
 
-/** Starts a Typha that stops when the test ends. `files` maps file names to initial manifests; `env` adds settings. */
+/**
+ * Starts a Typha that stops when the test ends. `files` maps file names to initial manifests; `env` adds settings.
+ * Replicas of one fleet need different values of `epoch`.
+ */
 export async function runTypha(
   t: TestContext,
   files: Readonly<Record<string, string>> = {},
   env: Readonly<Record<string, string>> = {},
+  epoch = "epoch",
 ): Promise<RunningTypha> {
   const directory = tempDirectory();
   const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   const clock = systemClock({ keepAlive: true });
   const open = () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 50 }, { clock });
-  const { typha, port, adminPort } = await startTestTypha({ openDatastore: open, newEpoch: () => "epoch" }, env);
+  const { typha, port, adminPort } = await startTestTypha({ openDatastore: open, newEpoch: () => epoch }, env);
   const stops: (() => Promise<void>)[] = [];
   t.after(async () => {
     for (const stop of stops) await stop();
