@@ -55,7 +55,6 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   await addNodes(cluster, network, 1);
   await install(cluster, network);
   await expectMinimalCapabilities(cluster, network);
-  await expectAuthentication(cluster);
   await followGuide(cluster, "policy");
 
   await addNodes(cluster, network, 1);
@@ -72,6 +71,8 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   paths += await checkPolicies(cluster, "nftables");
   await expectNoAlerts(cluster);
   await expectQuietLogs(cluster);
+  // Typha logs a warning for the client that this check gets rejected, so it must follow the check of the logs.
+  await expectAuthentication(cluster);
 
   await drainTyphaNode(cluster);
   const rebootConnections = await rebootUnderTraffic(cluster, 3);
