@@ -112,7 +112,7 @@ test("many readers cause one request to a peer that never responds", async (t) =
   t.after(() => silent.close());
   const own = await start(t, tempDirectory(), "own", [(silent.address() as AddressInfo).port]);
   const views = await Promise.all(Array.from({ length: 30 }, () => own.query<FleetView>("fleet")));
-  for (const { problems } of views) assert.match(problems[0]?.message ?? "", /does not respond .* timed out/);
+  for (const { problems } of views) assert.match(problems[0]?.message ?? "", /does not respond: timed out/);
   assert.equal(connections, 1);
 });
 
