@@ -67,6 +67,9 @@ export const domainNames: Scenario = {
           );
         progress(`${(round + 1) * perRound} first connections succeeded, and as many to unlisted names failed`);
       }
+      // This check comes late, because the kernel drops queued lookups whenever the blocklist's chains are replaced.
+      await checkRevocation(dns);
+      progress("revocation: passed");
       await checkRemoval(dns);
       return { firstConnections: rounds * perRound, unlistedDenied: rounds * perRound, restarts: rounds - 1 };
     }),
@@ -118,7 +121,6 @@ const CHECKS: Readonly<Record<string, (dns: DnsLab) => Promise<void>>> = {
     await dns.expect(CLIENT, ["198.19.0.2"], true);
     await dns.expect(CLIENT, await dns.resolve(CLIENT, numbered("allowed", 1).name), true);
   },
-  revocation: checkRevocation,
   async "bulrushctl dns and explain"(dns) {
     const row = learned(dns).find(({ address }) => address === "198.19.0.4");
     assert.partialDeepStrictEqual(row, { pod: CLIENT, name: "alias.allowed.test" });
@@ -210,6 +212,8 @@ async function checkRemoval(dns: DnsLab): Promise<void> {
     resource.metadata.name === "client" ? { ...resource, metadata: { ...resource.metadata, name: "next" } } : resource,
   );
   dns.lab.start();
+  // The new pod has no interface, so the agent does not become ready. It reports the pod after its first apply.
+  await waitFor("the agent has started", () => dns.lab.agent.log().some(({ subject }) => subject === "shop/next"));
   await waitFor("the addresses of the deleted pod are removed", () => assert.deepEqual(learned(dns), []));
   await dns.expect("shop/neighbor", await dns.resolve("shop/neighbor", "a.b.allowed.test"), true);
   dns.write([]);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { runCli } from "@bulrush/ctl/testing";
@@ -142,6 +143,9 @@ class Run {
         ${family} daddr ${SERVICE[i]} meta l4proto { tcp, udp } dnat ${family} to th dport map { ${map.join(", ")} }; }; }`;
       for (const host of HOSTS) this.#host(host).run(() => execFileSync("nft", [input]));
     }
+    // By default, an idle UDP flow loses its NAT state after 30 s, which a restart can exceed on a busy machine.
+    for (const host of HOSTS)
+      this.#host(host).run(() => writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "600"));
   }
 
   async step({ change, ends, name, whileAgentsAreDown }: Step): Promise<void> {
