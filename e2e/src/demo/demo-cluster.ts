@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatProblem } from "@bulrush/convert";
-import { assumeCluster, readRepository } from "@bulrush/datastore/manifests";
+import { loadRepository } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
 import { LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
 import { allFlows } from "../harness/lab/matrix.ts";
@@ -33,7 +33,7 @@ interface DemoClusterOptions {
 /**
  * The demo's processes and network. Without a kernel, only the left half exists.
  * ```
- *   manifests ──readRepository──> datastore ─┬─> typha-1 ─┬─> relay ─┬─> agent ──> kernel of a node ──> pods
+ *   manifests ──loadRepository──> datastore ─┬─> typha-1 ─┬─> relay ─┬─> agent ──> kernel of a node ──> pods
  *                                            └─> typha-2 ─┘          └─> agent ──> kernel of a node ──> pods
  * ```
  */
@@ -72,7 +72,7 @@ export class DemoCluster {
   /** Writes the manifests to the datastore and creates their nodes and pods. Returns lines to show to the user. */
   async load(): Promise<{ plan: LabPlan; notes: readonly string[]; problems: readonly string[] }> {
     const { path, workDir } = this.#options;
-    const repository = assumeCluster(await readRepository([path]), { nodes: ASSUMED_NODES });
+    const repository = await loadRepository([path], { nodes: ASSUMED_NODES });
     const resources = repository.resources.map(({ resource }) => resource);
     const draft = join(workDir, "draft.yaml");
     writeFileSync(draft, resources.map((resource) => `---\n${JSON.stringify(resource)}\n`).join(""));

@@ -35,7 +35,7 @@ export const diagnostics: Command = {
   usage: ["diagnostics [FILE] [-n NAMESPACE] [--node NAME]... [--max-nodes N]"],
   description: [
     "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the fleet's status, versions, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
-    "No Secret is read, and keys, tokens and passwords are removed from everything else. The archive does contain addresses and the names of nodes, pods and policies. What cannot be collected is listed in summary.json and does not affect the exit code.",
+    "The command reads no Secrets, and redacts keys, tokens and passwords. The archive does contain addresses and the names of nodes, pods and policies. Collection failures are listed in summary.json and do not affect the exit code.",
   ],
   options: [
     { name: "node", value: "NAME", doc: "Include this node instead of selecting nodes. Can be repeated." },
