@@ -37,7 +37,8 @@ export interface NftConnection {
   flowtables(family: TableFamily, name: string): FlowtableReadback[];
   /**
    * Lists the sets with timeouts of a table. Unlike {@link readTable}, this tolerates concurrent changes, which are
-   * frequent for such sets. Returns an empty list if the table does not exist. Throws a NetlinkError if a dump fails.
+   * frequent for such sets: elements that are added or deleted during the call may or may not be listed. Returns an
+   * empty list if the table does not exist. Throws a NetlinkError if a dump fails.
    */
   timeoutSets(family: TableFamily, name: string): SetReadback[];
   /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */

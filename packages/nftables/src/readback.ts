@@ -60,7 +60,10 @@ export interface SetReadback {
   /** The maximum number of elements. Absent if the set is unbounded. */
   readonly size?: number;
   readonly timeout?: true;
-  /** The elements of a set with timeouts, each with its remaining time. `elements` is then empty. */
+  /**
+   * The elements of a set with timeouts, each with its remaining time. Only `timeoutSets` reads them. `elements` is
+   * empty for such a set.
+   */
   readonly expiring?: readonly ExpiringElement[];
   /** The elements in the canonical text of {@link SetState}. A range that is not a CIDR appears as "first-last". */
   readonly elements: ReadonlySet<string>;

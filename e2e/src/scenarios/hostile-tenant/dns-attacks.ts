@@ -148,7 +148,13 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   // A pod's packets stay in order, so the attacker's last reply has been handled after this lookup.
   await waitFor("the attacker's packets are handled", () => dns.resolve(ATTACKER, numbered("allowed", 0).name));
   const nft = dns.node.run(openNftConnection);
-  const held = readLearnedAddresses(nft, 0).filter(({ pod }) => pod === ATTACKER).length;
+  // The other attackers' replies may still be changing the set, and only an undisturbed read is a snapshot.
+  const held = await waitFor("the learned addresses stop changing", () => {
+    const generation = nft.generation();
+    const learned = readLearnedAddresses(nft, 0);
+    assert.equal(nft.generation(), generation);
+    return learned.filter(({ pod }) => pod === ATTACKER).length;
+  });
   nft.close();
   assert.ok(held > MAX_ADDRESSES / 2 && held <= MAX_ADDRESSES, `the attacker holds ${held} addresses`);
   delaysMs.sort((a, b) => a - b);

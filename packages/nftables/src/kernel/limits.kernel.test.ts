@@ -60,6 +60,28 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
+  for (const timeout of [false, true])
+    test(`a set ${timeout ? "with" : "without"} timeouts is read completely while the kernel resizes it`, () => {
+      const nft = openNftConnection();
+      // The resize runs in the background after a write, and overlaps a few percent of these reads.
+      for (let count = 800; count < 3200; count += 10) {
+        const elements = addresses(count);
+        nft.run(new Transaction().addTable(T).addSet(T, timeout ? { ...SET, timeout } : SET));
+        for (let start = 0; start < count; start += 250) {
+          const added = elements.slice(start, start + 250);
+          const expiring = added.map((element) => ({ element, timeoutMs: 600_000, comment: "a comment" }));
+          const transaction = new Transaction();
+          nft.run(timeout ? transaction.addExpiringElements(T, SET, expiring) : transaction.addElements(T, SET, added));
+        }
+        const listed = timeout
+          ? nft.timeoutSets("ip", "t")[0]?.expiring?.map(({ element }) => element)
+          : nft.readTable("ip", "t")?.sets.get("s")?.elements;
+        nft.run(new Transaction().deleteTable(T));
+        assert.deepEqual([...(listed ?? [])].sort(), elements.sort());
+      }
+      nft.close();
+    });
+
   test("run() reports NFT_REFUSED when thousands of operations fail", () => {
     const nft = openNftConnection();
     const generation = nft.generation();

@@ -44,7 +44,7 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
   const elements = new Map<string, KernelElement[]>();
   const addresses = new Map<string, Set<string>>();
   for (const set of sets) {
-    if (set.table !== table.name) continue;
+    if (set.table !== table.name || (set.flags & SET_FLAG.timeout) !== 0) continue;
     const texts = isPlainIPv4(set) ? listAddresses(socket, family, set) : undefined;
     if (texts === undefined) elements.set(set.name, listElements(socket, family, set));
     else addresses.set(set.name, texts);
@@ -210,8 +210,34 @@ function list<T>(
   );
 }
 
-function listElements(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): KernelElement[] {
-  const chunks = list(
+/** Limit on the dumps of one set. Only a set that keeps gaining elements reaches it. */
+const MAX_ELEMENT_DUMPS = 4;
+
+/**
+ * Lists the elements of a set, each once.
+ *
+ * The kernel resumes a dump by position and does not report that positions have moved. In a hash set, they move without
+ * a new generation when the set is resized in the background, which repeats some elements and skips others, and when
+ * expired elements are collected, which only skips. Such a dump is repeated until it finds nothing new.
+ */
+function listElements(socket: NetlinkSocket, family: number, set: DecodedSet): KernelElement[] {
+  const chunks = dumpElements(socket, family, set);
+  const first = chunks.flat();
+  if ((set.flags & SET_FLAG.interval) !== 0) return first;
+  const found = new Map(first.map((element) => [element.key.join(), element]));
+  let mayBeIncomplete = found.size < first.length || (chunks.length > 1 && (set.flags & SET_FLAG.timeout) !== 0);
+  for (let dumps = 1; mayBeIncomplete && dumps < MAX_ELEMENT_DUMPS; dumps++) {
+    const before = found.size;
+    const next = dumpElements(socket, family, set).flat();
+    for (const element of next) found.set(element.key.join(), element);
+    mayBeIncomplete = found.size > before;
+  }
+  return [...found.values()];
+}
+
+/** Dumps the elements of a set once, and returns those of each message. */
+function dumpElements(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): KernelElement[][] {
+  return list(
     socket,
     "List set elements",
     NFT_MSG.GETSETELEM,
@@ -223,7 +249,6 @@ function listElements(socket: NetlinkSocket, family: number, { name, table }: De
       return chunk;
     },
   );
-  return chunks.length === 1 ? (chunks[0] ?? []) : chunks.flat();
 }
 
 /** Returns whether a set holds single IPv4 addresses. This common case is read without allocating element objects. */
@@ -231,7 +256,10 @@ function isPlainIPv4(set: DecodedSet): boolean {
   return set.flags === 0 && set.keyDatatype === DATATYPE.ipv4_addr && set.keyBytes === 4;
 }
 
-/** Lists the addresses in an IPv4 set. Returns `undefined` if an element has extra attributes, such as a comment. */
+/**
+ * Lists the addresses in an IPv4 set. Returns `undefined` if {@link listElements} is needed, because an element is
+ * repeated or has extra attributes, such as a comment.
+ */
 function listAddresses(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): Set<string> | undefined {
   let texts = new Set<string>();
   let isPlain = true;
@@ -323,10 +351,20 @@ function setReadback(
     return { name: set.name, key: undefined, interval, ...size, elements: new Set() };
   if ((set.flags & SET_FLAG.timeout) !== 0) {
     const shape = keyShape(key);
-    const expiring = (elements.get(set.name) ?? []).flatMap(({ comment = "", timeoutMs = Infinity, ...element }) =>
-      element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs, comment }],
-    );
-    return { name: set.name, key, interval, ...size, timeout: true, expiring, elements: new Set() };
+    const expiring = elements
+      .get(set.name)
+      ?.flatMap(({ comment = "", timeoutMs = Infinity, ...element }) =>
+        element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs, comment }],
+      );
+    return {
+      name: set.name,
+      key,
+      interval,
+      ...size,
+      timeout: true,
+      ...(expiring && { expiring }),
+      elements: new Set(),
+    };
   }
   const texts =
     addresses.get(set.name) ??

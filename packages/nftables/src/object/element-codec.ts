@@ -113,7 +113,7 @@ export function readElements(message: MessageReader, into: KernelElement[]): voi
 
 /**
  * Adds the IPv4 addresses in one dump message to `into` as text. Returns false, possibly after adding some addresses,
- * if an element has attributes other than its key.
+ * if an element has attributes other than its key or is already in `into`.
  */
 export function readIPv4Elements(message: MessageReader, into: Set<string>): boolean {
   const attributes = message.attributes(NFGEN_BYTES);
@@ -124,7 +124,8 @@ export function readIPv4Elements(message: MessageReader, into: Set<string>): boo
       for (let i = 0; i < IPV4_ELEMENT_HEADERS.length; i++)
         if ((attributes.u32At(offset + i * 4) & ~NESTED_BIT) !== ((IPV4_ELEMENT_HEADERS[i] ?? 0) & ~NESTED_BIT))
           return false;
-      into.add(ipv4Text(attributes.u32At(offset + 12)));
+      const before = into.size;
+      if (into.add(ipv4Text(attributes.u32At(offset + 12))).size === before) return false;
     }
   }
   return true;
