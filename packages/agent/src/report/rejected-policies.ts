@@ -1,4 +1,5 @@
 import type { Rejection } from "@bulrush/calc";
+import { objectName } from "@bulrush/model";
 import type { Logger, Metrics } from "@bulrush/service";
 
 /**
@@ -42,21 +43,16 @@ export class RejectedPolicies {
     if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return false;
     this.#current[stage] = next;
     for (const rejection of bounded(without(next, old)))
-      this.#logger.warn("Policy failed closed", { policy: idOf(rejection), reason: rejection.reason });
+      this.#logger.warn("Policy failed closed", { policy: objectName(rejection), reason: rejection.reason });
     for (const rejection of bounded(without(old, next)))
-      this.#logger.info("Policy is no longer rejected", { policy: idOf(rejection) });
+      this.#logger.info("Policy is no longer rejected", { policy: objectName(rejection) });
     return true;
   }
 }
 
-/** Returns `Kind namespace/name`, or `Kind name` for a global policy. */
-export function idOf({ kind, namespace, name }: Rejection): string {
-  return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
-}
-
 function without(list: readonly Rejection[], others: readonly Rejection[]): Rejection[] {
-  const ids = new Set(others.map(idOf));
-  return list.filter((rejection) => !ids.has(idOf(rejection)));
+  const ids = new Set(others.map(objectName));
+  return list.filter((rejection) => !ids.has(objectName(rejection)));
 }
 
 function bounded(list: readonly Rejection[]): Rejection[] {

@@ -1,7 +1,7 @@
 import type { Rejection } from "@bulrush/calc";
 import type { FlowRecord, ProtectionProblem } from "@bulrush/dataplane";
+import { objectName } from "@bulrush/model";
 import { FLOW_REPORT_LIMITS, NODE_REPORT_LIMITS, type NodeReport, type ReportedFlow } from "@bulrush/proto";
-import { idOf } from "./rejected-policies.ts";
 
 /** Builds the node report within the protocol's limits. It lists one policy per namespace ahead of the rest. */
 export function nodeReport(
@@ -14,7 +14,7 @@ export function nodeReport(
   const rejected = [...new Set([...onePerNamespace, ...rejections.slice(0, limits.rejected)])]
     .slice(0, limits.rejected)
     .map((rejection) => ({
-      policy: idOf(rejection).slice(0, limits.policy).toWellFormed(),
+      policy: objectName(rejection).slice(0, limits.policy).toWellFormed(),
       reason: rejection.reason.slice(0, limits.reason).toWellFormed(),
     }));
   const unprotectedPods = new Set(problems.flatMap(({ kind, subject }) => (kind === "UnprotectedPod" ? subject : [])))

@@ -2,7 +2,7 @@ import pMap from "p-map";
 import { messageOf } from "@bulrush/base";
 import { resourceIdOf } from "@bulrush/convert";
 import { applyResource, datastoreCodeOf, type DatastoreWriter, isEquivalent } from "@bulrush/datastore";
-import { BUILT_IN_TIERS, CALICO_V3, formatIssue, type Resource, validateResource } from "@bulrush/model";
+import { BUILT_IN_TIERS, CALICO_V3, formatIssue, objectName, type Resource, validateResource } from "@bulrush/model";
 import { inputError } from "../errors.ts";
 import { typeName } from "../store/resource-types.ts";
 import { WRITE_CONCURRENCY } from "../store/write-order.ts";
@@ -280,8 +280,7 @@ async function verifyCopy(
 }
 
 function displayName(resource: Resource): string {
-  const { kind, namespace, name } = resourceIdOf(resource);
-  return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
+  return objectName(resourceIdOf(resource));
 }
 
 /** Formats an indented list, truncated with a count of the omitted entries. */

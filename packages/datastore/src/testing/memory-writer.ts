@@ -1,5 +1,5 @@
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import { objectName, type Resource } from "@bulrush/model";
 import type { DatastoreWriter, StoredResource } from "../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 
@@ -28,7 +28,7 @@ export function memoryWriter({ type, fails = {}, onFailure }: MemoryWriterOption
   const keyOf = ({ apiVersion, kind, namespace, name }: ResourceId): string =>
     `${apiVersion} ${kind} ${namespace}/${name}`;
   const call = async (verb: string, id: ResourceId): Promise<void> => {
-    const text = `${verb} ${id.kind} ${id.namespace === "" ? "" : `${id.namespace}/`}${id.name}`;
+    const text = `${verb} ${objectName(id)}`;
     calls.push(text);
     const code = pending.get(text);
     pending.delete(text);

@@ -1,5 +1,6 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
+import { objectName } from "@bulrush/model";
 import type { PeerFlows, PeerState } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
@@ -99,8 +100,7 @@ function objectViews(problems: readonly Problem[]): PeerState["objects"] {
   const objects = new Map<string, PeerState["objects"][number]>();
   for (const problem of problems) {
     const { kind, namespace, name = "", source, severity, enforceable } = problem;
-    const subject =
-      kind === undefined ? (source?.file ?? "datastore") : `${kind} ${namespace ? `${namespace}/` : ""}${name}`.trim();
+    const subject = kind === undefined ? (source?.file ?? "datastore") : objectName({ kind, namespace, name }).trim();
     const isRejected = severity === "error" && enforceable !== true;
     const known = objects.get(subject);
     if (known === undefined || (isRejected && !known.isRejected))

@@ -1,4 +1,5 @@
 import { compareStrings } from "@bulrush/base";
+import { objectName } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { actionOf, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
@@ -26,7 +27,7 @@ export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<
       const earlier = first[0];
       if (earlier === undefined || first.includes(undefined)) continue;
       const { kind, metadata } = earlier.entry.resource;
-      const name = `${kind} ${metadata.namespace === undefined ? "" : `${metadata.namespace}/`}${metadata.name}`;
+      const name = objectName({ ...metadata, kind });
       const message = `This policy is never evaluated: ${name} comes earlier in the tier, selects the same endpoints and matches all traffic`;
       yield {
         code: "shadowed-policy",

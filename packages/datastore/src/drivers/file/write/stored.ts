@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { ManifestResource, ResourceId, ResourceType } from "@bulrush/convert";
-import { type JsonObject, lookupKind, type Resource, type ResourceMetadata } from "@bulrush/model";
+import { type JsonObject, lookupKind, objectName, type Resource, type ResourceMetadata } from "@bulrush/model";
 import type { StoredResource } from "../../../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
@@ -51,13 +51,8 @@ export function checkKind(type: ResourceType): void {
 /** @throws DatastoreError DATASTORE_CONFLICT if `revision` differs from the stored revision. */
 export function checkRevision(id: ResourceId, existing: StoredResource, revision: string): void {
   if (existing.revision === revision) return;
-  const message = `${nameOf(id)} has revision ${existing.revision}, not ${revision}: it was modified since it was read`;
+  const message = `${objectName(id)} has revision ${existing.revision}, not ${revision}: it was modified since it was read`;
   throw errorFor(id, "DATASTORE_CONFLICT", message);
-}
-
-/** Formats a resource ID for messages, for example "NetworkPolicy shop/web". */
-export function nameOf({ kind, namespace, name }: ResourceId): string {
-  return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
 }
 
 export function errorFor(id: ResourceId, code: DatastoreErrorCode, message: string): DatastoreError {

@@ -1,13 +1,13 @@
 import { compareStrings } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
 import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import { objectName, type Resource } from "@bulrush/model";
 import type { StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
 import { removeFromManifest, replaceInManifest } from "./edit-manifest.ts";
 import { newFilePath } from "./new-file-path.ts";
 import { concurrentEditError, type PendingFiles } from "./pending-files.ts";
-import { builtInStored, checkKind, checkRevision, errorFor, nameOf, storedOf, prepareForWrite } from "./stored.ts";
+import { builtInStored, checkKind, checkRevision, errorFor, storedOf, prepareForWrite } from "./stored.ts";
 
 const BUILT_IN_KINDS: ReadonlySet<string> = new Set(["Tier", "Profile", "ClusterInformation", "Namespace"]);
 
@@ -63,7 +63,7 @@ export class WriteSession {
     checkKind(id);
     const location = this.#index.find(id);
     if (location !== undefined)
-      throw errorFor(id, "DATASTORE_ALREADY_EXISTS", `${nameOf(id)} already exists in "${location.path}"`);
+      throw errorFor(id, "DATASTORE_ALREADY_EXISTS", `${objectName(id)} already exists in "${location.path}"`);
     if (this.#index.fileCount >= this.#maxFiles)
       throw errorFor(id, "DATASTORE_INVALID", `The directory is at its limit of ${this.#maxFiles} files`);
     for (let attempt = 1; ; attempt++) {
@@ -76,7 +76,7 @@ export class WriteSession {
   async update(resource: Resource, revision: string): Promise<string> {
     const id = resourceIdOf(resource);
     const existing = this.get(id);
-    if (existing === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} does not exist`);
+    if (existing === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", `${objectName(id)} does not exist`);
     checkRevision(id, existing, revision);
     if (existing.source === undefined) return this.create(resource);
     const { file } = existing.source;
@@ -89,7 +89,7 @@ export class WriteSession {
     const location = this.#index.find(id);
     if (location === undefined) {
       const isBuiltIn = this.get(id) !== undefined;
-      throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} ${isBuiltIn ? "is built in" : "does not exist"}`);
+      throw errorFor(id, "DATASTORE_NOT_FOUND", `${objectName(id)} ${isBuiltIn ? "is built in" : "does not exist"}`);
     }
     if (revision !== undefined) {
       const existing = this.get(id);

@@ -15,6 +15,7 @@ import {
   type KubernetesNodeResource,
   lookupKind,
   type NodeResource,
+  objectName,
   type Resource,
 } from "@bulrush/model";
 import type { DatastoreContext } from "../../../api/context.ts";
@@ -233,7 +234,7 @@ export class KubernetesWriter implements DatastoreWriter {
   #toStoredOrThrow(id: ResourceId, object: unknown): StoredResource {
     const stored = this.#toStored(id, object);
     if (stored !== undefined) return stored;
-    throw new DatastoreError(`${nameOf(id)}: the API server response is not a valid object`, {
+    throw new DatastoreError(`${objectName(id)}: the API server response is not a valid object`, {
       code: "DATASTORE_MALFORMED",
     });
   }
@@ -275,20 +276,16 @@ function referenceTo({ apiVersion, plural, namespaced }: WriteTarget, id: Resour
   return { apiVersion, plural, namespace: namespaced ? id.namespace : "", name };
 }
 
-function nameOf({ kind, namespace, name }: ResourceId): string {
-  return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
-}
-
 function notFoundError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} does not exist`, { code: "DATASTORE_NOT_FOUND" });
+  return new DatastoreError(`${objectName(id)} does not exist`, { code: "DATASTORE_NOT_FOUND" });
 }
 
 function uidMismatchError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} has a different UID; it may have been deleted and recreated`, {
+  return new DatastoreError(`${objectName(id)} has a different UID; it may have been deleted and recreated`, {
     code: "DATASTORE_CONFLICT",
   });
 }
 
 function alreadyExistsError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} already exists`, { code: "DATASTORE_ALREADY_EXISTS" });
+  return new DatastoreError(`${objectName(id)} already exists`, { code: "DATASTORE_ALREADY_EXISTS" });
 }
