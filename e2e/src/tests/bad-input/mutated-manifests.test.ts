@@ -6,7 +6,7 @@ import { seededRandom } from "@bulrush/base";
 import { type CommandIo, main } from "@bulrush/ctl";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
-import { type Resource, type Update, validateResource } from "@bulrush/model";
+import { isObject, type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
@@ -112,8 +112,8 @@ test(`an invalid policy never allows a flow that its valid original denies (seed
     const baseline = evaluateFlows(resources);
     const mutations = generateMutations(policies, "spec", IS_LONG ? 0.5 : 0.012, random);
     for (const { original, path, resource, name } of mutations) {
-      // Replacing the whole spec also erases the tier and order. See "Limitations" in the README of @bulrush/convert.
-      if (path.length === 1) continue;
+      // A spec that is replaced by another object is a different policy, which selects the default tier.
+      if (path.length === 1 && isObject(resource.spec ?? {})) continue;
       const [parsed] = await read(JSON.stringify(resource));
       assert.ok(parsed !== undefined, `${caseName}: ${name}: the loader dropped the resource`);
       const { verdicts, invalidNames } = evaluateFlows([...resources.filter((other) => other !== original), parsed]);

@@ -216,9 +216,8 @@ export function unparsableFallback({ kind, name }: ItemKey): Resource | undefine
   if (kind === "FelixConfiguration" && isUnscoped(name)) return { ...resource, spec: "unparsable" };
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return undefined;
-  if (kind === "KubernetesClusterNetworkPolicy")
-    return convertClusterNetworkPolicy({ ...resource, spec: failClosedPolicy(syntax, undefined, () => [["tier"]]) });
   const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };
+  if (kind === "KubernetesClusterNetworkPolicy") return convertClusterNetworkPolicy(policy);
   if (kind.endsWith("AdminNetworkPolicy")) return convertAdminNetworkPolicy(policy);
   return kind === "KubernetesNetworkPolicy" ? convertKubernetesPolicy(policy) : policy;
 }

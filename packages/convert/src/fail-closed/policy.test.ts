@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyDefaults, CALICO_V3, type Policy, type Resource, type Update } from "@bulrush/model";
+import {
+  applyDefaults,
+  CALICO_V3,
+  type Policy,
+  type Resource,
+  UNKNOWN_ORDER,
+  UNKNOWN_TIER,
+  type Update,
+} from "@bulrush/model";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
 
@@ -104,7 +112,7 @@ test("keeps the selector of a policy whose rule raises an exception", () => {
   assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY]]);
 });
 
-test("denies both directions, last in the default tier, when the spec is not an object", () => {
+test("denies both directions, before every tier, when the spec is not an object", () => {
   const { tier, order, inbound_rules, outbound_rules } = policyOf([SPEC]);
-  assert.deepEqual([tier, order, inbound_rules, outbound_rules], ["default", undefined, [DENY], [DENY]]);
+  assert.deepEqual([tier, order, inbound_rules, outbound_rules], [UNKNOWN_TIER, UNKNOWN_ORDER, [DENY], [DENY]]);
 });

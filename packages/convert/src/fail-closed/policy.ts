@@ -19,8 +19,9 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
  * | The types (*) | The policy applies to both directions. |
  * | A hook flag (*) | The flag is removed, and the policy also applies to forwarded traffic. |
  * | The tier, or its spelling (*) | The policy is first in the first tier, and ends with a deny rule that replaces the end-of-tier deny. |
- * | An unknown field, or the whole policy (*) | Both directions end with a deny rule. |
+ * | An unknown field (*) | Both directions end with a deny rule. |
  * | An unknown field, with no order or the default tier | Also first in its tier, in case `order` or `tier` is misspelled. |
+ * | The whole policy (*) | The policy is first in the first tier, and denies both directions. |
  * | A hint | The hint is removed. |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
@@ -44,10 +45,11 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
   faults.delete("hint");
 
   const usesDefaultTier = firstTier !== undefined && (fields["tier"] ?? "default") === "default";
-  if (usesDefaultTier && invalid.some(([field]) => nearestName(String(field), ["tier"]))) faults.add("tier");
+  const mayHideTier = !isObject(input) || invalid.some(([field]) => nearestName(String(field), ["tier"]));
+  if (usesDefaultTier && mayHideTier) faults.add("tier");
   if (faults.has("tier")) policy["tier"] = firstTier;
   const usesDefaultPosition = (order && fields[order] === undefined) || usesDefaultTier;
-  const positionUnknown = isObject(input) && faults.has("unknown") && usesDefaultPosition;
+  const positionUnknown = faults.has("unknown") && usesDefaultPosition;
   if (order && (faults.has("order") || faults.has("tier") || positionUnknown)) policy[order] = UNKNOWN_ORDER;
   if (types && (faults.has("types") || faults.has("unknown"))) policy[types.field] = types.values;
   if (flags && faults.has("flag")) policy[flags[0]] = true;
