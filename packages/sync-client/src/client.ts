@@ -368,8 +368,14 @@ class Client implements SyncClient {
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
     this.#reports.disconnect();
-    this.#acks.connect((ack) => link.send(ack));
+    // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
+    this.#acks.connect((ack) => {
+      this.#reports.sendNodeReport();
+      link.send(ack);
+    });
     if (welcome.acceptsReports === true) this.#reports.connect(link);
+    // After a resume, the session repeats the last ack immediately.
+    this.#reports.sendNodeReport();
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
       this.#log?.info("Moved to another sync server", {

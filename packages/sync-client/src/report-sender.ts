@@ -15,7 +15,7 @@ export interface ReportLink {
 
 /**
  * Sends the latest node report and the aggregated flows, each at most once per second. It waits while the socket is
- * busy, so reports cannot pile up ahead of an ack.
+ * busy, so reports cannot pile up ahead of an ack. {@link ReportSender.sendNodeReport} bypasses both limits.
  *
  * Invariant: `#flows` and `#pool` have the same keys. The timer runs from each flush until an interval without work.
  */
@@ -51,6 +51,13 @@ export class ReportSender {
     this.#flush();
   }
 
+  /** Sends the node report now if the server does not have it. */
+  sendNodeReport(): void {
+    if (this.#link === undefined || this.#node === undefined || this.#node === this.#sentNode) return;
+    this.#sentNode = this.#node;
+    this.#link.send(this.#node);
+  }
+
   reportFlows(flows: readonly ReportedFlow[], lost: number): void {
     this.#lost += lost;
     for (const flow of flows) {
@@ -77,7 +84,7 @@ export class ReportSender {
       this.#flush();
     });
     if (link.isWriting) return;
-    if (this.#node !== undefined && this.#node !== this.#sentNode) link.send((this.#sentNode = this.#node));
+    this.sendNodeReport();
     if (hasFlows) link.send(this.#takeFlows());
   }
 

@@ -59,7 +59,13 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas
     return typhasInCluster(args, io).catch(async (error: unknown) => {
       if (!(await isListening(port))) throw error;
       await io.err.write(`warning: Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}\n`);
-      return typhasAt([localUrl], args, io);
+      // Any local user can listen on this port, and the token is meant for the cluster.
+      const getToken = () =>
+        Promise.reject(new Error(`the server requires a token. To send one, set --admin ${localUrl}`));
+      return {
+        admins: [adminClient({ url: localUrl, baseUrl: localUrl, options: { agent: false }, getToken })],
+        pods: [],
+      };
     });
   if (await isListening(port)) return typhasAt([localUrl], args, io);
   if (config.inCluster !== undefined) return typhasInCluster(args, io);

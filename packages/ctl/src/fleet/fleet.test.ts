@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
-import { waitFor } from "@bulrush/testkit";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { policyManifest, runTypha } from "../testing/running-typha.ts";
 import { type CliResult, runCli } from "../testing/run-cli.ts";
 
@@ -133,6 +138,46 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   assert.match(err, /Node node-a: UnprotectedPod: Pod shop\/db is open\\u001b\. Fix it\.\n.* 2 more/);
   agent.reportProtection({ workloads: 3, problems: [], omitted: 0 });
   assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
+});
+
+test("wait fails if a node has failed one of its policies closed, and ignores other policies", async (t) => {
+  const typha = await runTypha(t, { "a.json": policyManifest("first", 1) });
+  const agent = typha.connectAgent("node-a");
+  const report = (policy: string, omitted = 0): void => {
+    const rejected = [{ policy, reason: "Too many rules" }];
+    agent.reportNode({ type: "node-report", flowLogs: false, unprotectedPods: 0, rejected, omitted });
+  };
+  const argv = ["wait", "-f", typha.directory, "--admin", typha.admin];
+  report("NetworkPolicy guest/first");
+  assert.partialDeepStrictEqual(await runCli(argv), { code: 0, err: "" });
+
+  // This report follows the first within the rate limit's interval, and must still arrive before the ack.
+  report("GlobalNetworkPolicy second");
+  typha.write("b.json", policyManifest("second", 2));
+  const { code, err } = await runUntil([...argv, "--timeout", "0"], ({ err }) => !/does not have|Not yet/.test(err));
+  assert.equal(code, 1);
+  assert.match(err, /GlobalNetworkPolicy second has failed closed on node-a: Too many rules\n$/);
+
+  report("NetworkPolicy guest/first", 3);
+  assert.match((await runCli(argv)).err, /warning: Too many policies have failed closed on node-a/);
+});
+
+test("a token is not sent to the local port that replaces an unreachable cluster", async (t) => {
+  const received: (string | undefined)[] = [];
+  const server = createServer((request, response) => {
+    received.push(request.headers.authorization);
+    response.writeHead(401, { "www-authenticate": 'Bearer realm="kube-system"' }).end();
+  }).listen(0, "localhost");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const [token, kubeconfig] = [join(tempDirectory(), "token"), join(tempDirectory(), "kubeconfig")];
+  writeFileSync(token, "secret");
+  writeFileSync(kubeconfig, "{}");
+  const env = { KUBECONFIG: kubeconfig, TYPHA_ADMINPORT: String((server.address() as AddressInfo).port) };
+  const { code, err } = await runCli(["clients", "--token-file", token], "", env);
+  assert.notEqual(code, 0);
+  assert.match(err, /instead of the cluster.*To send one, set --admin/s);
+  assert.deepEqual(new Set(received), new Set([undefined]));
 });
 
 test("on a Typha's host, clients, lag and wait do not mistake that replica for the fleet", async (t) => {

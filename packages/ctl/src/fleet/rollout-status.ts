@@ -21,18 +21,31 @@ export interface TyphaState extends NodesView {
 export interface RolloutStatus {
   /** One printable line for each reason that the rollout is not complete. */
   readonly blockers: readonly string[];
+  /** Printable lines about what could not be checked. They do not block the rollout. */
+  readonly warnings: readonly string[];
   /** Success message, such as "2 nodes; 14 pods protected". Valid only if `blockers` is empty. */
   readonly summary: string;
 }
 
-/** Combines the rollout state of all Typhas. A non-empty `nodeFilter` restricts the result to those nodes. */
-export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonly string[]): RolloutStatus {
+/**
+ * Combines the rollout state of all Typhas.
+ *
+ * @param nodeFilter If not empty, restricts the result to these nodes.
+ * @param policies The manifests' policies, as formatted by `objectName`. Other policies that have failed closed do not
+ * block the rollout, because one tenant could then block every pipeline.
+ */
+export function rolloutStatus(
+  typhas: readonly TyphaState[],
+  nodeFilter: readonly string[],
+  policies: ReadonlySet<string>,
+): RolloutStatus {
   const isIncluded = ({ hostname, info }: ClientView): boolean =>
     info !== SHADOW_AGENT_INFO && (nodeFilter.length === 0 || nodeFilter.includes(hostname));
   const agents = typhas.flatMap((typha) => typha.agents.filter(isIncluded));
   const podsByNode = new Map(agents.map(({ hostname, protection }) => [hostname, protection?.workloads ?? 0]));
   const blockers = [
     ...problemLines(agents),
+    ...rejectionLines(agents, policies),
     ...typhas.flatMap((typha) => lagLines({ ...typha, agents: typha.agents.filter(isIncluded) })),
   ];
   const expected = new Set(nodeFilter.length > 0 ? nodeFilter : typhas.flatMap(({ nodes }) => nodes ?? []));
@@ -53,7 +66,12 @@ export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonl
   else if (agents.length === 0 && shadowed.length === 0)
     blockers.push(shadows.size > 0 ? "Only agents in shadow mode are connected" : "No agent is connected");
   const pods = [...podsByNode.values()].reduce((sum, count) => sum + count, 0);
-  return { blockers, summary: `${pluralize(podsByNode.size, "node")}; ${pluralize(pods, "pod")} protected` };
+  const unlisted = agents.flatMap(({ hostname, nodeReport }) => (nodeReport?.omitted ? hostname : []));
+  const warnings =
+    policies.size === 0 || unlisted.length === 0
+      ? []
+      : [`Too many policies have failed closed on ${formatNames(unlisted)} to check them all. See the agent's log.`];
+  return { blockers, warnings, summary: `${pluralize(podsByNode.size, "node")}; ${pluralize(pods, "pod")} protected` };
 }
 
 function lagLines({ url, differing, nodes, sequence, agents }: TyphaState): string[] {
@@ -74,6 +92,16 @@ function problemLines(agents: readonly ClientView[]): string[] {
   });
   const rest = affected.slice(MAX_NAMES).map(({ hostname }) => hostname);
   return rest.length === 0 ? lines : [...lines, `There are also problems on ${formatNames(rest)}`];
+}
+
+function rejectionLines(agents: readonly ClientView[], policies: ReadonlySet<string>): string[] {
+  const rejections = agents
+    .flatMap(({ hostname, nodeReport }) => nodeReport?.rejected.map((each) => ({ hostname, ...each })) ?? [])
+    .filter(({ policy }) => policies.has(policy));
+  return [...Map.groupBy(rejections, ({ policy }) => policy)].map(([policy, group]) => {
+    const nodes = formatNames(group.map(({ hostname }) => hostname));
+    return `${printable(policy)} has failed closed on ${nodes}: ${printable(group[0]?.reason ?? "")}`;
+  });
 }
 
 function formatNames(names: readonly string[]): string {

@@ -1,5 +1,5 @@
 import { pushAll, sleep, systemClock } from "@bulrush/base";
-import { plainValue, type Update } from "@bulrush/model";
+import { objectName, plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type {
   ClientsView,
@@ -52,7 +52,7 @@ const STORE_METADATA: ReadonlySet<string> = new Set([
 export const wait: Command = {
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
   description: [
-    "Wait until every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. On timeout, exits with 1 and names the nodes, problems and remedies.",
+    "Wait until every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. A policy in the manifests does not count as applied where it has failed closed. On timeout, exits with 1 and names the nodes, problems and remedies.",
     "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
   ],
@@ -87,6 +87,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   );
   await reportProblems(problems.filter(affectsEnforcement), io);
   const kvs = updates.map(toCompared);
+  const policies = new Set(updates.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])));
   // Conversion adds the built-in tiers, so `updates` is never empty.
   if (resources.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
   const nodes = args
@@ -111,8 +112,9 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
       continue;
     }
     reachedMs = clock.monotonicMs();
-    const { blockers, summary } = rolloutStatus(typhas, nodes);
+    const { blockers, summary, warnings } = rolloutStatus(typhas, nodes, policies);
     if (blockers.length === 0) {
+      for (const warning of warnings) await io.err.write(`warning: ${warning}\n`);
       await io.out.write(`${kvs.length} keys are applied on ${summary}\n`);
       return 0;
     }
