@@ -14,7 +14,7 @@ import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 import { type AdminClient, adminClient } from "./admin-http.ts";
-import { adminToken } from "./admin-token.ts";
+import { adminToken, readToken, tokenFileOf } from "./admin-token.ts";
 import { ForwardingAgent } from "./forwarding-agent.ts";
 
 export type { AdminClient };
@@ -54,20 +54,15 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas
   const port = settingOf(io.env, "TYPHA_ADMINPORT") ?? DEFAULT_PORT;
   const localUrl = `http://localhost:${port}`;
   const config = datastoreConfigFromEnvironment(io.env);
-  if (config.type !== "kubernetes") return typhasAt([localUrl], args, io);
+  if (config.type !== "kubernetes") return localTypha(localUrl, tokenFileOf(args, io));
   if (hasKubeconfig(config))
     return typhasInCluster(args, io).catch(async (error: unknown) => {
       if (!(await isListening(port))) throw error;
       await io.err.write(`warning: Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}\n`);
-      // Any local user can listen on this port, and the token is meant for the cluster.
-      const getToken = () =>
-        Promise.reject(new Error(`the server requires a token. To send one, set --admin ${localUrl}`));
-      return {
-        admins: [adminClient({ url: localUrl, baseUrl: localUrl, options: { agent: false }, getToken })],
-        pods: [],
-      };
+      // A configured token is meant for the cluster.
+      return localTypha(localUrl, undefined);
     });
-  if (await isListening(port)) return typhasAt([localUrl], args, io);
+  if (await isListening(port)) return localTypha(localUrl, tokenFileOf(args, io));
   if (config.inCluster !== undefined) return typhasInCluster(args, io);
   throw inputError(
     `Cannot find Typha: there is no kubeconfig (KUBECONFIG or ~/.kube/config), and nothing listens at ${localUrl}. Set --kubeconfig or --admin.`,
@@ -155,6 +150,15 @@ async function typhasAt(urls: readonly string[], args: Arguments, io: CommandIo)
     return adminClient({ url, baseUrl: url, options, getToken: (challenge) => adminToken(args, io, challenge) });
   });
   return { admins, pods: [] };
+}
+
+/** Returns the Typha on this host. Any local user can listen on its port, so no token is ever requested for it. */
+function localTypha(url: string, tokenFile: string | undefined): Typhas {
+  const getToken = async (): Promise<string> => {
+    if (tokenFile === undefined) throw new Error(`the server requires a token. To send one, set --admin ${url}`);
+    return readToken(tokenFile);
+  };
+  return { admins: [adminClient({ url, baseUrl: url, options: { agent: false }, getToken })], pods: [] };
 }
 
 async function typhasInCluster(args: Arguments, io: CommandIo): Promise<Typhas> {

@@ -9,6 +9,15 @@ import { settingOf } from "../tls/tls-options.ts";
 /** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
 const TOKEN_SECS = 600;
 
+/** Returns the path of the token that --token-file or the environment configures, if any. */
+export function tokenFileOf(args: Arguments, io: CommandIo): string | undefined {
+  return args.get("token-file") ?? settingOf(io.env, "BULRUSH_ADMIN_TOKEN_FILE");
+}
+
+export async function readToken(file: string): Promise<string> {
+  return (await readFile(file, "utf8")).trim();
+}
+
 /**
  * Returns a token in response to Typha's WWW-Authenticate header: the configured one, or else a new token of the viewer
  * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
@@ -22,12 +31,12 @@ export async function adminToken(
   challenge: string,
   pod?: Installation,
 ): Promise<string> {
-  const file = args.get("token-file") ?? settingOf(io.env, "BULRUSH_ADMIN_TOKEN_FILE");
+  const file = tokenFileOf(args, io);
   if (file !== undefined && pod?.isGuessed === true)
     throw new Error(
       `the token was not sent, because only pod labels indicate that Bulrush is in namespace ${pod.namespace}. To confirm it, set --bulrush-namespace`,
     );
-  if (file !== undefined) return (await readFile(file, "utf8")).trim();
+  if (file !== undefined) return readToken(file);
   const namespace = pod?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
   const create = async (): Promise<unknown> =>

@@ -162,7 +162,7 @@ test("wait fails if a node has failed one of its policies closed, and ignores ot
   assert.match((await runCli(argv)).err, /warning: Too many policies have failed closed on node-a/);
 });
 
-test("a token is not sent to the local port that replaces an unreachable cluster", async (t) => {
+test("a token for the cluster is not sent to the default local port", async (t) => {
   const received: (string | undefined)[] = [];
   const server = createServer((request, response) => {
     received.push(request.headers.authorization);
@@ -177,7 +177,15 @@ test("a token is not sent to the local port that replaces an unreachable cluster
   const { code, err } = await runCli(["clients", "--token-file", token], "", env);
   assert.notEqual(code, 0);
   assert.match(err, /instead of the cluster.*To send one, set --admin/s);
+
+  // Another datastore selects the local port directly. Its challenge must not make bulrushctl request a token.
+  const fileEnv = { ...env, BULRUSH_DATASTORE_DIR: tempDirectory() };
+  assert.match((await runCli(["clients"], "", fileEnv)).err, /To send one, set --admin/);
   assert.deepEqual(new Set(received), new Set([undefined]));
+
+  // In a Typha pod, there is no kubeconfig, and the configured token is meant for the local port.
+  await runCli(["clients"], "", { TYPHA_ADMINPORT: env.TYPHA_ADMINPORT, BULRUSH_ADMIN_TOKEN_FILE: token });
+  assert.equal(received.at(-1), "Bearer secret");
 });
 
 test("on a Typha's host, clients, lag and wait do not mistake that replica for the fleet", async (t) => {
