@@ -374,7 +374,7 @@ class Client implements SyncClient {
       link.send(ack);
     });
     if (welcome.acceptsReports === true) this.#reports.connect(link);
-    // After a resume, the session repeats the last ack immediately.
+    // After a resume, the session repeats the last ack immediately, without the callback above.
     this.#reports.sendNodeReport();
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)

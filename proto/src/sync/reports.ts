@@ -1,4 +1,7 @@
-/** An agent's status beyond its acks. The agent sends it on each connection, and again when it changes. */
+/**
+ * An agent's status beyond its acks. The agent sends it on each connection, and again when it changes. A change precedes
+ * the next ack, so the report is at least as recent as the acknowledged sequence number.
+ */
 export interface NodeReport {
   readonly type: "node-report";
   readonly flowLogs: boolean;
