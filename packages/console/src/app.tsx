@@ -51,7 +51,12 @@ export function App(): JSX.Element {
       <ServerHeader status={status} />
       <nav aria-label="Pages">
         {PAGES.map((name, i) => (
-          <a key={name} href={routeHash(name)} aria-current={name === page ? "page" : undefined} title={`Shortcut: ${i + 1}`}>
+          <a
+            key={name}
+            href={routeHash(name)}
+            aria-current={name === page ? "page" : undefined}
+            title={`Shortcut: ${i + 1}`}
+          >
             {TITLES[name]}
           </a>
         ))}

@@ -17,7 +17,11 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
           </span>
         )}
         {value !== undefined && <State status={value} />}
-        {value !== undefined && <span class="dim">{formatCount(value.connections.streaming)} {value.connections.streaming === 1 ? "stream" : "streams"}</span>}
+        {value !== undefined && (
+          <span class="dim">
+            {formatCount(value.connections.streaming)} {value.connections.streaming === 1 ? "stream" : "streams"}
+          </span>
+        )}
         <span class="grow" />
         <ThemeButton />
       </div>
@@ -50,5 +54,7 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
 
 /** Renders a Typha's readiness. */
 export function State({ status: { state, ready } }: { readonly status: StatusView }): JSX.Element {
-  return <span class={`tag ${ready ? "good" : "warn"}`}>{ready ? "ready" : state === "running" ? "not ready" : state}</span>;
+  return (
+    <span class={`tag ${ready ? "good" : "warn"}`}>{ready ? "ready" : state === "running" ? "not ready" : state}</span>
+  );
 }

@@ -5,7 +5,13 @@ import type { FlowInput } from "../graph/flow-input.ts";
 import { type GraphView, useQuery } from "../graph/use-graph.ts";
 
 /** Evaluates a flow against the loaded snapshot and renders the result. */
-export function Explanation({ graph, flow }: { readonly graph: GraphView; readonly flow: FlowInput }): JSX.Element | null {
+export function Explanation({
+  graph,
+  flow,
+}: {
+  readonly graph: GraphView;
+  readonly flow: FlowInput;
+}): JSX.Element | null {
   const result = useQuery(graph, "explain", flow);
   if (result === undefined) return null;
   if (!result.ok) return <p class="notice bad">{result.problem}</p>;
@@ -49,7 +55,15 @@ function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict
   );
 }
 
-function Side({ title, endpoint, side }: { readonly title: string; readonly endpoint: string; readonly side: SideVerdict | undefined }): JSX.Element {
+function Side({
+  title,
+  endpoint,
+  side,
+}: {
+  readonly title: string;
+  readonly endpoint: string;
+  readonly side: SideVerdict | undefined;
+}): JSX.Element {
   return (
     <article>
       <h3>{title}</h3>
@@ -75,7 +89,8 @@ function Side({ title, endpoint, side }: { readonly title: string; readonly endp
           {side.unselected !== undefined && side.unselected.length > 0 && (
             <details>
               <summary>
-                {side.unselected.length === 1 ? "A policy that does" : `${side.unselected.length} policies that do`} not apply
+                {side.unselected.length === 1 ? "A policy that does" : `${side.unselected.length} policies that do`} not
+                apply
               </summary>
               <ul>
                 {side.unselected.map(({ policy, why }) => (
@@ -113,10 +128,20 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
       {steps.map((step, i) => (
         <li key={i} class={step.outcome}>
           <span class="name">
-            {step.policy === "" ? (step.tier === "" ? "end of evaluation" : `end of tier ${step.tier}`) : <PolicyLink policy={step.policy} />}
+            {step.policy === "" ? (
+              step.tier === "" ? (
+                "end of evaluation"
+              ) : (
+                `end of tier ${step.tier}`
+              )
+            ) : (
+              <PolicyLink policy={step.policy} />
+            )}
             {step.rule === null ? "" : `, rule ${step.rule}`}
           </span>{" "}
-          <span class={`tag ${toneOf(step)}`}>{step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}</span>
+          <span class={`tag ${toneOf(step)}`}>
+            {step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}
+          </span>
           <div class="dim small">{step.why}</div>
         </li>
       ))}

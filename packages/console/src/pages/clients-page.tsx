@@ -2,7 +2,13 @@ import type { FleetClientsView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
-import { sequenceLag, type ClientQuery, type ClientOrder, type FleetClient, selectClients } from "../data/select-clients.ts";
+import {
+  sequenceLag,
+  type ClientQuery,
+  type ClientOrder,
+  type FleetClient,
+  selectClients,
+} from "../data/select-clients.ts";
 import { usePolled } from "../data/use-polled.ts";
 import { Paged } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
@@ -65,9 +71,7 @@ export function ClientsPage(): JSX.Element {
         </label>
         <label>
           Stream{" "}
-          <select
-            onChange={({ currentTarget }) => setQuery({ ...query, stream: currentTarget.value || undefined })}
-          >
+          <select onChange={({ currentTarget }) => setQuery({ ...query, stream: currentTarget.value || undefined })}>
             <option value="">all</option>
             {streams.map((stream) => (
               <option key={stream}>{stream}</option>
@@ -127,7 +131,10 @@ function ClientTable({ rows, query, setQuery }: TableProps): JSX.Element {
                 {client.version || "unknown"}
                 <div class="dim small">{client.info}</div>
               </td>
-              <td class="number" title={`Applied sequence ${client.appliedSequence ?? "unknown"} of ${client.serverSequence}`}>
+              <td
+                class="number"
+                title={`Applied sequence ${client.appliedSequence ?? "unknown"} of ${client.serverSequence}`}
+              >
                 {client.inSnapshot ? "in snapshot" : formatCount(sequenceLag(client))}
               </td>
               <td class={`number ${client.lagMs >= SLOW_MS ? "text-warn" : ""}`}>{formatDuration(client.lagMs)}</td>

@@ -72,9 +72,7 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
           Explain
         </button>
       </form>
-      <div aria-live="polite">
-        {hasFlow && <Explanation graph={graph} flow={submitted} />}
-      </div>
+      <div aria-live="polite">{hasFlow && <Explanation graph={graph} flow={submitted} />}</div>
     </>
   );
 }

@@ -24,8 +24,7 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
   return (
     <section>
       <h2>
-        {cache.syncer}{" "}
-        <span class={`tag ${cache.status === "in-sync" ? "good" : "warn"}`}>{cache.status}</span>
+        {cache.syncer} <span class={`tag ${cache.status === "in-sync" ? "good" : "warn"}`}>{cache.status}</span>
       </h2>
       <Stats
         items={[
