@@ -1,4 +1,4 @@
-import { printable, pushAll } from "@bulrush/base";
+import { formatList, printable, pushAll } from "@bulrush/base";
 import { trafficText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import type { Comparison, FlowChange, SideChange } from "./compare.ts";
@@ -10,8 +10,8 @@ export function comparisonText(comparison: Comparison, out: Output): string {
   // Changes that differ only in their source are printed on one line.
   for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
-  if (added.length > 0) lines.push(`added endpoints: ${formatTruncatedList(added)}`);
-  if (removed.length > 0) lines.push(`removed endpoints: ${formatTruncatedList(removed)}`);
+  if (added.length > 0) lines.push(`added endpoints: ${formatList(added)}`);
+  if (removed.length > 0) lines.push(`removed endpoints: ${formatList(removed)}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
   return `${lines.join("\n")}\n`;
 }
@@ -59,9 +59,4 @@ function formatSummary({ changes, incomplete, evaluatedFlows, endpointClasses, t
   const unchanged = incomplete.length === 0 ? "no flow changes" : "no flow changes found";
   const totals = changes.length === 0 ? unchanged : `${opened} opened, ${changes.length - opened} closed`;
   return `${totals} (${evaluatedFlows} flows evaluated: ${endpointClasses} endpoint classes, ${trafficClasses} traffic classes)`;
-}
-
-function formatTruncatedList(names: readonly string[]): string {
-  const shown = names.slice(0, 5).join(", ");
-  return names.length > 5 ? `${shown} and ${names.length - 5} more` : shown;
 }

@@ -13,7 +13,7 @@ import {
 } from "@bulrush/model";
 import { type AddressPlan, planAddresses } from "./addresses.ts";
 import { readRepository } from "./read.ts";
-import { listed, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
+import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** The node of unscheduled pods, unless {@link AssumeOptions.nodes} is set. */
@@ -88,7 +88,7 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
       ? `${workload.kind} ${workload.name} is ${metadata.namespace}/${metadata.name}`
       : [],
   );
-  if (renamed.length > 0) notes.push(`Renamed workloads whose name is already in use: ${listed(renamed)}`);
+  if (renamed.length > 0) notes.push(`Renamed workloads whose name is already in use: ${formatNames(renamed)}`);
   const placed = resources.filter(({ hasAssumedAddress }) => hasAssumedAddress).length;
   if (placed > 0)
     notes.push(`Assumed ${pluralize(placed, "running pod")} with addresses from ${addresses?.description}`);
@@ -96,7 +96,7 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
     kind === "Namespace" && metadata.name !== "default" ? metadata.name : [],
   );
   if (namespaces.length > 0 && resources.some(isPod))
-    notes.push(`Assumed Namespaces whose only label is their name: ${listed(namespaces)}`);
+    notes.push(`Assumed Namespaces whose only label is their name: ${formatNames(namespaces)}`);
   return {
     ...repository,
     resources: [...resources, ...assumed],

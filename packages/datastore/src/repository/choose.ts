@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { pluralize } from "@bulrush/base";
 import { identityOf, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { errorAt, sameValue, validateResource } from "@bulrush/model";
-import { listed, type Repository, type RepositoryResource } from "./repository.ts";
+import { formatNames, type Repository, type RepositoryResource } from "./repository.ts";
 import { asWorkloadProblem } from "./workloads.ts";
 
 /**
@@ -42,6 +42,6 @@ export function chooseDefinitions(
     const name = metadata.namespace === undefined ? metadata.name : `${metadata.namespace}/${metadata.name}`;
     return `${workload?.kind ?? kind} ${name} from ${source.file}`;
   });
-  const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${listed(choices)}. Pass one directory to choose`;
+  const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${formatNames(choices)}. Pass one directory to choose`;
   return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
 }

@@ -19,7 +19,7 @@ import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
 import { readLayout, type Build } from "./layout.ts";
 import { parseRepositoryFile } from "./parse.ts";
-import { listed, type Repository, type RepositoryOptions, type SkippedInput } from "./repository.ts";
+import { formatNames, type Repository, type RepositoryOptions, type SkippedInput } from "./repository.ts";
 
 const BUILD_CONCURRENCY = 4;
 const NOTHING: ParsedManifest = { resources: [], problems: [] };
@@ -76,11 +76,11 @@ class RepositoryReader {
     // Other projects' policies come first, because their author may expect them to be evaluated.
     const kinds = this.#foreignKinds.toSorted().sort((a, b) => Number(isPolicyKind(b)) - Number(isPolicyKind(a)));
     const skipped = [
-      ...(kinds.length > 0 ? [`${pluralize(kinds.length, "object")} of other kinds (${listed(kinds)})`] : []),
+      ...(kinds.length > 0 ? [`${pluralize(kinds.length, "object")} of other kinds (${formatNames(kinds)})`] : []),
       ...(this.#otherFiles.size > 0 ? [`${pluralize(this.#otherFiles.size, "file")} without Kubernetes objects`] : []),
     ];
     const note = (names: readonly string[], text: (names: string) => string): readonly string[] =>
-      names.length > 0 ? [text(listed(names.toSorted()))] : [];
+      names.length > 0 ? [text(formatNames(names.toSorted()))] : [];
     return [
       ...note(this.#built, (names) => `Built with Kustomize: ${names}`),
       ...note(

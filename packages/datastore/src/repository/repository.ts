@@ -1,3 +1,4 @@
+import { formatList } from "@bulrush/base";
 import type { ManifestResource, Problem } from "@bulrush/convert";
 import type { StringMap } from "@bulrush/model";
 import type { LoadOptions } from "../manifest/load.ts";
@@ -49,10 +50,7 @@ export interface RepositoryOptions extends LoadOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
-const MAX_LISTED = 5;
-
-/** Joins distinct names for a note, and counts those beyond the first five. */
-export function listed(names: Iterable<string>): string {
-  const all = [...new Set(names)];
-  return all.slice(0, MAX_LISTED).join(", ") + (all.length > MAX_LISTED ? ` and ${all.length - MAX_LISTED} more` : "");
+/** Formats the distinct names for a note. */
+export function formatNames(names: Iterable<string>): string {
+  return formatList([...new Set(names)]);
 }

@@ -1,3 +1,4 @@
+import { formatList } from "@bulrush/base";
 import { isStaged, policyIdText } from "@bulrush/calc";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import type { ExplainStep, Outcome } from "./flow.ts";
@@ -132,8 +133,7 @@ function formatPolicyNames({ direction, options: { enforced } }: Evaluation, tie
   const ids = tier[`${direction}_policies`].filter((id) =>
     enforced === undefined ? !isStaged(id) : !enforced.has(policyIdText(id)),
   );
-  const more = ids.length > MAX_NAMES ? ` and ${ids.length - MAX_NAMES} more` : "";
-  return `${ids.slice(0, MAX_NAMES).map(policyIdText).join(", ")}${more}`;
+  return formatList(ids.map(policyIdText), MAX_NAMES);
 }
 
 /** Records a step for each evaluated rule. Returns the step of the first matching allow, deny or pass rule, if any. */

@@ -1,4 +1,4 @@
-import { compareStrings, pluralize, printable } from "@bulrush/base";
+import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
 import { isToolClient, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, FleetProblem, FleetView, PeerState, ReplicaReport } from "@bulrush/proto/admin";
 
@@ -207,7 +207,7 @@ function missingAgent(node: string, isShadow: boolean): FleetProblem {
 
 function unknownAgents(nodes: readonly string[]): FleetProblem[] {
   if (nodes.length === 0) return [];
-  const names = nodes.slice(0, 5).join(", ") + (nodes.length > 5 ? ` and ${nodes.length - 5} more` : "");
+  const names = formatList(nodes);
   return [
     error(
       "AgentsUnknown",

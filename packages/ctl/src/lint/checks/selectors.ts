@@ -1,3 +1,4 @@
+import { formatList } from "@bulrush/base";
 import {
   type FieldPath,
   isObject,
@@ -74,14 +75,9 @@ function otherNamespacesHint(selector: string, namespace: string, isPeer: boolea
   const matched = inventory.select(selector.replaceAll(term, `has(${NAMESPACE_LABEL})`)) ?? [];
   const found = new Set([...matched].flatMap((member) => inventory.members[member]?.labels.get(NAMESPACE_LABEL) ?? []));
   if (found.size === 0) return "";
-  const names = [...found]
-    .sort()
-    .slice(0, MAX_LISTED_NAMESPACES)
-    .map((name) => `"${name}"`)
-    .join(", ");
-  const more = found.size > MAX_LISTED_NAMESPACES ? ` and ${found.size - MAX_LISTED_NAMESPACES} more` : "";
+  const names = [...found].sort().map((name) => `"${name}"`);
   const rule = isPeer ? ", but a peer without a namespace selector is limited to the policy's namespace" : "";
-  return `; it would match in ${names}${more}${rule}`;
+  return `; it would match in ${formatList(names, MAX_LISTED_NAMESPACES)}${rule}`;
 }
 
 const MAX_LISTED_NAMESPACES = 3;

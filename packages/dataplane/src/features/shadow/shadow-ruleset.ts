@@ -1,3 +1,4 @@
+import { formatList } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import type { DataplaneHostEndpoint, DataplaneRule, TierInfo, ToDataplane } from "@bulrush/proto";
@@ -142,8 +143,7 @@ export class ShadowRuleset {
     if (tier === "") return { ...named, direction, by: "no policy or profile allows it" };
     const policies = endpoint?.tiers.find(({ name }) => name === tier)?.[`${direction}_policies`] ?? [];
     const names = policies.filter((id) => !isStaged(id)).map(shortPolicyId);
-    const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : "";
-    const list = names.length === 0 ? "" : ` (${names.slice(0, MAX_NAMES).join(", ")}${more})`;
+    const list = names.length === 0 ? "" : ` (${formatList(names, MAX_NAMES)})`;
     return { ...named, direction, by: `end of tier ${tier}${list}` };
   }
 
