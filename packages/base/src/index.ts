@@ -12,6 +12,7 @@ export { joinHostPort } from "./join-host-port.ts";
 export { nearestName } from "./nearest-name.ts";
 export { pluralize } from "./pluralize.ts";
 export { printable, truncate } from "./printable.ts";
+export { putRecent } from "./put-recent.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
 export { copyString } from "./copy-string.ts";
 export { Throttle } from "./throttle.ts";

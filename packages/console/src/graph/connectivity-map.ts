@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, putRecent } from "@bulrush/base";
 import {
   computeConnectivity,
   type Connection,
@@ -90,9 +90,7 @@ export class ConnectivityMap {
   #allowed(expanded: string, namespaces: readonly string[] | undefined): Scope {
     const key = JSON.stringify([expanded, namespaces]);
     const scope = this.#cache.get(key) ?? this.#compute(expanded, namespaces);
-    this.#cache.delete(key);
-    this.#cache.set(key, scope);
-    if (this.#cache.size > MAX_CACHED_RESULTS) this.#cache.delete(this.#cache.keys().next().value ?? "");
+    putRecent(this.#cache, key, scope, MAX_CACHED_RESULTS);
     return scope;
   }
 

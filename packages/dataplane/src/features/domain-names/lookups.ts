@@ -1,6 +1,6 @@
+import { putRecent } from "@bulrush/base";
 import { HEADER_BYTES, parseQuery, parseReply, type Question, type ResolvedAddress } from "./dns-message.ts";
 import { MessageStream } from "./message-stream.ts";
-import { putRecent } from "./put-recent.ts";
 import type { Segment } from "./segment.ts";
 
 /** Limits for one pod. At a limit, the oldest query or connection is forgotten. */

@@ -1,5 +1,5 @@
+import { putRecent } from "@bulrush/base";
 import { keyOf, type LearnedAddress } from "./learned-addresses.ts";
-import { putRecent } from "./put-recent.ts";
 
 /** Maximum number of learned addresses for one pod. Beyond it, the least recently resolved ones are evicted. */
 export const MAX_ADDRESSES = 1000;
