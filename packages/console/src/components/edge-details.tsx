@@ -1,7 +1,7 @@
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { formatCount } from "../data/format.ts";
+import { formatCount, formatQuantity } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { MapConnection, MapEdge } from "../graph/map-view.ts";
 import { type GraphView, useQuery } from "../graph/use-graph.ts";
@@ -94,7 +94,7 @@ function Connection({
 function Report({ report: { node, direction, packets, lastAt } }: { readonly report: DeniedFlowView }): JSX.Element {
   return (
     <div class="dim small">
-      {formatCount(packets)} sampled {packets === 1 ? "packet" : "packets"} denied at {direction} on {node}, last at{" "}
+      {formatQuantity(packets, "sampled packet")} denied at {direction} on {node}, last at{" "}
       {new Date(lastAt).toLocaleTimeString()}
     </div>
   );

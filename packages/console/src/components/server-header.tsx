@@ -1,6 +1,6 @@
 import type { StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
-import { formatCount } from "../data/format.ts";
+import { formatQuantity } from "../data/format.ts";
 import type { Polled } from "../data/use-polled.ts";
 import { ThemeButton } from "./theme-button.tsx";
 
@@ -17,11 +17,7 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
           </span>
         )}
         {value !== undefined && <State status={value} />}
-        {value !== undefined && (
-          <span class="dim">
-            {formatCount(value.connections.streaming)} {value.connections.streaming === 1 ? "stream" : "streams"}
-          </span>
-        )}
+        {value !== undefined && <span class="dim">{formatQuantity(value.connections.streaming, "stream")}</span>}
         <span class="grow" />
         <ThemeButton />
       </div>

@@ -7,7 +7,7 @@ import { Pending } from "../components/pending.tsx";
 import { State } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
 import { seriesColor } from "../components/use-colors.ts";
-import { formatCount, formatDuration } from "../data/format.ts";
+import { formatCount, formatDuration, formatQuantity } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
 import { usePolled } from "../data/use-polled.ts";
 
@@ -49,7 +49,7 @@ function Summary({ fleet }: Props): JSX.Element {
         {
           name: "Fleet",
           value: healthy ? "Healthy" : "Unhealthy",
-          note: `${formatCount(problems)} ${problems === 1 ? "problem" : "problems"}`,
+          note: formatQuantity(problems, "problem"),
           tone: healthy ? "good" : "bad",
         },
         { name: "Ready Typhas", value: `${ready} of ${typhas.length}`, tone: toneOf(typhas.length - ready, "warn") },
