@@ -4,6 +4,7 @@ import type { Address } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, TierInfo } from "@bulrush/proto";
 import type { Explainer } from "../flow/explainer.ts";
 import type { FlowEnd } from "../flow/flow.ts";
+import { hostEndpointNode } from "../flow/host-endpoint-node.ts";
 import type { ResolvedEnd } from "../flow/host-endpoints.ts";
 import { endAddresses } from "../flow/packet.ts";
 import type { AddressTraits } from "./address-traits.ts";
@@ -85,7 +86,7 @@ function versionsOf(
 function hostTiersByNode(state: DataplaneState): ReadonlyMap<string, readonly TierInfo[]> {
   const byNode = new Map<string, readonly TierInfo[]>();
   for (const [id, { untracked_tiers, pre_dnat_tiers, forward_tiers }] of state.hostEndpoints) {
-    const node = id.slice(0, id.indexOf("/"));
+    const node = hostEndpointNode(id);
     byNode.set(node, [...(byNode.get(node) ?? []), ...untracked_tiers, ...pre_dnat_tiers, ...forward_tiers]);
   }
   return byNode;
@@ -110,7 +111,7 @@ function workloadEndpoint(
 
 function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHostEndpoint): Endpoint {
   const { tiers, untracked_tiers, pre_dnat_tiers, forward_tiers } = endpoint;
-  const host = { name: id.slice(0, id.indexOf("/")), endpoint: id };
+  const host = { name: hostEndpointNode(id), endpoint: id };
   const resolved = { workload: undefined, host, address: undefined };
   return {
     id: `hostendpoint:${id}`,

@@ -12,6 +12,7 @@ import {
   parseAddress,
   parseCidr,
 } from "@bulrush/ip";
+import { hostEndpointNode } from "../flow/host-endpoint-node.ts";
 import type { AddressTraits } from "./address-traits.ts";
 
 /** A CIDR that a rule or IP set mentions. Its own addresses are those that no child contains. */
@@ -70,7 +71,7 @@ function* endpointAddresses(state: DataplaneState): Generator<string> {
   for (const { endpoint } of state.workloadEndpoints.values())
     yield* [...endpoint.ipv4_nets, ...endpoint.ipv6_nets].map(bare);
   for (const [id, endpoint] of state.hostEndpoints) {
-    const node = state.hostMetadata.get(id.slice(0, id.indexOf("/")));
+    const node = state.hostMetadata.get(hostEndpointNode(id));
     yield* [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs];
     if (node !== undefined) yield* [node.ipv4_addr, node.ipv6_addr].map(bare);
   }

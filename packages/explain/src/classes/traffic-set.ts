@@ -27,7 +27,7 @@ type Field = Exclude<keyof Traffic, "protocol">;
 const PORTS = [{ first: 1, last: 65535 }];
 const BYTES = [{ first: 0, last: 255 }];
 
-/** All values of each field. `numbers` omits ICMP (1), TCP (6), UDP (17), ICMPv6 (58) and SCTP (132). */
+/** All values of each field. `numbers` omits 0, ICMP (1), TCP (6), UDP (17), ICMPv6 (58) and SCTP (132). */
 export const ALL_VALUES: Readonly<Record<Field, readonly Range[]>> = {
   ports: PORTS,
   sourcePorts: PORTS,
@@ -75,7 +75,13 @@ export function unionOf(entries: readonly Traffic[]): TrafficSet {
     return [...Map.groupBy(rows, ({ values }) => rangesText(values)).values()].flatMap((group) => {
       const values = group[0]?.values ?? [];
       if (values.length === 0) return [];
-      return [{ protocol, ...listed(major, values), ...listed(minor, mergeRanges(group.map(({ row }) => row))) }];
+      return [
+        {
+          protocol,
+          ...fieldUnlessAll(major, values),
+          ...fieldUnlessAll(minor, mergeRanges(group.map(({ row }) => row))),
+        },
+      ];
     });
   });
 }
@@ -139,7 +145,7 @@ function valuesOf(traffic: Traffic, field: Field): readonly Range[] {
   return traffic[field] ?? ALL_VALUES[field];
 }
 
-function listed(field: Field, ranges: readonly Range[]): Omit<Traffic, "protocol"> {
+function fieldUnlessAll(field: Field, ranges: readonly Range[]): Omit<Traffic, "protocol"> {
   return rangesText(ranges) === rangesText(ALL_VALUES[field]) ? {} : { [field]: ranges };
 }
 

@@ -2,6 +2,7 @@ import { compareStrings, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
+import { hostEndpointNode } from "./host-endpoint-node.ts";
 
 /** One end of a flow: a workload, a host, or an external address. */
 export interface ResolvedEnd {
@@ -65,7 +66,7 @@ export function hostWithAddress(
   address: string,
 ): { readonly name: string; readonly endpoint?: string } | undefined {
   for (const [id, endpoint] of state.hostEndpoints)
-    if (expectedAddresses(endpoint).has(address)) return { name: id.slice(0, id.indexOf("/")), endpoint: id };
+    if (expectedAddresses(endpoint).has(address)) return { name: hostEndpointNode(id), endpoint: id };
   for (const name of state.hostMetadata.keys()) if (nodeAddresses(state, name).has(address)) return { name };
   return undefined;
 }

@@ -2,6 +2,7 @@ import { type DataplaneState, workloadIdText } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
+import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
 /** Protocol names and their numbers (https://www.iana.org/assignments/protocol-numbers). */
@@ -106,7 +107,7 @@ function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
   if ("hostEndpoint" in end) {
     const id = end.hostEndpoint;
     if (!state.hostEndpoints.has(id)) throw unknownEndpointError(`No host endpoint ${id} is known`, id);
-    return { address: undefined, workload: undefined, host: { name: id.slice(0, id.indexOf("/")), endpoint: id } };
+    return { address: undefined, workload: undefined, host: { name: hostEndpointNode(id), endpoint: id } };
   }
   const name = "workload" in end ? end.workload : workloadIdText(end.endpoint);
   const workload = "workload" in end ? state.endpointsOfWorkload(name)[0] : state.workloadEndpoints.get(name);
