@@ -43,7 +43,7 @@ const MAX_PROBLEMS = 50;
 export interface ManifestObject {
   readonly value: unknown;
   readonly position: SourcePosition;
-  /** Takes a path within `value`. */
+  /** Returns the line of a field, given its path within `value`. */
   readonly lineOf: LineOf;
 }
 

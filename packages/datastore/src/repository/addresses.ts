@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { type Cidr, containsCidr, formatAddress, formatCidr, isHostCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import { isObject, type Resource } from "@bulrush/model";
-import { objectAt } from "./workloads.ts";
+import { objectAt } from "./object-at.ts";
 
 /** Assigns addresses. The sides of a comparison share one plan, so that a pod has the same address in both. */
 export interface AddressPlan {

@@ -16,7 +16,7 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { type ManifestObject, type ParsedManifest, readObject } from "../manifest/parse.ts";
-import { objectAt } from "./workloads.ts";
+import { objectAt } from "./object-at.ts";
 
 type FieldType = readonly [expects: string, test: (value: unknown) => boolean];
 

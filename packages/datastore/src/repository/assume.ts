@@ -1,5 +1,5 @@
-import { pluralize } from "@bulrush/base";
 /** Adds what a cluster would add to the manifests of a repository: running pods, Namespaces and ServiceAccounts. */
+import { pluralize } from "@bulrush/base";
 import { hasPodAddress, identityOf, isFinishedPod, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import {
   applyDefaults,

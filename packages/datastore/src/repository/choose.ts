@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { pluralize } from "@bulrush/base";
 import { identityOf, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
-import { errorAt, sameValue, validateResource } from "@bulrush/model";
+import { errorAt, objectName, sameValue, validateResource } from "@bulrush/model";
 import { formatNames, type Repository, type RepositoryResource } from "./repository.ts";
 import { asWorkloadProblem } from "./workloads.ts";
 
@@ -19,13 +19,13 @@ export function chooseDefinitions(
   const resources: RepositoryResource[] = [];
   const alternatives: RepositoryResource[] = [];
   const problems: Problem[] = [];
-  const contested: RepositoryResource[] = [];
+  const conflicting: RepositoryResource[] = [];
   for (const group of groups.values()) {
     const chosen = group.reduce((best, next) => (next.input > best.input ? next : best));
     resources.push(chosen.entry);
     for (const other of group) if (other !== chosen && other.input === chosen.input) alternatives.push(other.entry);
     const different = group.filter(({ entry }) => !sameValue(entry.resource, chosen.entry.resource));
-    if (different.length > 0) contested.push(chosen.entry);
+    if (different.length > 0) conflicting.push(chosen.entry);
     for (const { entry, input } of different) {
       const { resource, source, workload } = entry;
       const issues = [...validateResource(resource)];
@@ -38,10 +38,10 @@ export function chooseDefinitions(
       }
     }
   }
-  const choices = contested.map(({ resource: { kind, metadata }, source, workload }) => {
-    const name = metadata.namespace === undefined ? metadata.name : `${metadata.namespace}/${metadata.name}`;
-    return `${workload?.kind ?? kind} ${name} from ${source.file}`;
-  });
+  const choices = conflicting.map(
+    ({ resource: { kind, metadata }, source, workload }) =>
+      `${objectName({ ...metadata, kind: workload?.kind ?? kind })} from ${source.file}`,
+  );
   const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${formatNames(choices)}. Pass one directory to choose`;
   return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
 }

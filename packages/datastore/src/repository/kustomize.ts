@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import { promisify } from "node:util";
 import { hasCode, messageOf } from "@bulrush/base";
 import { readYamlDocument } from "@bulrush/kube/yaml";
-import { objectAt } from "./workloads.ts";
+import { objectAt } from "./object-at.ts";
 
 /** The names that Kustomize accepts for its file. */
 export const KUSTOMIZATION_NAMES: readonly string[] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];

@@ -3,7 +3,8 @@ import { nearestName } from "@bulrush/base";
 import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
 import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "../manifest/parse.ts";
 import { readPolicy } from "./api-server.ts";
-import { isWorkload, objectAt, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
+import { objectAt } from "./object-at.ts";
+import { isWorkload, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
 export interface ParseOptions {
   /** The namespace of namespaced objects that have none. */
@@ -14,10 +15,15 @@ export interface ParseOptions {
   onSkipped(kind: string | undefined): void;
 }
 
-const NOTHING: ParsedManifest = { resources: [], problems: [] };
+export const EMPTY_MANIFEST: ParsedManifest = { resources: [], problems: [] };
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
 const POLICY_TEXT =
   /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.*projectcalico/;
+
+/** Returns whether a kind is a network policy, including those of other projects, such as CiliumNetworkPolicy. */
+export function isPolicyKind(kind: string): boolean {
+  return kind.endsWith("NetworkPolicy");
+}
 
 /** Returns whether a text, which need not be valid YAML, appears to define a network policy. */
 function mentionsPolicy(text: string): boolean {
@@ -30,7 +36,7 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
   const isUnreadable = parsed.problems.length > 0 && parsed.problems.every(({ path }) => path === undefined);
   if (!isUnreadable || !options.isDiscovered || parsed.resources.length > 0 || mayBeRelevant(text)) return parsed;
   options.onSkipped(undefined);
-  return NOTHING;
+  return EMPTY_MANIFEST;
 }
 
 /** Returns whether a text that cannot be parsed may have been meant as a manifest of a kind that is read. */
@@ -48,18 +54,18 @@ function readRepositoryObject(object: ManifestObject, options: ParseOptions): Pa
   if (typeof apiVersion !== "string" || typeof kind !== "string") {
     if (!options.isDiscovered || [object.value].flat().some(resemblesResource)) return readObject(object);
     options.onSkipped(undefined);
-    return NOTHING;
+    return EMPTY_MANIFEST;
   }
   if (isWorkload(value)) return readWorkload(object, options.namespace);
   if (lookupKind(apiVersion, kind) !== undefined)
-    return (kind.endsWith("NetworkPolicy") ? readPolicy : readObject)(object, options.namespace);
+    return (isPolicyKind(kind) ? readPolicy : readObject)(object, options.namespace);
   if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
   if (isMistyped(apiVersion, kind, value)) {
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
   }
   options.onSkipped(kind);
-  return NOTHING;
+  return EMPTY_MANIFEST;
 }
 
 /** Returns whether an unknown type in an API group of Kubernetes itself was meant as a kind that is read. */
@@ -77,9 +83,7 @@ function resemblesResource(value: unknown): boolean {
   if (!isObject(value)) return false;
   const { kind, apiVersion, metadata, spec, items } = value;
   if (typeof kind === "string")
-    return READ_KINDS.has(kind.replace(/List$/, "")) || kind === "List"
-      ? (metadata ?? spec ?? items) !== undefined
-      : false;
+    return (READ_KINDS.has(kind.replace(/List$/, "")) || kind === "List") && (metadata ?? spec ?? items) !== undefined;
   return (
     (apiVersion !== undefined && metadata !== undefined) ||
     (spec !== undefined && mentionsPolicy(JSON.stringify(value)))

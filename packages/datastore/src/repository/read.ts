@@ -18,11 +18,10 @@ import {
 import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
 import { readLayout, type Build } from "./layout.ts";
-import { parseRepositoryFile } from "./parse.ts";
+import { EMPTY_MANIFEST, isPolicyKind, parseRepositoryFile } from "./parse.ts";
 import { formatNames, type Repository, type RepositoryOptions, type SkippedInput } from "./repository.ts";
 
 const BUILD_CONCURRENCY = 4;
-const NOTHING: ParsedManifest = { resources: [], problems: [] };
 
 /**
  * Reads files, directories and standard input ("-") as a policy author keeps them. Builds Kustomize directories, skips
@@ -137,7 +136,7 @@ class RepositoryReader {
       this.#unbuilt.push(name);
       this.skipped.push({ path: name });
       if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
-      return NOTHING;
+      return EMPTY_MANIFEST;
     }
     if ("error" in result)
       return { resources: [], problems: failedManifest(file.path, result.error).problems.map(truncateProblem) };
@@ -177,7 +176,7 @@ class RepositoryReader {
     for (const { absolute, path } of files)
       await readManifestFile(absolute, path, this.#maxBytes, (text) => {
         if (/(?:^|[{,] ?)"?kind"?: *["']?\w*NetworkPolicy\b/m.test(text)) found.push({ path, text });
-        return NOTHING;
+        return EMPTY_MANIFEST;
       });
     return found;
   }
@@ -195,8 +194,4 @@ async function digestOf(files: readonly ManifestFile[]): Promise<string> {
     }
   }
   return hash.digest("hex");
-}
-
-function isPolicyKind(kind: string): boolean {
-  return kind.endsWith("NetworkPolicy");
 }

@@ -19,7 +19,7 @@ export interface RepositoryResource extends ManifestResource {
   readonly workload?: Workload;
   /** Set on a Pod whose address is assumed. */
   readonly hasAssumedAddress?: true;
-  /** Set on a Namespace, ServiceAccount or Node that no manifest defines. `source` is that of its first user. */
+  /** Set on a Namespace, ServiceAccount or Node that no manifest defines. `source` is its first reference. */
   readonly isAssumed?: true;
 }
 
@@ -27,7 +27,7 @@ export interface RepositoryResource extends ManifestResource {
 export interface Repository {
   /** The resources without duplicates. */
   readonly resources: readonly RepositoryResource[];
-  /** The definitions that are not used, because the same path has an earlier one. They may equal it. */
+  /** The definitions that are not used, because the same input has an earlier one. They can be identical to it. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
   /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */

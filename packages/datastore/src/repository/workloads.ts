@@ -2,6 +2,7 @@
 import type { Problem } from "@bulrush/convert";
 import { isObject, type JsonObject, type ResourceMetadata, type StringMap } from "@bulrush/model";
 import { type ManifestObject, readObject } from "../manifest/parse.ts";
+import { objectAt } from "./object-at.ts";
 import type { RepositoryResource, Workload } from "./repository.ts";
 
 /** The annotation of a stand-in Pod that names its workload as `Kind/name`. */
@@ -21,7 +22,7 @@ const APPS = /^(?:apps|extensions)\//;
 const GENERATED = /^-[a-z0-9]{5}$/;
 const REPLICA = /^-[a-z0-9]{1,10}-[a-z0-9]{5}$/;
 
-/** If workloads have the same name, the stand-in of the kind that is listed first keeps it. */
+/** The kinds that have a pod template. If workloads share a name, the stand-in of the kind listed first keeps it. */
 export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
   Object.entries<WorkloadKind>({
     Deployment: { apiVersion: APPS, podSuffix: REPLICA },
@@ -58,12 +59,6 @@ export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
     },
   }),
 );
-
-/** Returns the object at a path, or an empty object if there is none. */
-export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
-  const found = path.reduce((parent, field) => (isObject(parent) ? parent[field] : undefined), value);
-  return isObject(found) ? found : {};
-}
 
 export function isWorkload({ apiVersion, kind, spec }: JsonObject): boolean {
   // Such a Rollout uses the pod template of a Deployment.
