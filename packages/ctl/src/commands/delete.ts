@@ -7,7 +7,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
-import { FILE_OPTION, readManifests } from "../input/manifests.ts";
+import { FILE_OPTION, readManifests, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
 import { parseTypes } from "../store/resource-types.ts";
@@ -30,12 +30,7 @@ export const deleteCommand: Command = {
   ],
   options: [
     { ...FILE_OPTION, doc: "Manifests of the resources to delete: a file, a directory, or - for standard input." },
-    {
-      name: "namespace",
-      short: "n",
-      value: "NAMESPACE",
-      doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
-    },
+    RESOURCE_NAMESPACE_OPTION,
     { name: "ignore-not-found", doc: "Treat a missing resource as successfully deleted." },
     { name: "force", doc: "Allow deleting ClusterInformation, built-in tiers and non-empty tiers." },
     outputOption(FORMATS, "text"),

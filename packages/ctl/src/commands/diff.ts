@@ -1,6 +1,6 @@
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { positiveInteger } from "../cli/positive-integer.ts";
+import { positiveInteger } from "../cli/option-values.ts";
 import { type Comparison, compareStates } from "../diff/compare.ts";
 import { comparisonMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";

@@ -5,6 +5,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
+import { RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
@@ -24,12 +25,7 @@ export const get: Command = {
     DATASTORE_HELP,
   ],
   options: [
-    {
-      name: "namespace",
-      short: "n",
-      value: "NAMESPACE",
-      doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
-    },
+    RESOURCE_NAMESPACE_OPTION,
     { name: "all-namespaces", short: "A", doc: "List resources in all namespaces." },
     {
       name: "selector",

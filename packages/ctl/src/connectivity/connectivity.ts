@@ -10,7 +10,7 @@ import {
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { positiveInteger } from "../cli/positive-integer.ts";
+import { positiveInteger } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
 import { readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";

@@ -5,7 +5,8 @@ import { pathToFileURL } from "node:url";
 import open from "open";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { inputError, usageError } from "../errors.ts";
+import { parsePortOption } from "../cli/option-values.ts";
+import { inputError } from "../errors.ts";
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
 import { startConsoleProxy } from "./console-proxy.ts";
 
@@ -33,15 +34,14 @@ export const consoleCommand: Command = {
 };
 
 async function runConsole(args: Arguments, io: CommandIo): Promise<number> {
-  const port = args.get("port") ?? "0";
-  if (!/^\d+$/.test(port) || Number(port) > 65_535) throw usageError(`--port ${port} is not a port number`);
+  const port = parsePortOption(args.get("port") ?? "0");
   const typha = anyTypha(args, io);
   // Report missing permissions here instead of in the browser.
   await typha.get("/api/v1/status");
   const { statusCode } = (await typha.open("/")).resume();
   if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
 
-  const { server, signInUrl } = await startConsoleProxy(typha, Number(port));
+  const { server, signInUrl } = await startConsoleProxy(typha, port);
   const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
   const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
   try {

@@ -1,6 +1,7 @@
 import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
+import { parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 
 export type FilteredFlow = Pick<DeniedFlowView, "source" | "destination" | "port" | "policy" | "verdict"> & {
@@ -63,8 +64,8 @@ export function flowFilter(args: Arguments): Predicate<FilteredFlow> {
       ({ policy }) =>
         `/${policy}`.endsWith(`/${text}`),
     port(text) {
-      if (!/^\d{1,5}$/.test(text) || Number(text) > 65_535) throw usageError(`--port ${text} is not a port number`);
-      return ({ port }) => port === Number(text);
+      const wanted = parsePortOption(text);
+      return ({ port }) => port === wanted;
     },
     verdict(text) {
       if (text !== "deny" && text !== "log") throw usageError(`--verdict ${text} is neither deny nor log`);

@@ -27,7 +27,13 @@ export const NAMESPACE_OPTION: OptionSpec = {
   doc: "Namespace of the manifests that do not name one. Default: default.",
 };
 
-/** -n for the commands that act on a cluster. */
+/** The -n option of the commands that select stored resources by kind and name. */
+export const RESOURCE_NAMESPACE_OPTION: OptionSpec = {
+  ...NAMESPACE_OPTION,
+  doc: "Namespace of the resources. Default: that of the kubeconfig's context, or default.",
+};
+
+/** The -n option of the commands that apply manifests to a cluster or wait for them. */
 export const CONTEXT_NAMESPACE_OPTION: OptionSpec = {
   ...NAMESPACE_OPTION,
   doc: "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",

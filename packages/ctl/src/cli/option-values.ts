@@ -9,3 +9,9 @@ export function positiveInteger(args: Arguments, name: string, fallback: number)
     throw usageError(`Invalid --${name} "${text}": expected a positive integer`);
   return number;
 }
+
+/** Parses a value of --port. Throws CTL_USAGE unless it is an integer from 0 to 65535. */
+export function parsePortOption(text: string): number {
+  if (!/^\d+$/.test(text) || Number(text) > 65_535) throw usageError(`--port ${text} is not a port number`);
+  return Number(text);
+}
