@@ -1,5 +1,5 @@
 import { hasCode } from "@bulrush/base";
-import { contextNamespace, type KubeTransport } from "@bulrush/kube";
+import { contextNamespace, KubeError, type KubeTransport } from "@bulrush/kube";
 import type { V1ClusterRoleBinding, V1Pod } from "@kubernetes/client-node";
 import { installationNamespace } from "../cli/cluster-options.ts";
 import type { Arguments } from "../cli/command.ts";
@@ -44,7 +44,8 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
       )) as T;
     } catch (error) {
       const { cause, message } = error as Error;
-      if (!hasCode(cause, "KUBE_NOT_FOUND") && !message.includes(": 403 ")) throw error;
+      const isForbidden = cause instanceof KubeError && cause.data["status"] === 403;
+      if (!hasCode(cause, "KUBE_NOT_FOUND") && !isForbidden) throw error;
       tried.push(message);
       return undefined;
     }
