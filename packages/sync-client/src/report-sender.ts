@@ -17,7 +17,7 @@ export interface ReportLink {
  * Sends the latest node report and the aggregated flows, each at most once per second. It waits while the socket is
  * busy, so reports cannot pile up ahead of an ack. {@link ReportSender.sendNodeReport} bypasses both limits.
  *
- * Invariant: `#flows` and `#pool` have the same keys. The timer runs from each flush until an interval without work.
+ * Invariant: `#flows` and `#pool` have the same keys. A timer is pending for one interval after each flush.
  */
 export class ReportSender {
   readonly #clock: Clock;

@@ -13,7 +13,7 @@ Exit codes:
   1  Invalid input, or the requested object does not exist
   2  Invalid command line`;
 
-/** The result of parsing: a command to run, or help text to print. */
+/** The result of parsing: a command to run, or text to print (help, the version or completions). */
 type Invocation =
   | { readonly name: string; readonly command: Command; readonly args: Arguments }
   | { readonly help: string };

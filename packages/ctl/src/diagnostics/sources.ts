@@ -56,7 +56,7 @@ export function clusterSources({ transport, namespace }: Installation): Source[]
     source("endpointslices", `/apis/discovery.k8s.io/v1/namespaces/${namespace}/endpointslices`, { labelSelector }),
     {
       path: events.path,
-      // The namespace is often kube-system, whose other events are not Bulrush's to share.
+      // The namespace is often kube-system, so omit the events of unrelated objects.
       async read() {
         const { items } = (await events.read()) as { items: { involvedObject: { name?: string } }[] };
         return items.filter(({ involvedObject }) => /^(?:bulrush|calico-typha)/.test(involvedObject.name ?? ""));

@@ -29,7 +29,7 @@ interface Row {
 export function comparisonMarkdown(comparison: Comparison): string {
   const rows = rowsOf(comparison);
   const head = summary(comparison, rows);
-  const titleOf = (subject: string): string => names(memberNames(comparison.members[subject] ?? []));
+  const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
       `<details${rows.length <= MAX_EXPANDED_ROWS ? " open" : ""}><summary>${titleOf(subject)}: ${totals(all)}</summary>`,
@@ -60,9 +60,9 @@ function summary({ added, removed, incomplete }: Comparison, rows: readonly Row[
   const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
   return [
     `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
-    ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${names(incomplete)}`]),
-    ...(added.length === 0 ? [] : [`Added: ${names(added)}`]),
-    ...(removed.length === 0 ? [] : [`Removed: ${names(removed)}`]),
+    ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(incomplete)}`]),
+    ...(added.length === 0 ? [] : [`Added: ${formatNames(added)}`]),
+    ...(removed.length === 0 ? [] : [`Removed: ${formatNames(removed)}`]),
     "",
   ].join("\n\n");
 }
@@ -100,7 +100,7 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
     .flatMap((group) => {
       if (group[0] === undefined) return [];
       const { subject, isOpened, direction, traffic, cause } = group[0].cells;
-      const peers = names(memberNames(group.flatMap(({ peer }) => members[peer] ?? [])));
+      const peers = formatNames(memberNames(group.flatMap(({ peer }) => members[peer] ?? [])));
       return {
         subject,
         isOpened,
@@ -123,7 +123,7 @@ function memberNames(members: readonly Member[]): readonly string[] {
   return [...new Set(ids)];
 }
 
-function names(list: readonly string[]): string {
+function formatNames(list: readonly string[]): string {
   const shown: string[] = [];
   for (const name of list.slice(0, MAX_NAMES)) if (shown.join("").length < MAX_LIST_LENGTH) shown.push(code(name));
   return shown.join(", ") + (shown.length < list.length ? ` and ${list.length - shown.length} more` : "");

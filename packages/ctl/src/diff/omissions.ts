@@ -1,6 +1,8 @@
-/** Finds the parts of a change to a repository that comparing its two states cannot judge. */
+/** Finds the parts of a change to a repository that the comparison of its two states does not cover. */
 import type { Repository, RepositoryResource } from "@bulrush/datastore/manifests";
 import { policyKeyOf } from "../input/policy-kinds.ts";
+
+const RENDER_ADVICE = "pass the output of helm template or kustomize build instead";
 
 /**
  * Returns one message for each reason why a change may affect connections that the comparison does not show.
@@ -21,13 +23,14 @@ export function omissions(baseline: Repository, applied: Repository, removed: Re
   const definitions = changed(definitionsOf, contentOf);
   const messages = skipped
     .slice(0, 1)
-    .map(({ path }) => `a change in ${path} may be missing, because it was skipped: ${RENDER}`);
+    .map(({ path }) => `a change in ${path} may be missing, because it was skipped: ${RENDER_ADVICE}`);
   // A resource that the baseline already has can still be new to one of the deployments in it.
   if (definitions.length === 0 && definitionsOf(baseline).length === definitionsOf(applied).length) return messages;
 
   const inputs = [baseline, applied];
   const [unread] = inputs.flatMap(({ skippedPolicies }) => skippedPolicies);
-  if (unread !== undefined && skipped.length === 0) messages.push(`the policies in ${unread} were skipped: ${RENDER}`);
+  if (unread !== undefined && skipped.length === 0)
+    messages.push(`the policies in ${unread} were skipped: ${RENDER_ADVICE}`);
   // Overlays that deploy the same objects are merged, so that a policy of one can hide a change to another.
   const alternatives = new Set(inputs.flatMap((input) => input.alternatives));
   const isCopy = ({ resource }: RepositoryResource): boolean =>
@@ -49,8 +52,6 @@ function definitionsOf({ resources, alternatives }: Repository): readonly Reposi
 function contentOf({ resource }: RepositoryResource): string {
   return JSON.stringify(resource);
 }
-
-const RENDER = "pass the output of helm template or kustomize build instead";
 
 /** Returns the items that remain after each of `others` has cancelled one item with the same key. */
 function without<T>(items: readonly T[], others: readonly T[], keyOf: (item: T) => string | undefined): T[] {

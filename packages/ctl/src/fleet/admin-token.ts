@@ -22,25 +22,26 @@ export async function readToken(file: string): Promise<string> {
  * Returns a token in response to Typha's WWW-Authenticate header: the configured one, or else a new token of the viewer
  * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
  *
- * @param pod The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that a pod that only
- * has Typha's labels cannot obtain the token of another namespace. A configured token is never sent to a guessed namespace.
+ * @param installation The cluster and namespace of a discovered Typha. Its challenge is then ignored, so that a pod
+ * that only has Typha's labels cannot obtain the token of another namespace. A configured token is never sent to a
+ * guessed namespace.
  */
 export async function adminToken(
   args: Arguments,
   io: CommandIo,
   challenge: string,
-  pod?: Installation,
+  installation?: Installation,
 ): Promise<string> {
   const file = tokenFileOf(args, io);
-  if (file !== undefined && pod?.isGuessed === true)
+  if (file !== undefined && installation?.isGuessed === true)
     throw new Error(
-      `the token was not sent, because only pod labels indicate that Bulrush is in namespace ${pod.namespace}. To confirm it, set --bulrush-namespace`,
+      `the token was not sent, because only pod labels indicate that Bulrush is in namespace ${installation.namespace}. To confirm it, set --bulrush-namespace`,
     );
   if (file !== undefined) return readToken(file);
-  const namespace = pod?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
+  const namespace = installation?.namespace ?? /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
   const create = async (): Promise<unknown> =>
-    (pod?.transport ?? (await openKube(kubernetesSettings(io)))).fetch({
+    (installation?.transport ?? (await openKube(kubernetesSettings(io)))).fetch({
       op: "Create token",
       method: "POST",
       path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,

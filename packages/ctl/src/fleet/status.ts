@@ -88,7 +88,7 @@ async function withAgentPod(problem: FleetProblem, installation: Installation): 
   return { ...problem, message: `${problem.message}: ${cause}`, remedy: inspectPod(pod, installation) };
 }
 
-/** A replica that is pending or starting is a warning, because the others serve its share. One that crashed is not. */
+/** A pending or starting replica is a warning, because the others serve its clients. A restarted one is an error. */
 function typhaPodProblems(pod: V1Pod, installation: Installation): FleetProblem[] {
   if (isReady(pod) || pod.metadata?.deletionTimestamp !== undefined) return [];
   const hasCrashed = pod.status?.containerStatuses?.some(({ restartCount }) => restartCount > 0) === true;

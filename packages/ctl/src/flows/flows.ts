@@ -17,9 +17,9 @@ import { formatClusterFlow, formatLocalFlow } from "./format-flow.ts";
 
 const FORMATS = ["text", "json", "ndjson"] as const;
 const POLL_INTERVAL_MS = 1000;
-/** Number of printed flows that are remembered, so that a move to another Typha does not repeat them. */
+/** Number of printed flows that are remembered, so that a failover to another Typha does not repeat them. */
 const MAX_REMEMBERED = 20_000;
-const DISABLED =
+const FLOW_LOGS_DISABLED =
   "No connected agent has flow logs enabled. Set the Helm value agent.flowLogs=true, or flowLogsLocalReporter: Enabled in the default FelixConfiguration";
 
 export const flows: Command = {
@@ -80,14 +80,14 @@ async function printLocalFlows(
 ): Promise<void> {
   const path = args.has("follow") ? "/api/v1/flows?follow=1" : "/api/v1/flows";
   await streamFromAgent<FlowRecord | { readonly lost: number }>(args, path, async (line) => {
-    if (!("lost" in line) && !(matches(withEnds(line)) && isInNamespace(withEnds(line), namespace))) return;
+    if (!("lost" in line) && !(matches(toFilteredFlow(line)) && isInNamespace(toFilteredFlow(line), namespace))) return;
     const text = "lost" in line ? `(${line.lost} packets were skipped)` : formatLocalFlow(line);
     await io.out.write(`${isText ? text : formatJson(line)}\n`);
     await io.out.flush();
   });
 }
 
-function withEnds(record: FlowRecord): FilteredFlow {
+function toFilteredFlow(record: FlowRecord): FilteredFlow {
   const [name = null, namespace = null] = record.endpoint.split("/").reverse();
   const end = (address: string, isOwn: boolean) =>
     isOwn ? { address, namespace, name } : { address, namespace: null, name: null };
@@ -108,7 +108,8 @@ async function printClusterFlows(
   const printed = new Map<string, number>();
   let previous: FlowsView | undefined;
   for await (const view of pollFlows(anyTypha(args, io), io)) {
-    if (!follow && view.reportingAgents + view.flows.length + view.unreachable.length === 0) throw inputError(DISABLED);
+    if (!follow && view.reportingAgents + view.flows.length + view.unreachable.length === 0)
+      throw inputError(FLOW_LOGS_DISABLED);
     for (const warning of newWarnings(view, previous)) await notify(io, `warning: ${warning}`);
     const matching = view.flows.filter(matches);
     const selected = matching.filter((flow) => isInNamespace(flow, namespace));
@@ -153,7 +154,9 @@ function newWarnings(view: FlowsView, previous: FlowsView | undefined): string[]
   const lost = isComparable ? view.lostPackets - (previous?.lostPackets ?? 0) : 0;
   return [
     ...(unreachable.length > 0 ? [`Flows may be missing: no response from ${unreachable.join(", ")}`] : []),
-    ...(view.reportingAgents + view.unreachable.length === 0 && previous?.reportingAgents !== 0 ? [DISABLED] : []),
+    ...(view.reportingAgents + view.unreachable.length === 0 && previous?.reportingAgents !== 0
+      ? [FLOW_LOGS_DISABLED]
+      : []),
     ...(lost > 0 ? [`${lost} sampled packets were discarded because of limits`] : []),
   ];
 }

@@ -84,10 +84,8 @@ export async function readManifests(
   const loaded = [];
   for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace: defaultNamespace }));
   const resources = loaded.flatMap((result) => result.resources);
-  for (const {
-    resource: { kind, metadata },
-  } of namespace === undefined ? [] : resources)
-    if ((metadata.namespace ?? namespace) !== namespace)
+  for (const { kind, metadata } of resources.map(({ resource }) => resource))
+    if (namespace !== undefined && (metadata.namespace ?? namespace) !== namespace)
       throw inputError(`${kind} ${metadata.name} is in namespace "${metadata.namespace}", but -n is "${namespace}"`);
   return convertManifests({ resources, problems: loaded.flatMap((result) => result.problems) }, io);
 }
