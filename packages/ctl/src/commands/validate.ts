@@ -22,7 +22,7 @@ export const validate: Command = {
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
     "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET, and against the FELIX_NAMESPACEMAX* limits on each node.",
-    "Of a workload, only the parts of the pod template that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes do not affect the exit code.",
+    "For a workload, only the pod template fields that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes do not affect the exit code.",
   ],
   options: [...REPOSITORY_OPTIONS, outputOption(FORMATS, "text")],
   examples: [

@@ -31,7 +31,7 @@ export const flows: Command = {
     "List the flows of the last hour that were denied or matched a Log rule on any node, with both workloads and the deciding tier, policy and rule. Requires the Helm value agent.flowLogs=true, which is the agent setting FlowLogsLocalReporter=Enabled.",
     "At most ten packets per second are sampled for each rule, and packets that differ only in their source port are counted as one flow. With --follow, a flow is printed again when its count grows.",
     "The default namespace does not apply with --node, or if a filter includes a namespace or an address.",
-    "With --socket, or on a host with an agent when no option selects a cluster or node, the flows are the last 1,000 of the local agent. It names only its own endpoints.",
+    "With --socket, or on a host with an agent when no option selects a cluster or node, the command lists the local agent's last 1,000 flows, in which only local endpoints have names.",
   ],
   options: [
     { name: "follow", short: "f", doc: "Stream new flows until interrupted." },
