@@ -17,7 +17,7 @@ export async function openTransport(settings: KubeSettings, clock: Clock): Promi
   return new KubeTransport(await findCredentials(settings, clock), clock, new RateLimiter({ qps, burst, clock }));
 }
 
-/** Returns whether `settings` name an API server or `$HOME/.kube/config` exists. Otherwise only a pod can connect. */
+/** Returns whether `settings` name a kubeconfig or an API server, or `$HOME/.kube/config` exists. */
 export function hasKubeconfig(settings: KubeSettings): boolean {
   return withKubeconfig(settings) !== undefined;
 }

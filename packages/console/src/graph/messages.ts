@@ -8,14 +8,14 @@ export interface Queries {
   explain(flow: FlowInput): ExplainResult;
   map(query: MapQuery): MapView;
 }
-export type Input<Name extends keyof Queries> = Parameters<Queries[Name]>[0];
+export type QueryInput<Name extends keyof Queries> = Parameters<Queries[Name]>[0];
 export type QueryResult<Name extends keyof Queries> = ReturnType<Queries[Name]>;
 
 /** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
   | { readonly type: "load"; readonly headers: Record<string, string> }
   | {
-      [Name in keyof Queries]: { readonly type: Name; readonly id: number; readonly input: Input<Name> };
+      [Name in keyof Queries]: { readonly type: Name; readonly id: number; readonly input: QueryInput<Name> };
     }[keyof Queries];
 
 /** A message to the page from the web worker that runs the calculation graph. */

@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { authHeaders } from "../data/token.ts";
-import type { Input, LoadedSnapshot, Queries, QueryResult, WorkerResponse, WorkerRequest } from "./messages.ts";
+import type { QueryInput, LoadedSnapshot, Queries, QueryResult, WorkerResponse, WorkerRequest } from "./messages.ts";
 
 /** The interface through which console pages use the web worker that runs the calculation graph. */
 export interface GraphView {
@@ -14,7 +14,7 @@ export interface GraphView {
   /** Resolves with undefined if no snapshot is loaded or the worker fails. */
   readonly query: <Name extends keyof Queries>(
     type: Name,
-    input: Input<Name>,
+    input: QueryInput<Name>,
   ) => Promise<QueryResult<Name> | undefined>;
 }
 
@@ -34,7 +34,7 @@ export function useGraph(isEnabled: boolean): GraphView {
     send({ type: "load", headers: authHeaders() });
   }, []);
   const query = useCallback(
-    <Name extends keyof Queries>(type: Name, input: Input<Name>) =>
+    <Name extends keyof Queries>(type: Name, input: QueryInput<Name>) =>
       new Promise<QueryResult<Name> | undefined>((resolve) => {
         const id = nextId.current++;
         pending.current.set(id, resolve as (result: unknown) => void);
@@ -75,7 +75,7 @@ export function useGraph(isEnabled: boolean): GraphView {
 export function useQuery<Name extends keyof Queries>(
   { snapshot, query }: GraphView,
   type: Name,
-  input: Input<Name>,
+  input: QueryInput<Name>,
   topic: string = JSON.stringify(input),
 ): QueryResult<Name> | undefined {
   const [last, setLast] = useState<{ topic: string; result: QueryResult<Name> | undefined }>();
