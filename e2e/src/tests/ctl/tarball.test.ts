@@ -62,6 +62,7 @@ test("an older Node.js gets an error that names the required version", async () 
 
 const BASH_COMPLETION = "/usr/share/bash-completion/bash_completion";
 const completions: readonly [typed: string, completed: string][] = [
+  ["--bulrush-namespace x statu", "--bulrush-namespace x status"],
   ["diagn", "diagnostics"],
   ["--context prod drift --no", "--context prod drift --node"],
   ["status -o ya", "status -o yaml"],

@@ -3,6 +3,7 @@ import { usageError } from "../errors.ts";
 import { VERSION } from "../version.ts";
 import { KUBECONFIG_OPTIONS, optionsOf } from "./cluster-options.ts";
 import type { Arguments, Command, CommandEntry, OptionSpec } from "./command.ts";
+import { commandIndex } from "./command-index.ts";
 import { suggest } from "./suggest.ts";
 
 export const PROGRAM = "bulrushctl";
@@ -18,14 +19,9 @@ type Invocation =
   | { readonly name: string; readonly command: Command; readonly args: Arguments }
   | { readonly help: string };
 
-/** The options without a value that may precede the command name. */
-const LEADING_FLAGS: ReadonlySet<string> = new Set(["-A", "--all-namespaces", "-h", "--help", "--version"]);
-
 /** Moves the command name in front of the options that precede it, which kubectl allows: `--context prod status`. */
 export function commandFirst(argv: readonly string[]): readonly string[] {
-  let index = 0;
-  for (let word = argv[0]; word?.startsWith("-"); word = argv[index])
-    index += /^(?:-\w|--[\w-]+)$/.test(word) && !LEADING_FLAGS.has(word) ? 2 : 1;
+  const index = commandIndex(argv);
   return [...argv.slice(index, index + 1), ...argv.toSpliced(index, 1)];
 }
 

@@ -1,5 +1,6 @@
 import { KUBECONFIG_OPTIONS, optionsOf } from "./cluster-options.ts";
 import type { CommandEntry } from "./command.ts";
+import { commandIndex } from "./command-index.ts";
 
 export const SHELLS: readonly string[] = ["bash", "zsh", "fish"];
 
@@ -13,9 +14,8 @@ const NO_FILES = ":4\n";
  */
 export async function suggest(words: readonly string[], entries: readonly CommandEntry[]): Promise<string> {
   const [current = "", previous] = words.toReversed();
-  const isValue = (index: number): boolean =>
-    /^(?:--context|--kubeconfig|--namespace|-n)$/.test(words[index - 1] ?? "");
-  const name = words.slice(0, -1).find((word, index) => !word.startsWith("-") && !isValue(index));
+  const completed = words.slice(0, -1);
+  const name = completed[commandIndex(completed)];
   const entry = entries.find((candidate) => candidate.name === name);
   const options = entry === undefined ? KUBECONFIG_OPTIONS : optionsOf(await entry.load());
   const offer = (suggestions: readonly (readonly [value: string, description?: string])[]): string =>

@@ -1,4 +1,5 @@
 import type { V1Pod } from "@kubernetes/client-node";
+import { usageError } from "../errors.ts";
 
 export function podName({ metadata }: V1Pod): string {
   return metadata?.name ?? "";
@@ -11,6 +12,11 @@ export function isRunning({ status }: V1Pod): boolean {
 
 export function isReady(pod: V1Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
+}
+
+/** Throws CTL_USAGE unless `name` is safe to use as a node name in a field selector or a file name. */
+export function checkNodeName(name: string): void {
+  if (!/^[a-z0-9][a-z0-9.-]*$/.test(name)) throw usageError(`"${name}" is not a node name`);
 }
 
 /** Returns a DaemonSet pod's node name, which is only in the node affinity until the pod is scheduled. */

@@ -5,7 +5,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { CtlError, inputError, usageError } from "../errors.ts";
 import { request } from "./connection.ts";
 import { AGENT_PODS, findInstallation, type Installation, listPods } from "./installation.ts";
-import { isRunning, podName, unreadyReason } from "./pods.ts";
+import { checkNodeName, isRunning, podName, unreadyReason } from "./pods.ts";
 
 const TIMEOUT_MS = 120_000;
 
@@ -34,7 +34,7 @@ export async function runInAgentPod(
   argv: readonly string[],
   onOutput: (stream: "stdout" | "stderr", text: string) => Promise<void>,
 ): Promise<number> {
-  if (!/^[a-z0-9.-]+$/.test(node)) throw usageError(`"${node}" is not a node name`);
+  checkNodeName(node);
   const { transport, namespace } = installation;
   const pods = await listPods(installation, AGENT_PODS, node);
   const running = pods.filter(isRunning);

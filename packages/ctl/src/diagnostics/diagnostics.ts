@@ -9,7 +9,7 @@ import { create } from "tar";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { AGENT_PODS, listPods } from "../cluster/installation.ts";
-import { nodeOf } from "../cluster/pods.ts";
+import { checkNodeName, nodeOf } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS, findTyphas, type Typhas } from "../fleet/admin-client.ts";
 import { readStatus } from "../fleet/status.ts";
@@ -55,8 +55,7 @@ async function runDiagnostics(args: Arguments, io: CommandIo): Promise<number> {
   if (extra !== undefined) throw usageError(`Unexpected argument "${extra}"`);
   const maxNodes = args.get("max-nodes") ?? String(DEFAULT_MAX_NODES);
   if (!/^\d{1,4}$/.test(maxNodes)) throw usageError(`--max-nodes ${maxNodes} is not a number from 0 to 9999`);
-  const invalid = args.all("node").find((node) => !/^[a-z0-9][a-z0-9.-]*$/.test(node));
-  if (invalid !== undefined) throw usageError(`"${invalid}" is not a node name`);
+  for (const node of args.all("node")) checkNodeName(node);
   const typhas = await findTyphas(args, io);
   await writeFile(file, "", { flag: "wx", mode: 0o600 }).catch((error: unknown) => {
     throw inputError(`Cannot create ${file}: ${messageOf(error)}`, error);

@@ -1,4 +1,4 @@
-import { pluralize, printable } from "@bulrush/base";
+import { formatList, pluralize, printable } from "@bulrush/base";
 import { problemText, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, NodesView } from "@bulrush/proto/admin";
 
@@ -105,9 +105,8 @@ function rejectionLines(agents: readonly ClientView[], policies: ReadonlySet<str
 }
 
 function formatNames(names: readonly string[]): string {
-  const shown = names
-    .slice(0, MAX_NAMES)
-    .map((name) => printable(name))
-    .join(", ");
-  return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
+  return formatList(
+    names.map((name) => printable(name)),
+    MAX_NAMES,
+  );
 }
