@@ -163,6 +163,20 @@ interface DecodedTuple {
   readonly tuple: FlowTuple;
 }
 
+/** Recently formatted IPv4 addresses. They repeat throughout a dump, and formatting is half of the decoding time. */
+const ipv4Texts = new Map<number, string>();
+const MAX_IPV4_TEXTS = 4096;
+
+function ipv4Text(word: number): string {
+  let text = ipv4Texts.get(word);
+  if (text === undefined) {
+    if (ipv4Texts.size >= MAX_IPV4_TEXTS) ipv4Texts.clear();
+    text = `${word >>> 24}.${(word >>> 16) & 255}.${(word >>> 8) & 255}.${word & 255}`;
+    ipv4Texts.set(word, text);
+  }
+  return text;
+}
+
 function decodeTuple(attributes: AttributeReader): DecodedTuple {
   let protocol = 0;
   const tuple: { -readonly [K in keyof FlowTuple]: FlowTuple[K] } = { source: "", destination: "" };
@@ -170,7 +184,7 @@ function decodeTuple(attributes: AttributeReader): DecodedTuple {
     const nested = attributes.nested();
     if (attributes.type === CTA_TUPLE.IP)
       while (nested.next()) {
-        const text = addressText(nested.bytes());
+        const text = nested.length === 4 ? ipv4Text(nested.u32be()) : addressText(nested.bytes());
         if (text === undefined) continue;
         if (nested.type === CTA_IP.V4_SRC || nested.type === CTA_IP.V6_SRC) tuple.source = text;
         else if (nested.type === CTA_IP.V4_DST || nested.type === CTA_IP.V6_DST) tuple.destination = text;
