@@ -164,14 +164,16 @@ interface DecodedTuple {
 }
 
 /** Recently formatted IPv4 addresses. They repeat throughout a dump, and formatting is half of the decoding time. */
-const ipv4Texts = new Map<number, string>();
+const ipv4Texts = new Map<number, string | undefined>();
 const MAX_IPV4_TEXTS = 4096;
 
-function ipv4Text(word: number): string {
+function decodeAddress(attribute: AttributeReader): string | undefined {
+  if (attribute.length !== 4) return addressText(attribute.bytes());
+  const word = attribute.u32be();
   let text = ipv4Texts.get(word);
   if (text === undefined) {
     if (ipv4Texts.size >= MAX_IPV4_TEXTS) ipv4Texts.clear();
-    text = `${word >>> 24}.${(word >>> 16) & 255}.${(word >>> 8) & 255}.${word & 255}`;
+    text = addressText(attribute.bytes());
     ipv4Texts.set(word, text);
   }
   return text;
@@ -184,7 +186,7 @@ function decodeTuple(attributes: AttributeReader): DecodedTuple {
     const nested = attributes.nested();
     if (attributes.type === CTA_TUPLE.IP)
       while (nested.next()) {
-        const text = nested.length === 4 ? ipv4Text(nested.u32be()) : addressText(nested.bytes());
+        const text = decodeAddress(nested);
         if (text === undefined) continue;
         if (nested.type === CTA_IP.V4_SRC || nested.type === CTA_IP.V6_SRC) tuple.source = text;
         else if (nested.type === CTA_IP.V4_DST || nested.type === CTA_IP.V6_DST) tuple.destination = text;
