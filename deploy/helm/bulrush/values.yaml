@@ -31,6 +31,8 @@ migration:
 cni:
   confDir: /etc/cni/net.d
   binDir: /opt/cni/bin
+  # The result cache, from which the agent learns the identity of each pod. Mounted read-only.
+  resultDir: /var/lib/cni/results
 
 # Run "bulrush-agent cleanup" on the nodes during "helm uninstall".
 cleanupOnUninstall: true

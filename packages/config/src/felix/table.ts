@@ -135,6 +135,12 @@ const STARTUP = settings(
       nonZero: true,
       doc: "The runtime's CNI plugin directory.",
     },
+    CNIResultDir: {
+      type: text("path"),
+      default: "/var/lib/cni/results",
+      nonZero: true,
+      doc: "The container runtime's CNI result cache, from which the agent learns each local pod's addresses and interface.",
+    },
     CNIPluginSourceDir: {
       type: text("path"),
       default: "/opt/bulrush/cni",

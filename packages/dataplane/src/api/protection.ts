@@ -19,6 +19,17 @@ export interface ProtectionProblem {
   readonly remedy: string;
 }
 
+/**
+ * A local pod that needs attention although policy is enforced on it. Unlike a {@link ProtectionProblem}, it leaves the
+ * agent ready. `subject` is the pod, as `namespace/name`, or its interface if the pod is unknown.
+ *
+ * - `BlockedPod`: the agent drops some or all of the pod's traffic for a reason other than policy.
+ * - `DegradedIdentity`: the container runtime or the datastore did not say who the pod is.
+ */
+export interface PodNotice extends Omit<ProtectionProblem, "kind"> {
+  readonly kind: "BlockedPod" | "DegradedIdentity";
+}
+
 /** The local pod count and the reasons why policy is not enforced on this node. Any reason makes the agent unready. */
 export interface Protection {
   /** Number of running local pods, protected or not. */

@@ -2,7 +2,7 @@ import { type Clock, CodedError, messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../api/drift-report.ts";
 import type { Log } from "../api/handle.ts";
-import type { ProtectionProblem } from "../api/protection.ts";
+import type { PodNotice, ProtectionProblem } from "../api/protection.ts";
 import type { DataplaneCounters, FromDataplane, RejectedPolicy } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { AddressRemoval, RouteChange } from "../kernel/interface-monitor.ts";
@@ -94,6 +94,8 @@ export class ApplyContext {
    * reported again in every apply until it is resolved.
    */
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
+  /** The pods that are blocked or weakly identified. Reconcilers must list them again in every apply. */
+  readonly notices: PodNotice[] = [];
   /** The policies that the dataplane rejected, which fail closed. Reconcilers must list them again in every apply. */
   readonly rejectedPolicies: RejectedPolicy[] = [];
   /**

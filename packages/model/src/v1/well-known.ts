@@ -26,6 +26,12 @@ export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
  */
 export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
 
+/**
+ * The pod annotation in which the agent of the pod's node publishes the pod's addresses, separated by commas, until the
+ * kubelet has reported them in the status.
+ */
+export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
+
 /** Returns whether an endpoint's addresses come from a pod annotation, which a tenant may have written. */
 export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: ReadonlyMap<string, string> }): boolean {
   return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;

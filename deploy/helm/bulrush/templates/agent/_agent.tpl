@@ -69,6 +69,7 @@ resources:
 - {name: BULRUSH_PROC_SYS_DIR, value: /host/proc/sys}
 # The CNI directory is always set, so that the agent can remove its configuration after the gate is turned off.
 - {name: FELIX_CNICONFDIR, value: /host/etc/cni/net.d}
+- {name: FELIX_CNIRESULTDIR, value: /host/var/lib/cni/results}
 {{- if include "bulrush.agent.installsCni" . }}
 - {name: FELIX_CNIBINDIR, value: /host/opt/cni/bin}
 - {name: FELIX_CNIGATEENABLED, value: "true"}
@@ -133,6 +134,7 @@ resources:
 - {name: var-lib-calico, mountPath: /var/lib/calico}
 - {name: proc-sys-net, mountPath: /host/proc/sys/net}
 - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+- {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
 {{- if include "bulrush.agent.installsCni" . }}
 - {name: cni-bin, mountPath: /host/opt/cni/bin}
 {{- end }}
@@ -150,6 +152,8 @@ resources:
   hostPath: {path: /proc/sys/net, type: Directory}
 - name: cni-conf
   hostPath: {path: {{ .Values.cni.confDir | quote }}, type: DirectoryOrCreate}
+- name: cni-results
+  hostPath: {path: {{ .Values.cni.resultDir | quote }}, type: DirectoryOrCreate}
 {{- if include "bulrush.agent.installsCni" . }}
 - name: cni-bin
   hostPath: {path: {{ .Values.cni.binDir | quote }}, type: DirectoryOrCreate}
