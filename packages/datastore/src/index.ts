@@ -20,3 +20,4 @@ export {
   type SyncerConsumer,
 } from "./syncer/syncer.ts";
 export { type NodeNetwork, publishNodeNetwork, withdrawNodeNetwork } from "./drivers/kubernetes/node-network.ts";
+export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";
