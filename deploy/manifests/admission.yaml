@@ -1,5 +1,115 @@
 # Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
 ---
+# Source: bulrush/templates/admission/early-addresses.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-early-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
+---
+# Source: bulrush/templates/admission/early-addresses.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-early-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-early-addresses
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-agent
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/admission/early-addresses.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-early-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        # The API server copies the annotations of a Binding to its pod. The other subresources discard metadata.
+        resources: [pods, pods/status, pods/binding, bindings]
+  variables:
+    - name: key
+      expression: "'bulrush.io/pod-ips'"
+    - name: before
+      expression: "oldObject == null ? {} : oldObject.metadata.?annotations.orValue({})"
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+    # Matches the account in any namespace, so that the agent stays confined if a tool such as Kustomize moves it.
+    - name: isConfined
+      expression: >-
+        request.?subResource.orValue('') == 'status' &&
+        request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-agent$')
+    - name: appliedBefore
+      expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')
+  validations:
+    - expression: >-
+        variables.after[?variables.key] == variables.before[?variables.key] || variables.isConfined &&
+        request.userInfo.username == 'system:serviceaccount:kube-system:bulrush-agent'
+      message: Only the Bulrush agent may set, change or remove the annotation bulrush.io/pod-ips
+      reason: Forbidden
+    - expression: >-
+        !variables.isConfined ||
+        dyn(oldObject).spec.?nodeName.orValue('') in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
+      message: An agent may change only the pods of the node that its ServiceAccount token is bound to
+      reason: Forbidden
+    # The status subresource discards changes to the spec, but accepts most of the metadata.
+    - expression: >-
+        !variables.isConfined || dyn(object).?status == dyn(oldObject).?status &&
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(metadata, metadata.all(field,
+        field in ['annotations', 'managedFields'] || dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [variables.before, variables.after].all(annotations, annotations.all(key,
+        key == variables.key || variables.after[?key] == variables.before[?key]))
+      message: An agent may change only the annotation bulrush.io/pod-ips of a pod
+      reason: Forbidden
+    # Server-side apply could make the agent a co-owner of a label, which would then outlive its removal by the real
+    # owner. An entry may change only by losing the annotation, which another manager can have applied unchanged.
+    - expression: >-
+        !variables.isConfined || dyn(object.metadata).?managedFields.orValue([]).all(entry,
+        entry.operation != 'Apply' || entry in variables.appliedBefore ||
+        variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
+        old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
+        !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
+      message: An agent may not use server-side apply on a pod
+      reason: Forbidden
+    # CEL's isIP() needs Kubernetes 1.31.
+    - expression: >-
+        !variables.isConfined || !(variables.key in variables.after) ||
+        [variables.after[variables.key].split(',', 3)].all(addresses, size(addresses) <= 2 && addresses.all(address,
+        address.matches('^(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])([.](25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}$') ||
+        address.matches('^[0-9a-f]{1,4}(:[0-9a-f]{1,4}){7}$') ||
+        address.matches('^([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?$') && size(address.findAll('[^:]+', 8)) < 8))
+      message: The annotation bulrush.io/pod-ips must be one or two IP addresses, separated by a comma
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/own-node.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -105,10 +215,13 @@ spec:
     - name: mayAssign
       expression: authorizer.group('bulrush.io').resource('podaddresses').check('assign').allowed()
     # Kubelets and CNI plugins update existing pods. Workload controllers may also patch all pods, but they create pods
-    # from tenants' templates, so that permission does not count for CREATE.
+    # from tenants' templates, so that permission does not count for CREATE. The agent's permission on pods/status is
+    # only for bulrush-early-addresses.
     - name: mayReport
       expression: >-
-        request.operation == 'UPDATE' && ('system:nodes' in request.userInfo.groups ||
+        request.operation == 'UPDATE' &&
+        request.userInfo.username != 'system:serviceaccount:kube-system:bulrush-agent' &&
+        ('system:nodes' in request.userInfo.groups ||
         ['patch', 'update'].exists(verb,
         authorizer.group('').resource('pods').subresource(request.?subResource.orValue('')).check(verb).allowed()))
   validations:
@@ -191,6 +304,21 @@ spec:
         'Tier ' + string(variables.oldTier) + ' requires get on the Tier and ' + variables.verb + ' on ' +
         variables.resource + ' named ' + string(variables.oldTier) + '.* in the API group projectcalico.org'
       reason: Forbidden
+---
+# Source: bulrush/templates/admission/early-addresses.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-early-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-early-addresses
+  validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/own-node.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -137,7 +137,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       }
     });
 
-    test("keeps Typha read-only, and the agent too unless it manages the network", () => {
+    test("keeps Typha read-only, and the agent's own roles too unless it manages the network", () => {
       const canWrite = (name: string): boolean =>
         objects
           .filter(({ kind, metadata }) => kind.endsWith("Role") && metadata.name === name)
@@ -164,6 +164,31 @@ test("requires node identity by default, where tokens name their node", async ()
   assert.equal(await account(), "bulrush-agent");
   assert.equal(await account("--kube-version=1.29.0"), undefined);
   assert.equal(await account("--set=nodeIdentity.enabled=false"), undefined);
+});
+
+test("grants access to pods/status only to the agent, and only with the policy that confines it", async () => {
+  const name = "bulrush-early-addresses";
+  for (const [args, isGranted] of [
+    [VARIANTS["WireGuard"] ?? [], true],
+    [[...MIGRATION, "--set=admissionPolicies.enabled=true"], true],
+    [MIGRATION, false],
+    [["--set=admissionPolicies.enabled=false"], false],
+    [["--kube-version=1.29.0"], false],
+  ] as const) {
+    const objects = await render(args);
+    const roles = objects.filter(({ rules }) => JSON.stringify(rules ?? []).includes("pods/status"));
+    assert.deepEqual(
+      roles.map(({ metadata }) => metadata.name),
+      isGranted ? [name] : [],
+    );
+    if (!isGranted) continue;
+    const { namespace } = find(objects, "ServiceAccount", "bulrush-agent").metadata;
+    const subjects = [{ kind: "ServiceAccount", name: "bulrush-agent", namespace }];
+    assert.deepEqual(find(objects, "ClusterRoleBinding", name)["subjects"], subjects);
+    // Helm does not delete hooks with the release, so none of the four may be a hook.
+    for (const kind of ["ClusterRole", "ValidatingAdmissionPolicy"].flatMap((base) => [base, `${base}Binding`]))
+      assert.equal(find(objects, kind, name).metadata["annotations"], undefined, kind);
+  }
 });
 
 test("cleans up only after an uninstall, and not with cleanupOnUninstall=false", async () => {

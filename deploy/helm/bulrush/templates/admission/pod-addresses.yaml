@@ -26,10 +26,13 @@ spec:
     - name: mayAssign
       expression: authorizer.group('bulrush.io').resource('podaddresses').check('assign').allowed()
     # Kubelets and CNI plugins update existing pods. Workload controllers may also patch all pods, but they create pods
-    # from tenants' templates, so that permission does not count for CREATE.
+    # from tenants' templates, so that permission does not count for CREATE. The agent's permission on pods/status is
+    # only for bulrush-early-addresses.
     - name: mayReport
       expression: >-
-        request.operation == 'UPDATE' && ('system:nodes' in request.userInfo.groups ||
+        request.operation == 'UPDATE' &&
+        request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:bulrush-agent' &&
+        ('system:nodes' in request.userInfo.groups ||
         ['patch', 'update'].exists(verb,
         authorizer.group('').resource('pods').subresource(request.?subResource.orValue('')).check(verb).allowed()))
   validations:

@@ -162,7 +162,7 @@ resources:
   emptyDir: {}
 {{- end }}
 
-{{/* The agent needs the API server only to find Typha, unless it manages the network. */}}
+{{/* Lets the agent find Typha. Its permission on pods is in admission/early-addresses.yaml. */}}
 {{- define "bulrush.agent.rules" -}}
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
