@@ -204,6 +204,9 @@ importers:
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

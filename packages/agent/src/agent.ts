@@ -6,7 +6,7 @@ import { createWireValidator } from "@bulrush/convert";
 import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/explain";
 import { errorAt, formatIssue, type Issue, type Update, type WorkloadEndpoint } from "@bulrush/model";
-import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrush/proto";
+import { type ConfigUpdate, type Encapsulation, protectionReport, type Sandbox } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
@@ -175,6 +175,11 @@ export class Agent {
   syncProblem(): string | undefined {
     const { ready, detail } = this.#readiness();
     return ready && this.#source.report().connected ? undefined : detail;
+  }
+
+  /** Replaces the pod sandboxes that the container runtime has on this host. */
+  setSandboxes(sandboxes: readonly Sandbox[]): void {
+    this.#driver.setSandboxes(sandboxes);
   }
 
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */

@@ -10,5 +10,7 @@ export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";
 export type { EndpointConflict } from "./graph/endpoint-claims.ts";
 export type { Rejection } from "./policy/policy-state.ts";
-export { nodeNets } from "./sets/nets.ts";
+export { isPodOf } from "./graph/local-sandboxes.ts";
+export { podCidrsOf } from "./passthrough/node-metadata.ts";
+export { hostNets, nodeNets, workloadNets } from "./sets/nets.ts";
 export { ipSetsOfRule } from "./state/references.ts";

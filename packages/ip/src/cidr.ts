@@ -98,3 +98,12 @@ export function canonicalCidr(text: string): string | undefined {
   const cidr = parseCidr(text);
   return cidr === undefined ? undefined : formatCidr(maskCidr(cidr));
 }
+
+/** Returns whether each address or CIDR of `nets` lies inside one of `cidrs`. Malformed text lies inside nothing. */
+export function areWithin(nets: readonly string[], cidrs: readonly string[]): boolean {
+  const outer = cidrs.flatMap((text) => parseCidr(text) ?? []);
+  return nets.every((text) => {
+    const inner = parseCidr(text);
+    return inner !== undefined && outer.some((cidr) => containsCidr(cidr, inner));
+  });
+}

@@ -9,6 +9,7 @@ export {
   parseIPv4,
 } from "./address.ts";
 export {
+  areWithin,
   canonicalCidr,
   type Cidr,
   cidrOf,

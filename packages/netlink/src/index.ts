@@ -2,6 +2,7 @@ export type { ConntrackConnection, Flow } from "./conntrack/flow.ts";
 export { openConntrack } from "./conntrack/open-conntrack.ts";
 export { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
 export type { LogMonitor, LogMonitorOptions, LogPacket } from "./log/log-packet.ts";
+export { readHeaders } from "./log/packet-headers.ts";
 export { openLogMonitor } from "./log/open-log-monitor.ts";
 export { AttributeReader } from "./message/attribute-reader.ts";
 export { align4, NETLINK_NETFILTER, NLA_F_NESTED, NLM_F } from "./message/header.ts";

@@ -6,6 +6,7 @@
 /** A packet header field. `th` is the transport header of any protocol. */
 export type PayloadField =
   | "ether saddr"
+  | "ether daddr"
   /** The EtherType: "ip", "ip6" or "arp". In a `bridge` table, a rule must match it before any IP field. */
   | "ether type"
   | "ip saddr"
@@ -96,9 +97,10 @@ export type Statement =
   | { readonly kind: "xt-udp"; readonly port: number }
   /**
    * Holds the packet in an NFQUEUE until the process that has bound the queue releases it. Without such a process, the
-   * packet is accepted. `xt` selects the iptables target, for kernels that lack the native statement.
+   * packet is accepted if `bypass` is set, and otherwise dropped. `xt` selects the iptables target, for kernels that
+   * lack the native statement.
    */
-  | { readonly kind: "queue"; readonly queue: number; readonly xt: boolean }
+  | { readonly kind: "queue"; readonly queue: number; readonly bypass: boolean; readonly xt: boolean }
   /** Counts packets and bytes. The counter resets when the rule is recreated. */
   | { readonly kind: "counter" }
   | { readonly kind: "verdict"; readonly verdict: Verdict }

@@ -20,6 +20,7 @@ export type ToDataplane =
   | ActiveProfileRemove
   | WorkloadEndpointUpdate
   | WorkloadEndpointRemove
+  | SandboxesUpdate
   | HostEndpointUpdate
   | HostEndpointRemove
   | HostMetadataUpdate
@@ -200,6 +201,39 @@ export interface DataplaneWorkloadEndpoint {
   readonly live_migration_role?: "none" | "source" | "target";
   readonly live_migration_uid?: string;
   readonly live_migration_vmi_name?: string;
+}
+
+/** The network of a local pod, as the container runtime recorded it. The pod controls none of these values. */
+export interface Sandbox {
+  /** The pod, as `namespace/name`. */
+  readonly workload: string;
+  /** The pod's UID, or "" if the runtime does not record it. */
+  readonly uid: string;
+  /** The name of the host's end of the pod's veth. */
+  readonly interface: string;
+  /** The MAC address of the pod's end of the veth, or "" if the CNI plugin does not report it. */
+  readonly mac: string;
+  /** Canonical addresses without prefix lengths. */
+  readonly addresses: readonly string[];
+  /**
+   * True for a static pod whose mirror pod would have arrived by now. Without one, it gets a synthetic endpoint that has
+   * only its namespace's labels.
+   */
+  readonly isMirrorPodDue: boolean;
+}
+
+/** A sandbox, and what the datastore knows about its pod. */
+export interface MatchedSandbox extends Sandbox {
+  /** Where the pod's workload endpoint comes from. Unless this is "none", the endpoint has the sandbox's addresses. */
+  readonly endpoint: "datastore" | "synthetic" | "none";
+  /** False while the datastore lacks the pod's addresses, or still assigns one of them to another local pod. */
+  readonly isPublished: boolean;
+}
+
+/** Replaces the list of this host's sandboxes. Sent in the same batch as the endpoints that it changes. */
+export interface SandboxesUpdate {
+  readonly msg: "SandboxesUpdate";
+  readonly sandboxes: readonly MatchedSandbox[];
 }
 
 /** Creates or replaces a workload endpoint. Sent after the policies, profiles and IP sets that it needs. */

@@ -12,6 +12,7 @@ import { markAgentRunning } from "../cleanup/running-agent.ts";
 import { createControllers } from "../controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
+import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
 import { closeWorkloads, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
@@ -45,13 +46,16 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     const controllers = createControllers({ ...context, config, hasRules });
     for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
 
+    const sandboxes = trackSandboxes({ ...context, config });
+    shutdown.onStop("sandboxes", () => sandboxes.stop());
+
     const { FelixHostname: hostname, StateDir: directory } = config;
     const flows = new FlowRing();
     let worker: InspectableDataplane | undefined;
     return {
       hasRules,
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
-      listeners: [recordWorkloadScope(config, logger), ...Object.values(controllers)],
+      listeners: [recordWorkloadScope(config, logger), ...Object.values(controllers), sandboxes],
       async startDataplane(values, events) {
         const onFlows: typeof events.onFlows = (batch) => {
           flows.add(batch);
@@ -60,10 +64,13 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
         worker = await startDataplaneWorker({ config: values }, { ...events, onFlows });
         return worker;
       },
-      attach: () => ({
-        inspect: () => worker?.inspect(),
-        flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
-      }),
+      attach(agent) {
+        sandboxes.start(agent);
+        return {
+          inspect: () => worker?.inspect(),
+          flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
+        };
+      },
     };
   };
 }

@@ -12,7 +12,7 @@ import {
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
-import type { ConfigUpdate, Encapsulation, ToDataplane } from "@bulrush/proto";
+import type { ConfigUpdate, Encapsulation, Sandbox, ToDataplane } from "@bulrush/proto";
 import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
@@ -32,7 +32,7 @@ export interface GraphSetup {
 
 /** The subset of `CalcGraph` that `CalcDriver` uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
-  Partial<Pick<CalcGraph, "describeIpSet" | "rejections">>;
+  Partial<Pick<CalcGraph, "describeIpSet" | "rejections" | "setSandboxes">>;
 
 export interface CalcDriverEvents {
   /** Called after the graph has processed a batch of updates. */
@@ -115,6 +115,7 @@ export class CalcDriver implements SourceCallbacks {
   #graph: DrivenGraph | undefined;
   #status: SyncStatus = "wait-for-ready";
   #sequence: number | undefined;
+  #sandboxes: readonly Sandbox[] = [];
   #sending = false;
   #cancelTick: CancelTimer | undefined;
 
@@ -244,6 +245,15 @@ export class CalcDriver implements SourceCallbacks {
     if (!state.bucket.dirty) this.#sendMark(state);
   }
 
+  /** Replaces the host's pod sandboxes, for this calculation graph and any later one. */
+  setSandboxes(sandboxes: readonly Sandbox[]): void {
+    this.#sandboxes = sandboxes;
+    if (this.#state.phase !== "running") return;
+    this.#state.graph.setSandboxes?.(sandboxes);
+    this.#state.bucket.onEvent();
+    this.#maybeFlush();
+  }
+
   stop(): void {
     this.#state = { phase: "stopped" };
     this.#cancelTick?.();
@@ -271,6 +281,7 @@ export class CalcDriver implements SourceCallbacks {
       await new Promise<void>((resolve) => setImmediate(resolve));
       if (this.#state !== state) return;
     }
+    graph.setSandboxes?.(this.#sandboxes);
     graph.onStatusUpdated("in-sync");
     void base?.done();
     const bucket = new FlushBucket(clock.monotonicMs());

@@ -13,6 +13,7 @@ export function* replay(state: DataplaneState): Generator<ToDataplane> {
     yield { msg: "IPSetUpdate", id, type, members: [...members] };
   for (const policy of state.policies.values()) yield { msg: "ActivePolicyUpdate", ...policy };
   for (const [id, profile] of state.profiles) yield { msg: "ActiveProfileUpdate", id, profile };
+  if (state.sandboxes !== undefined) yield state.sandboxes;
   for (const workload of state.workloadEndpoints.values()) yield { msg: "WorkloadEndpointUpdate", ...workload };
   for (const [id, endpoint] of state.hostEndpoints) yield { msg: "HostEndpointUpdate", id, endpoint };
   yield* state.routes.values();

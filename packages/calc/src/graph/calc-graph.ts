@@ -13,6 +13,7 @@ import type {
   SyncStatus,
   Update,
 } from "@bulrush/model";
+import type { Sandbox } from "@bulrush/proto";
 import { LabelKeys } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
@@ -31,11 +32,12 @@ import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
-import { hostNets, maskedNets, nodeNets } from "../sets/nets.ts";
+import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { EndpointClaims, type EndpointConflict } from "./endpoint-claims.ts";
+import { LocalSandboxes } from "./local-sandboxes.ts";
 import type { CalcMessage } from "./message.ts";
 import { OverBudgetPeers } from "./over-budget-peers.ts";
 import { UnorderedTiers } from "./unordered-tiers.ts";
@@ -84,12 +86,15 @@ const EMPTY_MAP: LabelMap = new Map();
 
 /**
  * Turns datastore updates into dataplane messages for one host, without using a clock, I/O or randomness. The dataplane
- * state after a flush depends only on the datastore's current contents, not on the order of earlier updates.
+ * state after a flush depends only on the datastore's current contents and the host's current sandboxes, not on the
+ * order of earlier updates.
  *
  * ```
  *   onUpdates                                                           onStatusUpdated
  *       |                                                                      |
  *   EndpointClaims                                                             |
+ *       |                                                                      |
+ *   LocalSandboxes <-- setSandboxes                                            |
  *       |                                                                      |
  *   Dispatcher, by type of key                                          first in-sync: gate
  *       |                                                                      |
@@ -131,6 +136,7 @@ export class CalcGraph {
   readonly #dispatcher = new Dispatcher();
   readonly #unorderedTiers = new UnorderedTiers((update) => this.#claims.onUpdate(update));
   readonly #claims: EndpointClaims;
+  readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
   readonly #keys = new LabelKeys();
   readonly #profileLabels = new ProfileLabels();
@@ -199,13 +205,14 @@ export class CalcGraph {
       this.#encapsulation.setPool(cidr, pool);
       this.#routes?.setPool(cidr, pool);
     });
+    this.#sandboxes = new LocalSandboxes(options.hostname, (update) => {
+      this.#overBudgetPeers.onUpdate(update);
+      this.#limitPending();
+    });
     this.#claims = new EndpointClaims({
       hostname: options.hostname,
-      forward: (update) => {
-        this.#overBudgetPeers.onUpdate(update);
-        this.#limitPending();
-      },
-      listEndpoints: () => this.#members.endpoints(),
+      forward: (update) => this.#sandboxes.onUpdate(update),
+      listEndpoints: () => this.#sandboxes.withDatastoreAddresses(this.#members.endpoints()),
       onConflict: options.onConflict,
     });
     this.#wirePolicy();
@@ -233,6 +240,11 @@ export class CalcGraph {
     }
   }
 
+  /** Replaces the host's pod sandboxes. No two may have the same interface, address, or workload and UID. */
+  setSandboxes(sandboxes: readonly Sandbox[]): void {
+    this.#sandboxes.set(sandboxes);
+  }
+
   /**
    * Records the sync status. The first "in-sync" permanently enables endpoint, configuration and encapsulation
    * messages.
@@ -244,6 +256,8 @@ export class CalcGraph {
   /** Emits the dataplane messages for all changes since the last flush. */
   flush(): void {
     this.#claims.flush();
+    const sandboxes = this.#sandboxes.flush();
+    if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();
     this.#rules.flush();
     this.#sets.flush();
@@ -352,7 +366,7 @@ export class CalcGraph {
         if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
         return;
       }
-      const nets = hostNets(value.ipv4_nets ?? [], value.ipv6_nets ?? []);
+      const nets = workloadNets(value);
       if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS))
         this.#stats.onWorkload(key.hostname, 1);
     });
@@ -458,7 +472,7 @@ export class CalcGraph {
     if (routes === undefined) return;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
       if (!useWorkloadIps && key.hostname !== this.#hostname) return;
-      routes.setWorkload(path, key.hostname, hostNets(value?.ipv4_nets ?? [], value?.ipv6_nets ?? []));
+      routes.setWorkload(path, key.hostname, workloadNets(value));
     });
     if (!useWorkloadIps) this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
   }

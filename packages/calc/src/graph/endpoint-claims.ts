@@ -1,5 +1,6 @@
-import { formatCidr } from "@bulrush/ip";
+import { areWithin, formatCidr } from "@bulrush/ip";
 import {
+  hasEarlyAddresses,
   hasUnconfirmedAddresses,
   type HostEndpoint,
   type NatMapping,
@@ -8,8 +9,9 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import { addToBag, type Bag, bagSize, forEachIn, removeFromBag } from "../labels/bag.ts";
+import { podCidrsOf } from "../passthrough/node-metadata.ts";
 import { nodeAddresses } from "../routes/node-addresses.ts";
-import { hostNets, NO_NETS } from "../sets/nets.ts";
+import { hostNets, NO_NETS, workloadNets } from "../sets/nets.ts";
 import { DuplicateAddresses } from "./duplicate-addresses.ts";
 
 /** A conflict in which a workload claims an IP address or interface name that another endpoint or a node also has. */
@@ -46,8 +48,10 @@ interface Claimant {
  * Filters the graph's input, so that an address from a pod annotation never displaces an assigned address: one from a
  * pod's status, a declared endpoint or a Node. The result depends only on the current contents.
  *
- * - A pod with an unconfirmed address has no endpoint while that address is assigned or another pod also claims it.
- *   Keeping the endpoint without the address would let the pod send traffic that deny rules do not match.
+ * - A pod with an unconfirmed address loses all its addresses while that one is assigned or another pod also claims it.
+ *   Keeping the others would let the pod send traffic that deny rules do not match.
+ * - An early address, which an agent published, counts only inside the pod CIDRs of the pod's Node. Elsewhere it is
+ *   not even a claim, so that one node cannot delay another node's pods.
  * - A floating IP is ignored while it is assigned.
  * - Workloads that are assigned the same address both keep it, and are reported.
  * - Local workloads with the same interface name are reported. The dataplane chooses the owner, because only it knows
@@ -64,6 +68,10 @@ export class EndpointClaims {
   readonly #claimants = new Map<string, Claimant>();
   readonly #byUnconfirmed = new Map<string, Bag<Claimant>>();
   readonly #byFloating = new Map<string, Bag<Claimant>>();
+  /** The pod CIDRs of each Node that has any. */
+  readonly #podCidrs = new Map<string, readonly string[]>();
+  /** The latest update of each workload with early addresses, by key path. A change of pod CIDRs repeats them. */
+  readonly #early = new Map<string, Update>();
   readonly #duplicates = new DuplicateAddresses();
   readonly #dirty = new Set<Claimant>();
   readonly #interfaces = new Map<string, { readonly name: string; readonly workload: string }>();
@@ -74,7 +82,8 @@ export class EndpointClaims {
   }
 
   /** Passes a datastore update on. An update in which a workload endpoint claims IP addresses is held until `flush`. */
-  onUpdate(update: Update): void {
+  onUpdate(received: Update): void {
+    const update = this.#checkAllocation(received);
     const { key, path } = update;
     if (key.type === "WorkloadEndpoint") {
       const isLocal = key.hostname === this.#options.hostname;
@@ -87,6 +96,7 @@ export class EndpointClaims {
     } else if (key.type === "Resource" && key.kind === "Node") {
       const node = update.value === undefined ? undefined : nodeAddresses(update.value as NodeResource);
       this.#assign(path, node?.hosts.concat(node.tunnels.map(({ cidr }) => cidr)).map(formatCidr) ?? NO_NETS);
+      this.#setPodCidrs(key.name, update.value === undefined ? NO_NETS : podCidrsOf(update.value as NodeResource));
     }
     this.#options.forward(update);
   }
@@ -100,11 +110,14 @@ export class EndpointClaims {
       const claim = lost ?? floating.find((net) => this.#holders.has(net));
       if (claim === undefined) forward(update);
       else {
-        forward({ ...update, value: lost ? undefined : this.#withoutAssignedNat(update.value as WorkloadEndpoint) });
+        const value = update.value as WorkloadEndpoint;
+        forward({ ...update, value: lost ? withoutAddresses(value) : this.#withoutAssignedNat(value) });
         const reason = lost
           ? "Another pod or a node has the annotated address; the pod is blocked until its status has an address"
           : "A pod or a node has the floating IP; the floating IP is ignored";
-        if (claim !== claimant.reported) onConflict?.({ workload, claim, reason });
+        // An agent can publish a reused address before the kubelet has withdrawn it from the previous pod.
+        const isRoutine = lost !== undefined && hasEarlyAddresses(value);
+        if (claim !== claimant.reported) onConflict?.({ workload, claim, reason, ...(isRoutine && { isRoutine }) });
       }
       claimant.reported = claim;
     }
@@ -119,17 +132,40 @@ export class EndpointClaims {
     );
   }
 
+  /** Returns the update without its early addresses if any of them is outside the pod CIDRs of the pod's Node. */
+  #checkAllocation(update: Update): Update {
+    const { key, path } = update;
+    if (key.type !== "WorkloadEndpoint") return update;
+    const value = update.value as WorkloadEndpoint | undefined;
+    if (value === undefined || !hasEarlyAddresses(value)) {
+      if (this.#early.size > 0) this.#early.delete(path);
+      return update;
+    }
+    this.#early.set(path, update);
+    const isAllocated = areWithin(workloadNets(value), this.#podCidrs.get(key.hostname) ?? NO_NETS);
+    return isAllocated ? update : { ...update, value: withoutAddresses(value) };
+  }
+
+  #setPodCidrs(hostname: string, cidrs: readonly string[]): void {
+    if (cidrs.join() === (this.#podCidrs.get(hostname) ?? NO_NETS).join()) return;
+    if (cidrs.length === 0) this.#podCidrs.delete(hostname);
+    else this.#podCidrs.set(hostname, cidrs);
+    for (const update of this.#early.values())
+      if (update.key.type === "WorkloadEndpoint" && update.key.hostname === hostname) this.onUpdate(update);
+  }
+
   /** Records a workload's addresses. Returns true if a tenant may have chosen any of them, such as a floating IP. */
   #setWorkload(update: Update, workload: string): boolean {
     const value = update.value as WorkloadEndpoint | undefined;
     const isUnconfirmed = value !== undefined && hasUnconfirmedAddresses(value);
-    const isClaimant = isUnconfirmed || Boolean(value?.ipv4_nat?.length || value?.ipv6_nat?.length);
+    const isClaimant =
+      (isUnconfirmed && workloadNets(value).length > 0) || Boolean(value?.ipv4_nat?.length || value?.ipv6_nat?.length);
     if (!this.#tracksEndpoints) {
       if (!isClaimant) return false;
       this.#tracksEndpoints = true;
       for (const [path, nets] of this.#options.listEndpoints()) this.#assign(path, nets);
     }
-    const nets = hostNets(value?.ipv4_nets ?? [], value?.ipv6_nets ?? []);
+    const nets = workloadNets(value);
     this.#assign(update.path, isUnconfirmed ? NO_NETS : nets);
     const old = this.#claimants.get(update.path);
     if (old !== undefined) this.#removeClaimant(old);
@@ -206,6 +242,10 @@ export class EndpointClaims {
     this.#interfaces.set(path, entry);
     addToBag(this.#byInterface, name, entry);
   }
+}
+
+function withoutAddresses(value: WorkloadEndpoint): WorkloadEndpoint {
+  return { ...value, ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [] };
 }
 
 function externalNets({ ext_ip }: NatMapping): readonly string[] {

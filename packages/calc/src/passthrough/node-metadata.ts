@@ -25,7 +25,7 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
 }
 
 /** Returns the valid pod CIDRs. A resource's status reaches the graph unvalidated. */
-function podCidrsOf(node: NodeResource): string[] {
+export function podCidrsOf(node: NodeResource): string[] {
   const cidrs: unknown = node.status?.podCIDRs;
   if (!Array.isArray(cidrs)) return [];
   return cidrs.flatMap((cidr: unknown) => (typeof cidr === "string" ? (canonicalCidr(cidr) ?? []) : []));

@@ -16,6 +16,7 @@ import type {
   NamespaceUpdate,
   RouteRemove,
   RouteUpdate,
+  SandboxesUpdate,
   ServiceAccountRemove,
   ServiceAccountUpdate,
   ServiceRemove,
@@ -44,7 +45,7 @@ import { PendingTable } from "./pending-table.ts";
  *   5  policies                  13  namespaces               21 Encapsulation
  *   6  profiles                  14  route removes            22 global BGP configuration
  *   7  endpoint updates          15  VTEP removes             23 service removes, updates
- *   8  endpoint removes          16  VTEP updates
+ *   8  endpoint removes          16  VTEP updates         24 sandboxes
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
@@ -70,6 +71,7 @@ export class EventSequencer {
   #config: ConfigUpdate | undefined;
   #encapsulation: Encapsulation | undefined;
   #globalBgp: GlobalBGPConfigUpdate | undefined;
+  #sandboxes: SandboxesUpdate | undefined;
   readonly #sink: (message: CalcMessage) => void;
 
   constructor(sink: (message: CalcMessage) => void) {
@@ -90,6 +92,10 @@ export class EventSequencer {
 
   onGlobalBgpConfig(config: GlobalBGPConfigUpdate): void {
     this.#globalBgp = config;
+  }
+
+  onSandboxes(sandboxes: SandboxesUpdate): void {
+    this.#sandboxes = sandboxes;
   }
 
   flush(): void {
@@ -131,5 +137,7 @@ export class EventSequencer {
     this.#globalBgp = undefined;
     this.services.flushRemoves(sink);
     this.services.flushUpdates(sink);
+    if (this.#sandboxes !== undefined) sink(this.#sandboxes);
+    this.#sandboxes = undefined;
   }
 }

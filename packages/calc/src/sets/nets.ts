@@ -1,5 +1,5 @@
 import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import type { NodeResource } from "@bulrush/model";
+import type { NodeResource, WorkloadEndpoint } from "@bulrush/model";
 
 /**
  * The two /1 CIDRs that replace a /0 member of an IP set, as in Calico. Calico splits a /0 because a `hash:net` ipset
@@ -30,6 +30,11 @@ export function hostNets(...lists: readonly (readonly string[])[]): readonly str
   if (out.length > 1) return [...new Set(out)];
   // Copy the array to release its spare capacity, because it is retained for every endpoint in the cluster.
   return out.length === 0 ? NO_NETS : out.slice();
+}
+
+/** Returns a workload endpoint's addresses as canonical /32 or /128 CIDRs. */
+export function workloadNets(endpoint: WorkloadEndpoint | undefined): readonly string[] {
+  return hostNets(endpoint?.ipv4_nets ?? NO_NETS, endpoint?.ipv6_nets ?? NO_NETS);
 }
 
 /** Returns canonical, masked CIDRs, splitting a /0 into two /1s. Skips malformed entries and duplicates. */

@@ -13,6 +13,7 @@ import type {
   NamespaceUpdate,
   PolicyID,
   RouteUpdate,
+  SandboxesUpdate,
   ServiceAccountUpdate,
   ServiceUpdate,
   TierInfo,
@@ -54,6 +55,7 @@ export class DataplaneState {
   config: ConfigUpdate | undefined;
   encapsulation: Encapsulation | undefined;
   globalBgpConfig: GlobalBGPConfigUpdate | undefined;
+  sandboxes: SandboxesUpdate | undefined;
   /** IP sets, keyed by ID. */
   readonly ipSets: Map<string, IpSetMembers> = new Map();
   /** Active policies, keyed by {@link policyIdText}. */
@@ -242,6 +244,9 @@ export class DataplaneState {
         return;
       case "GlobalBGPConfigUpdate":
         this.globalBgpConfig = message;
+        return;
+      case "SandboxesUpdate":
+        this.sandboxes = message;
         return;
       case "Encapsulation":
         this.encapsulation = message;

@@ -1,6 +1,7 @@
 import { canonicalCidr, type Cidr, cidrOf, formatCidr, parseAddress, parseCidr, isHostCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
+  EARLY_ADDRESSES_ANNOTATION,
   type EndpointPortSpec,
   errorAt,
   type FieldPath,
@@ -27,6 +28,7 @@ const ANNOTATIONS = {
   containerID: "cni.projectcalico.org/containerID",
   floatingIPs: "cni.projectcalico.org/floatingIPs",
   allowedSourcePrefixes: "cni.projectcalico.org/allowedSourcePrefixes",
+  mirror: "kubernetes.io/config.mirror",
   networkStatus: "k8s.v1.cni.cncf.io/network-status",
 } as const;
 
@@ -111,7 +113,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   const namespace = metadata.namespace ?? "";
   const annotations = metadata.annotations ?? {};
   const account = spec.serviceAccountName ?? "";
-  const { networks, isUnconfirmed } = isFinishedPod(pod) ? NO_ADDRESSES : addressesOf(pod);
+  const { networks, unconfirmed } = isFinishedPod(pod) ? FINISHED : addressesOf(pod);
   const nats = natsOf(annotations[ANNOTATIONS.floatingIPs], networks);
   const prefixes = prefixesOf(annotations[ANNOTATIONS.allowedSourcePrefixes]);
   const ports = portsOf(pod);
@@ -137,13 +139,15 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   return {
     apiVersion: CALICO_V3,
     kind: "WorkloadEndpoint",
-    metadata: metadataOf(pod, namespace, account, isUnconfirmed),
+    metadata: metadataOf(pod, namespace, account, unconfirmed),
     spec: endpoint,
   };
 }
 
-function metadataOf(pod: PodResource, namespace: string, account: string, isUnconfirmed: boolean): ResourceMetadata {
-  const { uid, resourceVersion, generateName, creationTimestamp, annotations } = pod.metadata;
+function metadataOf(pod: PodResource, namespace: string, account: string, unconfirmed: Unconfirmed): ResourceMetadata {
+  const { resourceVersion, generateName, creationTimestamp, annotations } = pod.metadata;
+  // The kubelet runs a static pod under the UID in its mirror pod's annotation.
+  const uid = annotations?.[ANNOTATIONS.mirror] ?? pod.metadata.uid;
   const labels: Record<string, string> = { ...pod.metadata.labels };
   labels[NAMESPACE_LABEL] = namespace;
   labels[ORCHESTRATOR_LABEL] = "k8s";
@@ -154,7 +158,7 @@ function metadataOf(pod: PodResource, namespace: string, account: string, isUnco
   if (resourceVersion !== undefined) metadata.resourceVersion = resourceVersion;
   if (creationTimestamp !== undefined) metadata.creationTimestamp = creationTimestamp;
   const copied: Record<string, string> = {};
-  if (isUnconfirmed) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = "true";
+  if (unconfirmed !== undefined) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = unconfirmed;
   const status = annotations?.[ANNOTATIONS.networkStatus];
   if (status !== undefined && status.length <= MAX_COPIED_ANNOTATION) copied[ANNOTATIONS.networkStatus] = status;
   if (Object.keys(copied).length > 0) metadata.annotations = copied;
@@ -177,7 +181,7 @@ const EMPTY_LIST: readonly string[] = [];
 const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodResource) => readonly string[]])[] = [
   [["status", "podIPs"], ({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "").filter((ip) => ip !== "")],
   [["status", "podIP"], ({ status }) => splitList(status?.podIP)],
-  ...[ANNOTATIONS.podIPs, ANNOTATIONS.podIP, ANNOTATIONS.awsPodIPs].map(
+  ...[ANNOTATIONS.podIPs, ANNOTATIONS.podIP, ANNOTATIONS.awsPodIPs, EARLY_ADDRESSES_ANNOTATION].map(
     (name): readonly [FieldPath, (pod: PodResource) => readonly string[]] => [
       ["metadata", "annotations", name],
       ({ metadata }) => splitList(metadata.annotations?.[name]),
@@ -190,13 +194,17 @@ export function hasPodAddress(pod: PodResource): boolean {
   return ADDRESS_SOURCES.some(([, read]) => read(pod).length > 0);
 }
 
-const NO_ADDRESSES = { networks: [], isUnconfirmed: false } as const;
+/** The value of {@link UNCONFIRMED_ADDRESSES_ANNOTATION}, if an endpoint has it. */
+type Unconfirmed = "early" | "true" | undefined;
+
+const FINISHED = { networks: [], unconfirmed: undefined } as const;
+const PENDING = { networks: [], unconfirmed: "true" } as const;
 
 /**
- * Returns the pod's IP addresses. Falls back to annotations, which the CNI plugin sets before the kubelet updates the
- * status.
+ * Returns the pod's IP addresses. Falls back to annotations, which the CNI plugin or the agent sets before the kubelet
+ * updates the status.
  */
-function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; readonly isUnconfirmed: boolean } {
+function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; readonly unconfirmed: Unconfirmed } {
   for (const [field, read] of ADDRESS_SOURCES) {
     const addresses = read(pod);
     if (addresses.length === 0) continue;
@@ -207,9 +215,10 @@ function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; re
         throw new InvalidPodError(field, `Expected an address, found "${text}"`);
       return cidr;
     });
-    return { networks, isUnconfirmed: field[0] !== "status" };
+    if (field[0] === "status") return { networks, unconfirmed: undefined };
+    return { networks, unconfirmed: field[2] === EARLY_ADDRESSES_ANNOTATION ? "early" : "true" };
   }
-  return NO_ADDRESSES;
+  return PENDING;
 }
 
 function parseJsonStrings(field: string, text: string | undefined): readonly string[] {

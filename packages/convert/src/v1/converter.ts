@@ -1,5 +1,5 @@
 import type { Key, Resource, ResourceKind, Value } from "@bulrush/model";
-import type { ItemKey } from "../item/item.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
 
 export interface KeyValue {
   readonly key: Key;
@@ -7,7 +7,10 @@ export interface KeyValue {
 }
 
 /** Maps a validated v3 resource to all of its v1 key-value pairs. */
-export type Converter<R extends Resource = Resource> = (resource: R, item: ItemKey) => KeyValue[];
+export type Converter<R extends Resource = Resource> = (
+  resource: R,
+  item: ItemKey & Pick<ConvertedItem, "subject">,
+) => KeyValue[];
 
 /** Sends a resource unchanged, under a key of its own kind. */
 export const passThrough: Converter = (value, { kind, namespace, name }) => [

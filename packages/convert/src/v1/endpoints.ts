@@ -14,6 +14,8 @@ import {
   SERVICE_ACCOUNT_LABEL,
   SERVICE_ACCOUNT_LABEL_PREFIX,
   type StringMap,
+  uidHash,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
   type WorkloadEndpoint,
   type WorkloadEndpointKey,
   type WorkloadEndpointResource,
@@ -36,7 +38,8 @@ const isIPv6 = (text: string): boolean => text.includes(":");
 const isIPv4 = (text: string): boolean => !isIPv6(text);
 
 /**
- * Creates a workload endpoint converter that interns labels and lists. An endpoint without addresses produces no key.
+ * Creates a workload endpoint converter that interns labels and lists. An endpoint without addresses produces no key,
+ * unless it belongs to a pod that is starting: that pod's node needs its labels before the kubelet reports an address.
  */
 export function workloadEndpointConverter(): Converter<WorkloadEndpointResource> {
   const interner = new ValueInterner();
@@ -44,7 +47,8 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
     const name = parseWorkloadName(item.name);
     if (!name?.endpoint)
       throw new RangeError("A WorkloadEndpoint name must have the form node-orchestrator-workload-endpoint");
-    if (!spec?.ipNetworks?.length) return [];
+    const isStarting = metadata.annotations?.[UNCONFIRMED_ADDRESSES_ANNOTATION] !== undefined;
+    if (spec === undefined || !(spec.ipNetworks?.length || isStarting)) return [];
     const key: WorkloadEndpointKey = {
       type: "WorkloadEndpoint",
       hostname: interner.text(name.node),
@@ -53,7 +57,10 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
       workload: [item.namespace, name.workload].join("/"),
       endpoint: interner.text(name.endpoint),
     };
-    return [{ key, value: workloadEndpointOf(metadata, spec, interner) }];
+    const value = workloadEndpointOf(metadata, spec, interner);
+    // An endpoint that is stored as such has a UID of its own, which the container runtime does not know.
+    if (item.subject?.kind === "Pod" && metadata.uid) value.uid_hash = uidHash(metadata.uid);
+    return [{ key, value }];
   };
 }
 
@@ -61,7 +68,7 @@ function workloadEndpointOf(
   metadata: ResourceMetadata,
   spec: WorkloadEndpointSpec,
   interner: ValueInterner,
-): WorkloadEndpoint {
+): Writable<WorkloadEndpoint> {
   const networks = (spec.ipNetworks ?? NONE).map(normalizeCidr);
   const endpoint: Writable<WorkloadEndpoint> = {
     state: "active",

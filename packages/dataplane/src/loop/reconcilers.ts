@@ -13,6 +13,7 @@ import { IpipDevice } from "../features/overlay/ipip-device.ts";
 import { MtuFile } from "../features/overlay/mtu-file.ts";
 import { TunnelCheck } from "../features/overlay/tunnel-check.ts";
 import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
+import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
@@ -44,8 +45,8 @@ export interface Step {
  * interfaces and the workload endpoints. The diagram shows all other data that flows between them.
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
- *       └──> workload endpoints              ├─ tables, host endpoints ────> flow-offload
- *                                            ├─ tables <──DNS queue, sets─> domain-names
+ *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
+ *       └──> packet-hold ──tables─────┘      ├─ tables <──DNS queue, sets─> domain-names
  *                                            ├─ bridge table support ──────> pod-release
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
@@ -68,6 +69,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     domainNames.isResolved(flow, set),
   );
   const pods = new PodAttachments(host, discovery, policy);
+  const hold = new PacketHold(host, policy.managers.holdTables, () => pods.discovery);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
@@ -82,6 +84,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // conntrack entries, because the new pod's chains accept established flows. BGP peering addresses are reconciled
     // before that cleanup, because removing an address can delete routes.
     { name: "pod-discovery", reconciler: pods },
+    { name: "packet-hold", reconciler: hold },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
@@ -111,6 +114,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "mtu-file", reconciler: new MtuFile(config, interfaces) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
+    { name: "packet-release", reconciler: { apply: () => hold.release() } },
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },

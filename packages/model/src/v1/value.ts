@@ -81,6 +81,8 @@ const workloadEndpoint = object({
   /** The name of the workload's host-side interface. */
   name: required(string(nonEmpty)),
   active_instance_id: string(),
+  /** For a Kubernetes pod, the `uidHash` of the UID by which the container runtime knows it. */
+  uid_hash: integer(0),
   mac: v.nullable(string(orEmpty(macAddress))),
   /** The endpoint's profiles, which are evaluated in order after the policies. */
   profile_ids: expected(list(string(nonEmpty))),

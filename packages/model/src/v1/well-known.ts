@@ -21,8 +21,9 @@ export const NAMESPACE_PROFILE_PREFIX = "kns.";
 export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
 
 /**
- * The annotation that Bulrush sets on a workload endpoint whose IP addresses come from a pod annotation. Setting this
- * annotation on the pod itself has no effect.
+ * The annotation that Bulrush sets on the workload endpoint of an unfinished pod whose status has no address. Its value
+ * is "early" if the endpoint's addresses come from {@link EARLY_ADDRESSES_ANNOTATION}, and "true" if they come from a
+ * CNI plugin's annotation or there are none. Setting this annotation on the pod itself has no effect.
  */
 export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
 
@@ -32,9 +33,28 @@ export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresse
  */
 export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
 
-/** Returns whether an endpoint's addresses come from a pod annotation, which a tenant may have written. */
-export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: ReadonlyMap<string, string> }): boolean {
+interface Annotated {
+  readonly annotations?: ReadonlyMap<string, string>;
+}
+
+/** Returns whether an endpoint's addresses, if any, come from a pod annotation, which a tenant may have written. */
+export function hasUnconfirmedAddresses(endpoint: Annotated): boolean {
   return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;
+}
+
+/** Returns whether an endpoint's addresses come from {@link EARLY_ADDRESSES_ANNOTATION}. */
+export function hasEarlyAddresses(endpoint: Annotated): boolean {
+  return endpoint.annotations?.get(UNCONFIRMED_ADDRESSES_ANNOTATION) === "early";
+}
+
+/**
+ * Returns the 32-bit FNV-1a hash of a pod's UID. It tells pods of the same name apart, and is a quarter of the size of
+ * the UID in a compressed snapshot.
+ */
+export function uidHash(uid: string): number {
+  let hash = 0x811c_9dc5;
+  for (let i = 0; i < uid.length; i++) hash = Math.imul(hash ^ uid.charCodeAt(i), 0x0100_0193);
+  return hash >>> 0;
 }
 
 /**

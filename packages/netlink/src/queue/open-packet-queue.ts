@@ -9,11 +9,12 @@ import { errnoOf, systemError } from "../system/errno.ts";
 
 /** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
 const NFQNL_MSG = { PACKET: 0x300, VERDICT: 0x301, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
-const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, PAYLOAD: 10 } as const;
+const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, IFINDEX_INDEV: 5, IFINDEX_PHYSINDEV: 7, PAYLOAD: 10 } as const;
 const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3 } as const;
 const NFQNL_CFG_CMD_BIND = 1;
 const NFQNL_COPY_PACKET = 2;
 const NF_VERDICT = { drop: 0, accept: 1 } as const;
+/** Also NF_BR_PRE_ROUTING. */
 const NF_INET_PRE_ROUTING = 0;
 
 /** Bytes copied of each packet. With its attributes, a packet must fit in the monitor's 64 KiB buffer. */
@@ -24,6 +25,8 @@ const MAX_QUEUED_PACKETS = 4096;
 export interface QueuedPacket {
   /** Whether the packet was queued from the prerouting hook. */
   readonly isPrerouting: boolean;
+  /** The index of the interface or bridge port on which the packet arrived, or 0 if the hook has none. */
+  readonly inputDevice: number;
   /** The packet, from its IP header on. */
   readonly bytes: Uint8Array;
   /** Lets the packet continue unchanged, or drops it. Call it exactly once. Does nothing after the queue has closed. */
@@ -33,6 +36,8 @@ export interface QueuedPacket {
 export interface PacketQueueOptions {
   /** The NFQUEUE number, from 0 to 65535. */
   readonly queue: number;
+  /** How much of each packet to copy. Default: 60,000 bytes. */
+  readonly copyBytes?: number;
   /** Receives a packet, which the kernel holds until it is released. Packets may be released in any order. */
   readonly onPacket: (packet: QueuedPacket) => void;
   /** Called when an unrecoverable error has closed the queue. */
@@ -50,7 +55,7 @@ export interface PacketQueue {
  *
  * @throws NetlinkError NETLINK_REFUSED if another process has bound the queue (EPERM) or the kernel lacks NFQUEUE.
  */
-export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions): PacketQueue {
+export function openPacketQueue({ copyBytes = COPY_BYTES, onError, onPacket, queue }: PacketQueueOptions): PacketQueue {
   const writer = new MessageWriter(128);
   let socket = -1;
   let held = 0;
@@ -80,16 +85,16 @@ export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions
     groups: 0,
     subscribe(fd) {
       socket = fd;
-      writeBind(writer, queue);
+      writeBind(writer, queue, copyBytes);
       sendSubscription(fd, `Bind NFQUEUE ${queue}`, writer.bytes);
     },
     onDatagram(reader) {
       while (!monitor.isClosing && reader.next()) {
         const packet = decodePacket(reader);
         if (packet === undefined) continue;
-        const { bytes, id, isPrerouting } = packet;
+        const { id, ...fields } = packet;
         held++;
-        onPacket({ bytes, isPrerouting, release: (action) => release(id, action) });
+        onPacket({ ...fields, release: (action) => release(id, action) });
       }
     },
     onBurst() {},
@@ -98,12 +103,12 @@ export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions
   return { close: () => monitor.close() };
 }
 
-function writeBind(writer: MessageWriter, queue: number): void {
+function writeBind(writer: MessageWriter, queue: number, copyBytes: number): void {
   writer.message(NFQNL_MSG.CONFIG, NLM_F.REQUEST | NLM_F.ACK, 1);
   writeNfgen(writer, 0, queue);
   writer.attrBytes(NFQA_CFG.CMD, Uint8Array.of(NFQNL_CFG_CMD_BIND, 0, 0, 0));
   // struct nfqnl_msg_config_params: be32 range, u8 mode.
-  writer.attrBytes(NFQA_CFG.PARAMS, Uint8Array.of(0, 0, COPY_BYTES >> 8, COPY_BYTES & 0xff, NFQNL_COPY_PACKET));
+  writer.attrBytes(NFQA_CFG.PARAMS, Uint8Array.of(0, 0, copyBytes >> 8, copyBytes & 0xff, NFQNL_COPY_PACKET));
   writer.attrU32be(NFQA_CFG.QUEUE_MAXLEN, MAX_QUEUED_PACKETS);
   writer.endMessage();
 }
@@ -112,10 +117,16 @@ function decodePacket(message: MessageReader): (Omit<QueuedPacket, "release"> & 
   if (message.type !== NFQNL_MSG.PACKET) return undefined;
   let header: Buffer | undefined;
   let bytes: Uint8Array = new Uint8Array(0);
+  let device = 0;
+  let port: number | undefined;
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next())
     if (attributes.type === NFQA.PACKET_HDR) header = Buffer.from(attributes.bytes());
+    else if (attributes.type === NFQA.IFINDEX_INDEV) device = attributes.u32be();
+    else if (attributes.type === NFQA.IFINDEX_PHYSINDEV) port = attributes.u32be();
     else if (attributes.type === NFQA.PAYLOAD) bytes = Buffer.from(attributes.bytes());
   // struct nfqnl_msg_packet_hdr: be32 packet_id, be16 hw_protocol, u8 hook.
-  return header && { id: header.readUInt32BE(0), isPrerouting: header[6] === NF_INET_PRE_ROUTING, bytes };
+  if (header === undefined) return undefined;
+  const isPrerouting = header[6] === NF_INET_PRE_ROUTING;
+  return { id: header.readUInt32BE(0), isPrerouting, inputDevice: port ?? device, bytes };
 }

@@ -64,7 +64,7 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
       builder.xtProtocol = protocolNumber("udp");
       return;
     case "queue":
-      out.push(queueExpression(statement.queue, statement.xt));
+      out.push(queueExpression(statement.queue, statement));
       return;
     case "counter":
       out.push({ name: "counter", packets: 0n, bytes: 0n });

@@ -96,6 +96,7 @@ const ICMPV6 = 58;
 
 const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
   "ether saddr": payload("link", 6, 6, DATATYPE.ether_addr, { encode: macAddress }),
+  "ether daddr": payload("link", 0, 6, DATATYPE.ether_addr, { encode: macAddress }),
   "ether type": payload("link", 12, 2, DATATYPE.ether_type, {
     encode: enumEncoder("EtherType", { ip: 0x0800, arp: 0x0806, ip6: 0x86dd }, 2, "big"),
   }),

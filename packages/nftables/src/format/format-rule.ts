@@ -22,7 +22,7 @@ function formatStatement(statement: Statement, family: TableFamily): string {
     case "xt-udp":
       return `udp dport ${statement.port}`;
     case "queue":
-      return `queue num ${statement.queue} bypass`;
+      return `queue num ${statement.queue}${statement.bypass ? " bypass" : ""}`;
     case "counter":
       return "counter";
     case "verdict":

@@ -100,7 +100,7 @@ test("a new TCP connection does not continue the reply stream of an earlier one 
 
 test("over a pod's packet limit, only the resolver's TCP segments are dropped", () => {
   const table = new DesiredTable("inet", "t");
-  new QueueTable(table).update({ kind: "queue", queue: 1, xt: false }, ["10.0.0.1"], ["10.96.0.10"]);
+  new QueueTable(table).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], ["10.96.0.10"]);
   table.renderPending();
   const overLimit = (chain: string): unknown =>
     table

@@ -6,6 +6,7 @@ import { failedWith, type Statement } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
+import { probeQueue } from "../../kernel/nftables/probe.ts";
 import { DomainPatterns } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { boundedName } from "../policy/render/names.ts";
@@ -19,7 +20,7 @@ import {
 } from "./learned-addresses.ts";
 import type { Answer, Lookups } from "./lookups.ts";
 import { PodAddresses } from "./pod-addresses.ts";
-import { DNS_QUEUE, familyOf, probeQueue, QueueTable } from "./queue-table.ts";
+import { DNS_QUEUE, familyOf, QueueTable } from "./queue-table.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
@@ -111,7 +112,7 @@ export class DomainNames implements Reconciler {
     const hadStatement = this.#statement !== undefined;
     // A probe aborts a transaction, which is too slow to repeat in every apply.
     if (!hadStatement && context.nowMs >= this.#nextProbeMs) {
-      this.#statement = probeQueue(context.kernel.nft);
+      this.#statement = probeQueue(context.kernel.nft, "inet", DNS_QUEUE);
       this.#nextProbeMs = context.nowMs + RETRY_MS;
     }
     const resolvers = [...new Set([...this.#resolvers.values()].flat())];

@@ -1,8 +1,7 @@
 import type { Family } from "@bulrush/ip";
-import type { ChainState, NftConnection, Statement } from "@bulrush/nftables";
+import type { ChainState, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
-import { probe } from "../../kernel/nftables/probe.ts";
 import { address, addressKey, DROP, equals, match, meta, port, verdict } from "../policy/render/statements.ts";
 
 /** The NFQUEUE number. It is arbitrary, and far from the low numbers that other programs use by default. */
@@ -27,17 +26,6 @@ const DIRECTIONS = [
 
 export function familyOf(text: string): Family {
   return text.includes(":") ? 6 : 4;
-}
-
-/** Returns the queue statement that the kernel supports, if any. */
-export function probeQueue(nft: NftConnection): Statement | undefined {
-  return [false, true]
-    .map((xt): Statement => ({ kind: "queue", queue: DNS_QUEUE, xt }))
-    .find((queue) =>
-      probe(nft, "inet", (transaction, table) => {
-        transaction.addChain(table, "probe").addRule(table, "probe", { statements: [queue] });
-      }),
-    );
 }
 
 /** Maintains the table that queues the DNS traffic between the selected pods and the trusted resolvers. */

@@ -4,13 +4,14 @@ import { test } from "node:test";
 import { openPacketQueue } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests } from "@bulrush/testkit";
-import { DNS_QUEUE, probeQueue } from "./queue-table.ts";
+import { probeQueue } from "../../kernel/nftables/probe.ts";
+import { DNS_QUEUE } from "./queue-table.ts";
 
 kernelTests(import.meta.filename, () => {
   test("no packet passes a full queue without being inspected", (t) => {
     const nft = openNftConnection();
     t.after(() => nft.close());
-    const statement = probeQueue(nft);
+    const statement = probeQueue(nft, "inet", DNS_QUEUE);
     if (statement === undefined) return t.skip("this kernel cannot queue packets");
     const table = { family: "inet", name: "queue" } as const;
     nft.run(

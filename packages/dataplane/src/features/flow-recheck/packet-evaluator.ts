@@ -277,6 +277,7 @@ function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet
     case "icmp type-code":
       return packet.icmp && packet.icmp.type * 256 + packet.icmp.code;
     case "ether saddr":
+    case "ether daddr":
     case "ether type":
     case "icmpv6 taddr":
     case "ip dscp":

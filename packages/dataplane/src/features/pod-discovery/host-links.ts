@@ -89,7 +89,7 @@ export interface LinkEvidence {
   readonly nodeAddresses: readonly string[];
   /** Addresses of the endpoints that have been seen on a veth. */
   readonly endpointAddresses: readonly string[];
-  /** Indexes of the veths and bridges to which a workload endpoint has been attached. */
+  /** Indexes of the veths and bridges that a workload endpoint or a pod sandbox has used. */
   readonly used: ReadonlySet<number>;
   /** Indexes of the bridges to which a Kubernetes pod has been attached. */
   readonly cniBridges: ReadonlySet<number>;
@@ -127,12 +127,21 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
 
   const isGateway = (link: Link): boolean => addressesOn(link).some(inPodCidr);
   const bridges = links.all.filter((link) => link.kind === "bridge" && (used.has(link.index) || isGateway(link)));
+  const isCniBridge = (bridge: Link): boolean => cniBridges.has(bridge.index) || isGateway(bridge);
   const dedicatedBridges = bridges.filter(
     (bridge) =>
-      (cniBridges.has(bridge.index) || isGateway(bridge)) &&
+      isCniBridge(bridge) &&
       !isUplink(bridge) &&
       links.all.every(({ kind, master }) => master !== bridge.index || kind === "veth"),
   );
+
+  const ports = links.all.filter((link) => links.bridgeOf(link) !== undefined);
+  const isPodPort = (port: Link): boolean => {
+    const bridge = links.bridgeOf(port);
+    if (used.has(port.index) || dedicatedBridges.some((other) => other === bridge)) return true;
+    // On a bridge that pods share with an uplink, only the name tells a pod's port from an uplink that is a veth.
+    return bridge !== undefined && isCniBridge(bridge) && links.isBridgedVeth(port) && port.name.startsWith("veth");
+  };
 
   const carriesPods = new Set([...podVeths, ...bridges]);
   const external = links.all.filter(
@@ -148,5 +157,8 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     external: names(external),
     bridges: names(bridges),
     gateways: bridges.flatMap(addressesOn).sort(),
+    gatewayMacs: [...new Set(bridges.flatMap(({ mac }) => mac ?? []))].sort(),
+    podPorts: names(ports.filter(isPodPort)),
+    otherPorts: names(ports.filter((port) => !isPodPort(port))),
   };
 }

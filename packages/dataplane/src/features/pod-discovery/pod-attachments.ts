@@ -2,18 +2,21 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { Link } from "@bulrush/netlink";
-import type { ToDataplane } from "@bulrush/proto";
+import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
+import type { PodNotice } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { addressesOf, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
+import { addressesOf, type Attachment, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
+import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
 import { singleAddress } from "../routes/address-owners.ts";
 import { FlowCleanup } from "../routes/flow-cleanup.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
+import * as notice from "./pod-notices.ts";
 import { readPreviousRun, restoreVeth } from "./previous-run.ts";
 import { assessPods } from "./unprotected-pods.ts";
 
@@ -45,6 +48,24 @@ interface Pod {
   seenOnVeth: boolean;
 }
 
+/** A pod that has both an endpoint and an interface. */
+export interface AttachedPod {
+  /** The index of the pod's interface. */
+  readonly index: number;
+  readonly addresses: readonly string[];
+  /** False while only the container runtime says that the addresses are the pod's. */
+  readonly isPublished: boolean;
+}
+
+/** The outcome of one pod discovery. */
+export interface Discovery {
+  readonly links: HostLinks;
+  readonly network: PodNetwork;
+  readonly pods: readonly AttachedPod[];
+  /** Indexes of the bridges, and of the interfaces and bridge ports that are known to lead to no pod. */
+  readonly others: ReadonlySet<number>;
+}
+
 /** The dataplane loop state that pod discovery reads. */
 export interface DiscoveryInputs {
   /** Returns the links as the interface monitor last saw them. */
@@ -56,10 +77,12 @@ export interface DiscoveryInputs {
 /**
  * Discovers the interface of each local pod whose CNI plugin does not use Calico's interface names.
  *
- *     endpoints ─────────────────────────┐                  ┌─> WorkloadEndpoints (real interface names)
- *     host routes to veths (ptp, AWS) ───┼─> bindEndpoints ─┼─> classifyLinks ─> PodNetworkManager
- *     addresses behind bridge ports ─────┘                  └─> assessPods
+ *     sandboxes: the runtime names the veth ────────────────┐
+ *     endpoints without a sandbox ───────┐                  ├─> WorkloadEndpoints (real interface names)
+ *     host routes to veths (ptp, AWS) ───┼─> bindEndpoints ─┼─> classifyLinks ─> PodNetworkManager, PacketHold
+ *     addresses behind bridge ports ─────┘                  └─> assessPods, notices
  *
+ * Nothing is read from inside a pod that has a sandbox, and its veth is never bound to another pod.
  * A binding is tied to the interface index and lasts as long as the interface, so a pod cannot change its identity by
  * changing its addresses. Nothing is learned from packets.
  */
@@ -71,14 +94,20 @@ export class PodAttachments implements Reconciler {
   /** Indexes of the veths and bridges to which an endpoint has been attached. Deleted links are removed. */
   readonly #used = new Set<number>();
   readonly #cniBridges = new Set<number>();
+  /** Indexes of the interfaces that have had an endpoint. One that has lost it belongs to a pod that is terminating. */
+  readonly #owned = new Set<number>();
+  readonly #notices = new notice.LastingNotices();
   readonly #flows = new FlowCleanup();
   /** Addresses that lost their interface or endpoint since the last apply. */
   readonly #released = new Set<string>();
   /** Why bridged packets bypass the IP hooks, by bridge name. */
   readonly #bridgeErrors = new Map<string, string>();
   #node = { podCidrs: [] as readonly string[], nodeAddresses: [] as readonly string[] };
-  /** The node's links at the last discovery; `undefined` until the first discovery has succeeded. */
-  #links: HostLinks | undefined;
+  /** The container runtime's sandboxes, by the name of their veth. */
+  #sandboxes: ReadonlyMap<string, MatchedSandbox> = new Map();
+  /** The sandboxes that have an endpoint, by workload key. */
+  #sandboxOf: ReadonlyMap<string, MatchedSandbox> = new Map();
+  #discovery: Discovery | undefined;
   /** Cached summary of the main routing table; `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
   /** True once the pods that predate the agent are matched to interfaces. Any pod matched later is a new pod. */
@@ -91,11 +120,23 @@ export class PodAttachments implements Reconciler {
     this.#policy = policy;
   }
 
+  /** The outcome of the last discovery; `undefined` until the first has succeeded. */
+  get discovery(): Discovery | undefined {
+    return this.#discovery;
+  }
+
   onUpdate(message: ToDataplane): void {
     if (message.msg === "WorkloadEndpointUpdate") this.#update({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") {
       this.#remove(workloadKey(message.id));
       this.#host.endpoints.onUpdate(message);
+    } else if (message.msg === "SandboxesUpdate") {
+      const matched = message.sandboxes.filter(({ endpoint }) => endpoint !== "none");
+      const keyOf = ({ workload }: MatchedSandbox): string =>
+        workloadKey({ orchestrator: "k8s", workload, endpoint: "eth0" });
+      this.#sandboxes = new Map(message.sandboxes.map((sandbox) => [sandbox.interface, sandbox]));
+      this.#sandboxOf = new Map(matched.map((sandbox) => [keyOf(sandbox), sandbox]));
+      this.#dirty = true;
     } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname) {
       const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
       this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
@@ -110,9 +151,10 @@ export class PodAttachments implements Reconciler {
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
     if (event.kind === "address-removed") return false;
     const { kind, route } = event;
+    const links = this.#discovery?.links;
     const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
-      const link = this.#links?.byIndex.get(device);
-      if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
+      const link = links?.byIndex.get(device);
+      if (device === 0 || (link !== undefined && links?.mayCarryPods(link) !== true)) return false;
       if (via === undefined) return singleAddress(route.destination) !== undefined;
       // Routes to other nodes change frequently, so ignore a change unless it could affect whether its interface counts
       // as an uplink.
@@ -140,15 +182,17 @@ export class PodAttachments implements Reconciler {
     const { kernel, nowMs } = context;
     const links = new HostLinks(this.#inputs.listLinks(), this.#host.config.InterfacePrefix);
     try {
-      if (this.#links === undefined) this.#adopt(links, kernel);
+      if (this.#discovery === undefined) this.#adopt(links, kernel);
       this.#bind(links, context);
-      this.#enableBridgeNetfilter(this.#classify(links, kernel), links, kernel);
+      const network = this.#classify(links, kernel);
+      this.#enableBridgeNetfilter(network.bridges, links, kernel);
+      this.#discovery = this.#describe(links, network);
     } catch (cause) {
-      if (this.#links !== undefined) return context.fail("discover pod interfaces", cause);
+      if (this.#discovery !== undefined) return context.fail("discover pod interfaces", cause);
       const message = `Failed to discover pod interfaces: ${messageOf(cause)}`;
       throw new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Discover pod interfaces", cause });
     }
-    this.#links = links;
+    this.#notices.set(this.#listNotices(this.#discovery), nowMs);
     this.#knowsRunningPods = true;
     this.#flows.run(context);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
@@ -173,6 +217,7 @@ export class PodAttachments implements Reconciler {
     const bridgeError = (bridge: string): string | undefined =>
       hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family";
     Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError }));
+    this.#notices.report(context);
   }
 
   #update(workload: LocalWorkload): void {
@@ -230,9 +275,11 @@ export class PodAttachments implements Reconciler {
     const { kernel, nowMs } = context;
     const unbound: Pod[] = [];
     const taken = new Set<string>();
-    for (const pod of this.#pods.values()) {
+    for (const [key, pod] of this.#pods) {
       const named = links.byName.get(pod.workload.endpoint.name);
+      const sandbox = this.#sandboxOf.get(key);
       if (named !== undefined && links.isNamedWorkload(named)) this.#setBinding(pod, { state: "named" }, links);
+      else if (sandbox !== undefined) this.#bindSandbox(pod, sandbox, links);
       else if (!this.#isStillBound(pod, links, kernel)) {
         if (hasInterface(pod)) this.#setBinding(pod, { state: "detached" }, links);
         unbound.push(pod);
@@ -262,6 +309,19 @@ export class PodAttachments implements Reconciler {
       this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
   }
 
+  #bindSandbox(pod: Pod, { interface: name, mac }: MatchedSandbox, links: HostLinks): void {
+    const link = links.byName.get(name);
+    let binding: Binding = { state: link === undefined ? "detached" : "missing" };
+    const bridge = link && links.bridgeOf(link)?.name;
+    // A port of another kind of switch, such as Open vSwitch, stays `missing` and is reported as unprotected.
+    if (link !== undefined && (bridge !== undefined || link.master === undefined)) {
+      const attachment: Attachment = bridge === undefined ? { kind: "routed" } : { kind: "bridged", bridge, mac };
+      binding = { state: "bound", veth: { index: link.index, name, attachment } };
+      pod.seenOnVeth = true;
+    }
+    if (!isDeepStrictEqual(binding, pod.binding)) this.#setBinding(pod, binding, links);
+  }
+
   /**
    * Returns a pod's interface binding after applying timeouts: a pod that stays `detached` for the grace period becomes
    * `missing`. The grace period and the address reuse delay restart while the datastore is unreachable.
@@ -288,7 +348,7 @@ export class PodAttachments implements Reconciler {
     if (binding.state !== "bound") return false;
     const { attachment, index, name } = binding.veth;
     const link = links.byIndex.get(index);
-    if (link?.name !== name) return false;
+    if (link?.name !== name || this.#sandboxes.has(name)) return false;
     if (attachment.kind === "bridged") return links.bridgeOf(link)?.name === attachment.bridge;
     const devices = addresses.flatMap((address) => this.#listRoutes(links, kernel).hostRoutes.get(address) ?? []);
     return links.isRoutedVeth(link) && (devices.length === 0 || devices.includes(index));
@@ -322,7 +382,10 @@ export class PodAttachments implements Reconciler {
       [...this.#pods.values()].map(({ binding }) => binding.state === "bound" && binding.veth.index),
     );
     return links.all.filter(
-      (link) => !bound.has(link.index) && (links.isRoutedVeth(link) || links.isBridgedVeth(link)),
+      (link) =>
+        !bound.has(link.index) &&
+        !this.#sandboxes.has(link.name) &&
+        (links.isRoutedVeth(link) || links.isBridgedVeth(link)),
     );
   }
 
@@ -361,10 +424,17 @@ export class PodAttachments implements Reconciler {
     return this.#routes;
   }
 
-  /** Classifies the node's links, passes the result to the policy managers, and returns the pod bridges' names. */
-  #classify(links: HostLinks, kernel: Kernel): readonly string[] {
-    for (const indexes of [this.#used, this.#cniBridges])
+  /** Classifies the node's links and passes the result to the policy managers. */
+  #classify(links: HostLinks, kernel: Kernel): PodNetwork {
+    for (const indexes of [this.#used, this.#cniBridges, this.#owned])
       for (const index of indexes) if (!links.byIndex.has(index)) indexes.delete(index);
+    for (const sandbox of this.#sandboxes.values()) {
+      const link = links.byName.get(sandbox.interface);
+      if (link === undefined || !this.#isClusterPod(sandbox)) continue;
+      const bridge = links.bridgeOf(link);
+      this.#used.add(link.index);
+      if (bridge !== undefined) for (const indexes of [this.#used, this.#cniBridges]) indexes.add(bridge.index);
+    }
     const network = classifyLinks({
       ...this.#node,
       links,
@@ -375,7 +445,57 @@ export class PodAttachments implements Reconciler {
       cniBridges: this.#cniBridges,
     });
     this.#policy.managers.pods.setNetwork(network);
-    return network.bridges;
+    return network;
+  }
+
+  /**
+   * Returns whether a sandbox must be blocked if it has no endpoint. Podman records its containers as pods too, but
+   * without a UID, and a standalone agent may share its host with a kubelet.
+   */
+  #isClusterPod({ uid }: MatchedSandbox): boolean {
+    return uid !== "" && this.#host.config.kubernetesDatastore;
+  }
+
+  #describe(links: HostLinks, network: PodNetwork): Discovery {
+    const pods = [...this.#pods].flatMap(([key, { addresses, binding, workload }]) => {
+      const named = binding.state === "named" ? links.byName.get(workload.endpoint.name) : undefined;
+      const index = binding.state === "bound" ? binding.veth.index : named?.index;
+      return index === undefined
+        ? []
+        : { index, addresses, isPublished: this.#sandboxOf.get(key)?.isPublished ?? true };
+    });
+    for (const { index } of pods) this.#owned.add(index);
+    const podPorts = new Set(network.podPorts);
+    const known = new Set([...network.external, ...network.otherPorts]);
+    const others = links.all.filter(({ kind, name }) => kind === "bridge" || (known.has(name) && !podPorts.has(name)));
+    return { links, network, pods, others: new Set(others.map(({ index }) => index)) };
+  }
+
+  #listNotices({ links, network }: Discovery): PodNotice[] {
+    const { CNIResultDir } = this.#host.config;
+    const notices: PodNotice[] = [];
+    const explained = new Set<string>();
+    for (const [key, { addresses, binding, workload }] of this.#pods) {
+      const { orchestrator, workload: name } = workload.id;
+      const sandbox = this.#sandboxOf.get(key);
+      if (sandbox?.isPublished === false) notices.push(notice.unpublishedPod(sandbox));
+      if (sandbox?.endpoint === "synthetic") notices.push(notice.unmirroredPod(sandbox));
+      if (binding.state === "bound" && sandbox === undefined && orchestrator === "k8s")
+        notices.push(notice.discoveredPod(name, CNIResultDir));
+      if (binding.state !== "delayed") continue;
+      notices.push(notice.reusedAddress(name, addresses, CNIResultDir));
+      explained.add(binding.veth.name);
+    }
+    const podLinks = new Set([...network.interfaces, ...network.podPorts]);
+    for (const link of links.all) {
+      const { index, kind, name } = link;
+      if (kind === "bridge" || this.#owned.has(index) || explained.has(name)) continue;
+      const sandbox = this.#sandboxes.get(name);
+      if (sandbox === undefined && podLinks.has(name)) notices.push(notice.unknownInterface(name, CNIResultDir));
+      if (sandbox?.endpoint === "none" && (podLinks.has(name) || links.isNamedWorkload(link)))
+        notices.push(notice.unknownPod(sandbox));
+    }
+    return notices;
   }
 
   /**

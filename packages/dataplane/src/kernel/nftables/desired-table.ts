@@ -175,6 +175,12 @@ export class DesiredTable {
     return set;
   }
 
+  /** Replaces the elements of a set that has a single key field, creating the set if necessary. */
+  replaceSet(name: string, key: KeyField, interval: boolean, elements: Iterable<string>): void {
+    this.set(name, [key], interval).replace(elements);
+    this.markSetDirty(name);
+  }
+
   /** Returns true if the last successful write left the named set in the kernel. */
   isSetApplied(name: string): boolean {
     return this.#appliedSets.has(name);

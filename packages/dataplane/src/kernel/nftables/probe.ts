@@ -1,5 +1,12 @@
 import { CodedError } from "@bulrush/base";
-import { type NftConnection, NftError, type TableFamily, type TableRef, Transaction } from "@bulrush/nftables";
+import {
+  type NftConnection,
+  NftError,
+  type Statement,
+  type TableFamily,
+  type TableRef,
+  Transaction,
+} from "@bulrush/nftables";
 
 /**
  * Tests whether the kernel accepts the operations that `build` adds to an empty table. The transaction ends with an
@@ -22,4 +29,17 @@ export function probe(
     if (rejected.length > 0) return rejected.every(({ index }) => index === sentinel);
   }
   return undefined;
+}
+
+export type QueueStatement = Extract<Statement, { kind: "queue" }>;
+
+/** Returns the statement by which this kernel sends packets to an NFQUEUE, with `bypass` set, if it has one. */
+export function probeQueue(nft: NftConnection, family: TableFamily, queue: number): QueueStatement | undefined {
+  return [false, true]
+    .map((xt): QueueStatement => ({ kind: "queue", queue, bypass: true, xt }))
+    .find((statement) =>
+      probe(nft, family, (transaction, table) => {
+        transaction.addChain(table, "probe").addRule(table, "probe", { statements: [statement] });
+      }),
+    );
 }

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
-import type { ChainState, KeyField } from "@bulrush/nftables";
+import type { ChainState } from "@bulrush/nftables";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
-import { BRIDGE_TABLE, renderBridgeTable } from "../render/bridge-chains.ts";
-import { addressKey } from "../render/statements.ts";
+import { BRIDGE_TABLE, PORT_SETS, renderBridgeTable } from "../render/bridge-chains.ts";
+import { addressKey, setElements } from "../render/statements.ts";
 import type { Topology } from "../render/topology.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -23,9 +23,24 @@ export interface PodNetwork {
   readonly bridges: readonly string[];
   /** The host's addresses on the pod bridges. */
   readonly gateways: readonly string[];
+  /** The MAC addresses of the pod bridges. */
+  readonly gatewayMacs: readonly string[];
+  /** Bridge ports that lead to a pod, whether or not the pod is known. */
+  readonly podPorts: readonly string[];
+  /** All other ports of the host's bridges, such as uplinks and Docker's. */
+  readonly otherPorts: readonly string[];
 }
 
-const NO_POD_NETWORK: PodNetwork = { cidrs: [], interfaces: [], external: [], bridges: [], gateways: [] };
+const NO_POD_NETWORK: PodNetwork = {
+  cidrs: [],
+  interfaces: [],
+  external: [],
+  bridges: [],
+  gateways: [],
+  gatewayMacs: [],
+  podPorts: [],
+  otherPorts: [],
+};
 
 type PodTopology = Pick<Topology, "discoveredPods" | "podBridges">;
 
@@ -67,21 +82,13 @@ export class PodNetworkManager implements Manager {
     this.#network = network;
     this.#isBridgeTableStale = true;
     for (const [family, table] of this.#tables) {
-      const replace = (name: string, key: KeyField, elements: readonly string[]): void => {
-        table.set(name, [key], key !== "ifname").replace(elements);
-        table.markSetDirty(name);
-      };
-      const cidrs = network.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
-      const fullLength = family === 4 ? /\/32$/ : /\/128$/;
-      replace(
-        POD_SETS.cidrs,
-        addressKey(family),
-        cidrs.map((cidr) => cidr.replace(fullLength, "")),
-      );
-      replace(POD_SETS.interfaces, "ifname", network.interfaces);
-      replace(POD_SETS.classified, "ifname", [...network.interfaces, ...network.external]);
-      replace(POD_SETS.bridges, "ifname", network.bridges);
+      table.replaceSet(POD_SETS.cidrs, addressKey(family), true, setElements(network.cidrs, family));
+      table.replaceSet(POD_SETS.interfaces, "ifname", false, network.interfaces);
+      table.replaceSet(POD_SETS.classified, "ifname", false, [...network.interfaces, ...network.external]);
+      table.replaceSet(POD_SETS.bridges, "ifname", false, network.bridges);
     }
+    this.bridgeTable.replaceSet(PORT_SETS.pods, "ifname", false, network.podPorts);
+    this.bridgeTable.replaceSet(PORT_SETS.others, "ifname", false, network.otherPorts);
     if (!isDeepStrictEqual(before, this.topology)) this.onTopologyChange.notify(this.topology);
   }
 
@@ -89,7 +96,7 @@ export class PodNetworkManager implements Manager {
     if (!this.#isBridgeTableStale) return;
     this.#isBridgeTableStale = false;
     const table = this.bridgeTable;
-    const { chains, maps, owners } = renderBridgeTable(this.#endpoints.bridged(), this.#network.gateways);
+    const { chains, maps, owners } = renderBridgeTable(this.#endpoints.bridged(), this.#network);
     if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
     for (const chain of chains) {

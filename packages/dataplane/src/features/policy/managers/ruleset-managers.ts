@@ -35,6 +35,11 @@ export class RulesetManagers implements Manager {
   readonly pods: PodNetworkManager;
   /** The table that queues DNS packets. The `domain-names` feature fills it while a rule needs it. */
   readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
+  /** The tables that queue the packets of starting pods. Pod discovery fills them. */
+  readonly holdTables: Readonly<Record<"inet" | "bridge", DesiredTable>> = {
+    inet: new DesiredTable("inet", "calico-hold", { onDemand: true }),
+    bridge: new DesiredTable("bridge", "calico-hold", { onDemand: true }),
+  };
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
@@ -80,9 +85,15 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** All desired nftables tables: one per IP family, and the ARP, bridge and DNS tables. */
+  /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS and hold tables. */
   get allTables(): readonly DesiredTable[] {
-    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable];
+    return [
+      ...this.tables.values(),
+      this.#arp.table,
+      this.pods.bridgeTable,
+      this.dnsTable,
+      ...Object.values(this.holdTables),
+    ];
   }
 
   onUpdate(message: ToDataplane): void {

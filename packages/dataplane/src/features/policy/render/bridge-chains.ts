@@ -6,6 +6,8 @@
  *             source MAC and IP,    policy, by address         destination IP
  *             ARP and NDP claims
  *
+ * Every pod port has a list of what is allowed. Until its pod is known, that is ARP, neighbor discovery and DHCP.
+ *
  * Rules match `ether type` and not `meta protocol`, which looks through a VLAN tag. br_netfilter skips tagged frames,
  * so they must be dropped here.
  */
@@ -13,6 +15,7 @@ import type { BaseChain, ChainState, PayloadField, RuleState, Statement, Verdict
 import { addressesOf, type BridgedWorkload } from "../../../core/workload-endpoints.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { type Direction, endpointChain } from "./names.ts";
+import { DHCP } from "./openstack-rules.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";
 import {
@@ -20,16 +23,24 @@ import {
   COUNTER,
   DROP,
   equals,
+  goto,
   icmpv6Types,
+  inInterfaces,
   inNet,
+  inSet,
+  isPort,
+  isProtocol,
   jump,
   match,
   meta,
+  notInSet,
   payload,
   verdict,
 } from "./statements.ts";
 
 export const BRIDGE_TABLE = "calico-bridge";
+/** Names of the sets of the ports that lead to a pod, and of the ports that are known not to. */
+export const PORT_SETS = { pods: "cali-pod-ports", others: "cali-other-ports" } as const;
 
 const NEIGHBOR_ADVERTISEMENT = 136;
 /**
@@ -45,14 +56,28 @@ const LAYER = "filter";
 const PRIORITY = -200;
 const FROM_PORT = layered(LAYER, "cali-from-port");
 const TO_PORT = layered(LAYER, "cali-to-port");
+const FROM_UNKNOWN = "cali-from-unknown-port";
+const TO_UNKNOWN = "cali-to-unknown-port";
 
 const IPV4 = equals(payload("ether type"), "ip");
 const IPV6 = equals(payload("ether type"), "ip6");
 const ARP = equals(payload("ether type"), "arp");
 const ADVERTISEMENT = [IPV6, ...icmpv6Types([NEIGHBOR_ADVERTISEMENT])];
 const NEIGHBOR_DISCOVERY = [IPV6, ...icmpv6Types(BRIDGED_ICMPV6)];
+/** Matches the broadcast by which a host without an address asks for one (RFC 2131). */
+export const DHCP_REQUEST: readonly Statement[] = [
+  equals(payload("ip saddr"), "0.0.0.0"),
+  equals(payload("ip daddr"), "255.255.255.255"),
+  ...udpPorts(DHCP[4].client, DHCP[4].server),
+];
+/**
+ * Matches a port that appeared after the rules were written, as while the agent is down, and that is named like those of
+ * the bridge CNI plugin. Its bridge is unknown, because `meta ibrname` needs an optional kernel module.
+ */
+const FROM_NEW_VETH = [inInterfaces("veth"), notInSet(meta("iifname"), PORT_SETS.others)];
 const ALLOW = [verdict(ACCEPT)];
 const DENY = [COUNTER, verdict(DROP)];
+const ROUTER_MESSAGE = commented("Router message from a pod", IPV6, ...icmpv6Types(ROUTER_ICMPV6), ...DENY);
 
 /** The chains and maps of the nftables table in the `bridge` family. */
 export interface BridgeRuleset {
@@ -63,12 +88,19 @@ export interface BridgeRuleset {
   readonly maps: readonly VerdictMapState[];
 }
 
-/**
- * Renders the bridge-family nftables table for pods that are attached to a Linux bridge. `gateways` are the host's own
- * addresses on those bridges, which no bridge port may spoof.
- */
-export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: readonly string[]): BridgeRuleset {
-  if (pods.length === 0) return { chains: [], owners: new Map(), maps: [] };
+/** The bridges that carry pods, and the host's own addresses on them, which no port may spoof. */
+interface PodBridges {
+  readonly bridges: readonly string[];
+  readonly gateways: readonly string[];
+  readonly gatewayMacs: readonly string[];
+}
+
+/** Renders the bridge-family nftables table, except for the sets in {@link PORT_SETS}. */
+export function renderBridgeTable(
+  pods: readonly BridgedWorkload[],
+  { bridges, gatewayMacs, gateways }: PodBridges,
+): BridgeRuleset {
+  if (pods.length + bridges.length === 0) return { chains: [], owners: new Map(), maps: [] };
   const addresses = pods.flatMap(({ endpoint }) => addressesOf(endpoint));
   const macs = pods.map(({ attachment }) => attachment.mac);
   const portMap = (name: string, direction: Direction): VerdictMapState => ({
@@ -83,17 +115,32 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
     for (const egress of portChains(pod, "egress", fromPodRules(pod))) owners.set(egress, pod);
     for (const ingress of portChains(pod, "ingress", toPodRules(pod))) owners.set(ingress, pod);
   }
-  const denyPodMacs = whenOneOf([], "ether saddr", macs, DENY);
+  const fromUnknown = goto(layered(LAYER, FROM_UNKNOWN));
   return {
     // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
     // to ports without an endpoint.
     chains: [
-      baseChain("prerouting", [...denyClaims(gateways), fromPort, ...denyPodMacs, ...denyClaims(addresses)]),
+      baseChain("prerouting", [
+        ...denyClaims(gateways),
+        fromPort,
+        ...whenOneOf([], "ether saddr", macs, DENY),
+        ...denyClaims(addresses),
+        rule(inSet(meta("iifname"), PORT_SETS.pods), fromUnknown),
+        // The destination shows that a new port is on a pod bridge. Its other IP packets meet the IP hooks.
+        ...whenOneOf(FROM_NEW_VETH, "ether daddr", [...new Set([...gatewayMacs, ...macs])], [fromUnknown]),
+        rule(
+          ...FROM_NEW_VETH,
+          match(payload("ether type"), "!=", { kind: "anonymous", elements: ["ip", "ip6", "arp"] }),
+          ...DENY,
+        ),
+      ]),
       baseChain("postrouting", [
         toPort,
+        rule(inSet(meta("oifname"), PORT_SETS.pods), goto(layered(LAYER, TO_UNKNOWN))),
         ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), DENY),
         ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), DENY),
       ]),
+      ...unknownPortChains(gatewayMacs),
       ...owners.keys(),
     ],
     owners,
@@ -101,10 +148,30 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
   };
 }
 
+/** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
+function unknownPortChains(gatewayMacs: readonly string[]): ChainState[] {
+  const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
+  const deny = commented("Unknown pod", ...DENY);
+  return [
+    chain(LAYER, FROM_UNKNOWN, [
+      ...whenOneOf([], "ether saddr", gatewayMacs, DENY),
+      ROUTER_MESSAGE,
+      ...discovery,
+      rule(IPV4, ...DHCP_REQUEST, ...ALLOW),
+      deny,
+    ]),
+    chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP[4].server, DHCP[4].client), ...ALLOW), deny]),
+  ];
+}
+
+function udpPorts(source: number, destination: number): Statement[] {
+  return [isProtocol("udp"), isPort("src", source), isPort("dst", destination)];
+}
+
 function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
   const podAddresses = addressesOf(endpoint);
   const ipv6Rules = [
-    commented("Router message from a pod", IPV6, ...icmpv6Types(ROUTER_ICMPV6), ...DENY),
+    ROUTER_MESSAGE,
     commented(
       "Advertisement of another address",
       ...ADVERTISEMENT,

@@ -2,7 +2,7 @@ import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { BRIDGED_ICMPV6 } from "./bridge-chains.ts";
+import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
 import { flowOffloadRules } from "./flow-offload.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
@@ -68,12 +68,14 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
 }
 
 /**
- * Renders the workload-to-host chain. It allows neighbor discovery, then applies the packet rate limit, the workload's
+ * Renders the workload-to-host chain. It allows neighbor discovery and DHCP, then applies the packet rate limit, the workload's
  * egress policy and `DefaultEndpointToHostAction`.
  */
 export function workloadToHostChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const rules: RuleState[] = [];
   if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
+  if (family === 4 && topology.podBridges)
+    rules.push(rule(isPodBridge("in"), ...DHCP_REQUEST, COUNTER, verdict(ACCEPT)));
   pushAll(rules, hostServices(config, family));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
   rules.push(rule(jumpTo(CHAIN.fromWorkload)), rejectMarked(config));

@@ -9,7 +9,7 @@ const METADATA_ADDRESS = "169.254.169.254";
 const HTTP = 80;
 const DNS = 53;
 /** Ports of DHCP (RFC 2131) and DHCPv6 (RFC 8415). */
-const DHCP = { 4: { client: 68, server: 67 }, 6: { client: 546, server: 547 } } as const;
+export const DHCP = { 4: { client: 68, server: 67 }, 6: { client: 546, server: 547 } } as const;
 
 /** Renders the rule that exempts DHCPv4 requests from the anti-spoofing check, because the VM has no address yet. */
 export function dhcpRequest(config: DataplaneConfig, family: Family): RuleState[] {

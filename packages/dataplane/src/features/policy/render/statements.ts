@@ -106,6 +106,12 @@ export function addressKey(family: Family): KeyField {
   return family === 4 ? "ipv4_addr" : "ipv6_addr";
 }
 
+/** Returns the canonical addresses and CIDRs of one family as set elements, in which a single address has no length. */
+export function setElements(nets: readonly string[], family: Family): string[] {
+  const fullLength = family === 4 ? /\/32$/ : /\/128$/;
+  return nets.filter((net) => net.includes(":") === (family === 6)).map((net) => net.replace(fullLength, ""));
+}
+
 export function match(left: Operand, op: "==" | "!=", right: Right): Statement {
   return { kind: "match", left, op, right };
 }

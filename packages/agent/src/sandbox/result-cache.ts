@@ -1,0 +1,165 @@
+import { type FSWatcher, lstatSync, readdirSync, readFileSync, watch } from "node:fs";
+import { join } from "node:path";
+import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import type { Link, RouteConnection } from "@bulrush/netlink";
+import type { Logger } from "@bulrush/service";
+import { type CniResult, parseCniResult } from "./cni-result.ts";
+
+/** Interval between reads of the directory: for interfaces that vanish, and instead of inotify while that fails. */
+const INTERVAL_MS = { watched: 10_000, polled: 1000 } as const;
+/** A file has the CNI configuration and the pod's annotations, which Kubernetes limits to 256 KiB. */
+const MAX_FILE_BYTES = 4 * 1024 * 1024;
+
+/** A CNI result of this boot whose veth exists. */
+export interface LiveResult extends CniResult {
+  /** The name of the host's end of the pod's veth. */
+  readonly veth: string;
+  /** When the runtime wrote the result, in milliseconds since the epoch. */
+  readonly writtenAtMs: number;
+}
+
+type StoredResult = Omit<LiveResult, "veth">;
+
+export interface ResultCacheOptions {
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns the time of the host's boot, in milliseconds since the epoch. */
+  readonly bootTimeMs: () => number;
+  /** Returns a connection to the kernel. Called only while there are results. */
+  readonly kernel: () => Pick<RouteConnection, "links" | "routes">;
+  /** Receives the live results after each read. No two have the same veth, address, or pod and UID. */
+  readonly onResults: (results: readonly LiveResult[]) => void;
+}
+
+/**
+ * Follows the container runtime's CNI result cache, which it only reads. The cache is not a promised API: its files
+ * survive a reboot or a failed teardown, and are not written atomically. A file therefore counts only if it is complete,
+ * was written in this boot, and names an interface that exists and that no newer file names.
+ */
+export class ResultCache {
+  readonly #options: ResultCacheOptions;
+  /** The files that have been read completely, by name. The value is `undefined` for a file that identifies no pod. */
+  readonly #files = new Map<string, StoredResult | undefined>();
+  #watcher: FSWatcher | undefined;
+  #cancelTick: CancelTimer | undefined;
+  #cancelRead: CancelTimer | undefined;
+  #failure = "";
+
+  constructor(options: ResultCacheOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the directory before it returns, and from then on whenever it changes. Never throws. */
+  start(): void {
+    const { clock, directory } = this.#options;
+    // Watch again on every tick, because the directory may have been replaced.
+    const previous = this.#watcher;
+    try {
+      this.#watcher = watch(directory, { persistent: false }, (_event, name) => this.#onChange(name));
+      this.#watcher.on("error", () => {});
+    } catch {
+      this.#watcher = undefined;
+    }
+    this.#read();
+    // Let the previous watcher deliver its pending events.
+    setImmediate(() => previous?.close());
+    this.#cancelTick = clock.after(INTERVAL_MS[this.#watcher ? "watched" : "polled"], () => this.start());
+  }
+
+  stop(): void {
+    this.#watcher?.close();
+    this.#cancelTick?.();
+    this.#cancelRead?.();
+  }
+
+  #onChange(name: string | null): void {
+    if (name !== null) this.#files.delete(name);
+    this.#cancelRead ??= this.#options.clock.after(0, () => {
+      this.#cancelRead = undefined;
+      this.#read();
+    });
+  }
+
+  #read(): void {
+    const { directory, logger, onResults } = this.#options;
+    let results: LiveResult[];
+    try {
+      const names = new Set(listDirectory(directory));
+      for (const name of this.#files.keys()) if (!names.has(name)) this.#files.delete(name);
+      for (const name of names) if (!this.#files.has(name)) this.#readFile(name);
+      results = this.#liveResults();
+      this.#failure = "";
+    } catch (error) {
+      // Keep the previous results: a failed read is not an empty one.
+      if (messageOf(error) !== this.#failure) logger.warn("Failed to read the CNI result cache", { directory, error });
+      this.#failure = messageOf(error);
+      return;
+    }
+    onResults(results);
+  }
+
+  #readFile(name: string): void {
+    const { bootTimeMs, directory } = this.#options;
+    const path = join(directory, name);
+    let text: string;
+    let writtenAtMs: number;
+    try {
+      const stat = lstatSync(path);
+      writtenAtMs = stat.mtimeMs;
+      if (!stat.isFile() || stat.size > MAX_FILE_BYTES || writtenAtMs < bootTimeMs()) {
+        this.#files.set(name, undefined);
+        return;
+      }
+      text = readFileSync(path, "utf8");
+    } catch {
+      // The runtime may have removed the file. Otherwise the pod is reported as not identified by the runtime.
+      return;
+    }
+    const result = parseCniResult(text);
+    // The runtime may still be writing a file that does not end its JSON object.
+    if (result !== undefined || text.trimEnd().endsWith("}"))
+      this.#files.set(name, result && { ...result, writtenAtMs });
+  }
+
+  #liveResults(): LiveResult[] {
+    const stored = [...this.#files.values()].flatMap((result) => result ?? []);
+    if (stored.length === 0) return [];
+    const kernel = this.#options.kernel();
+    const links = new Map(kernel.links().map((link) => [link.name, link]));
+    let hostRoutes: Map<string, number | undefined> | undefined;
+    const routedTo = ([address = ""]: readonly string[]): Link | undefined => {
+      hostRoutes ??= new Map(
+        kernel.routes().map(({ destination, device, via }) => [destination, via ? undefined : device]),
+      );
+      const device = hostRoutes.get(`${address}/${address.includes(":") ? 128 : 32}`);
+      return links.values().find(({ index }) => index === device);
+    };
+    const taken = new Set<string>();
+    return stored
+      .sort((a, b) => b.writtenAtMs - a.writtenAtMs)
+      .flatMap((result) => {
+        const named = result.hostInterfaces.map((name) => links.get(name));
+        // Some plugins name no interface. Their pods are found by route, unless a named interface is gone.
+        const link = named.find(isPodVeth) ?? (named.includes(undefined) ? undefined : routedTo(result.addresses));
+        if (!isPodVeth(link) || (link.master !== undefined && result.mac === "")) return [];
+        const claims = [link.name, `${result.namespace}/${result.name}/${result.uid}`, ...result.addresses];
+        if (claims.some((claim) => taken.has(claim))) return [];
+        for (const claim of claims) taken.add(claim);
+        return { ...result, veth: link.name };
+      });
+  }
+}
+
+function isPodVeth(link: Link | undefined): link is Link {
+  return link?.kind === "veth" && link.parentNamespaceId !== undefined;
+}
+
+function listDirectory(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
+}

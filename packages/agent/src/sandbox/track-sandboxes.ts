@@ -1,0 +1,121 @@
+import { uptime } from "node:os";
+import { isDeepStrictEqual } from "node:util";
+import type { CancelTimer, Clock } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
+import { DatastoreError, openPodAddressWriter, type PodAddressWriter } from "@bulrush/datastore";
+import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
+import type { Sandbox } from "@bulrush/proto";
+import type { Logger } from "@bulrush/service";
+import type { Agent, AgentListener } from "../agent.ts";
+import type { ProcessOptions } from "../config/local-settings.ts";
+import { datastoreOf } from "../source/datastore-writer.ts";
+import { AddressPublisher } from "./address-publisher.ts";
+import { isStaticUid } from "./cni-result.ts";
+import { type LiveResult, ResultCache } from "./result-cache.ts";
+
+/**
+ * How long a static pod waits for its mirror pod, unless the API server says sooner that there is none. The kubelet
+ * creates the mirror pod before the sandbox, so this covers only the delay of the stream.
+ */
+const MIRROR_POD_WAIT_MS = 2000;
+
+interface TrackerContext extends Pick<ProcessOptions, "env"> {
+  readonly config: FelixConfig;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly logger: Logger;
+}
+
+export interface SandboxTracker extends AgentListener {
+  /** Gives the agent the current sandboxes before it returns, so that its first ruleset covers them. */
+  start(agent: Pick<Agent, "setSandboxes" | "syncProblem">): void;
+  stop(): Promise<void>;
+}
+
+/**
+ * Tells the agent and the cluster who each local pod is, as soon as the container runtime has created its sandbox.
+ *
+ *     CNI result cache ──> ResultCache ──sandboxes──┬─> calculation graph ──> dataplane
+ *                                                   └─> AddressPublisher ──> pod annotation ──> Typha ──> every node
+ */
+export function trackSandboxes({ clock, config, env, logger, random }: TrackerContext): SandboxTracker {
+  const startedAtMs = clock.nowMs();
+  let agent: Parameters<SandboxTracker["start"]>[0] | undefined;
+  let kernel: RouteConnection | undefined;
+  let writer: Promise<PodAddressWriter> | undefined;
+  let results: readonly LiveResult[] = [];
+  let sandboxes: readonly Sandbox[] | undefined;
+  let cancelWait: CancelTimer | undefined;
+
+  /** Passes the sandboxes on. `missingUid` is that of a pod which the API server does not have. */
+  function update(missingUid?: string): void {
+    const isMirrorPodDue = ({ uid, writtenAtMs }: LiveResult): boolean =>
+      isStaticUid(uid) &&
+      (uid === missingUid ||
+        writtenAtMs < startedAtMs ||
+        sandboxes?.some((old) => old.uid === uid && old.isMirrorPodDue) === true ||
+        (clock.nowMs() - writtenAtMs >= MIRROR_POD_WAIT_MS && agent?.syncProblem() === undefined));
+    const next = results.map((result): Sandbox => {
+      const { addresses, mac, name, namespace, uid, veth } = result;
+      const workload = `${namespace}/${name}`;
+      return { workload, uid, interface: veth, mac, addresses, isMirrorPodDue: isMirrorPodDue(result) };
+    });
+    cancelWait?.();
+    if (next.some((sandbox) => isStaticUid(sandbox.uid) && !sandbox.isMirrorPodDue))
+      cancelWait = clock.after(MIRROR_POD_WAIT_MS / 4, update);
+    if (isDeepStrictEqual(next, sandboxes)) return;
+    sandboxes = next;
+    publisher.setSandboxes(next);
+    agent?.setSandboxes(next);
+  }
+
+  async function openWriter(): Promise<PodAddressWriter> {
+    const datastore = datastoreOf(config, env);
+    if (datastore.type === "kubernetes") return openPodAddressWriter(datastore, clock);
+    throw new DatastoreError(`The ${datastore.type} datastore has no pod annotations`, {
+      code: "DATASTORE_BAD_CONFIG",
+    });
+  }
+
+  const publisher = new AddressPublisher({
+    hostname: config.FelixHostname,
+    clock,
+    random,
+    logger,
+    async write(pod, addresses) {
+      writer ??= openWriter().catch((error: unknown) => {
+        writer = undefined;
+        throw error;
+      });
+      return (await writer).write(pod, addresses);
+    },
+    onMissing: ({ uid }) => update(uid),
+  });
+  const cache = new ResultCache({
+    directory: config.CNIResultDir,
+    clock,
+    logger,
+    bootTimeMs: () => clock.nowMs() - uptime() * 1000,
+    kernel: () => (kernel ??= openRouteConnection({ timeoutMs: Math.max(0, config.NetlinkTimeoutSecs * 1000) })),
+    onResults(live) {
+      results = live;
+      update();
+    },
+  });
+
+  return {
+    onUpdates: (updates) => publisher.onUpdates(updates),
+    onInSync: () => publisher.onInSync(),
+    start(running) {
+      agent = running;
+      cache.start();
+    },
+    async stop() {
+      cache.stop();
+      publisher.stop();
+      cancelWait?.();
+      kernel?.close();
+      (await writer?.catch(() => undefined))?.close();
+    },
+  };
+}

@@ -1,0 +1,175 @@
+import { must } from "@bulrush/base";
+import {
+  formatKey,
+  hasUnconfirmedAddresses,
+  NAMESPACE_LABEL,
+  NAMESPACE_PROFILE_PREFIX,
+  type NatMapping,
+  ORCHESTRATOR_LABEL,
+  parseKey,
+  sameValue,
+  uidHash,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import type { MatchedSandbox, Sandbox } from "@bulrush/proto";
+import { hostNets, workloadNets } from "../sets/nets.ts";
+
+type AddressesByPath = Iterable<readonly [path: string, nets: readonly string[]]>;
+
+interface Endpoint {
+  readonly value: WorkloadEndpoint;
+  readonly nets: readonly string[];
+}
+
+/** Returns whether a sandbox belongs to the pod of this endpoint, given that their names are equal. */
+export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boolean {
+  return uid === "" || uid_hash === undefined || uid_hash === uidHash(uid);
+}
+
+/**
+ * Gives local pods the addresses that the container runtime recorded, which it does before the datastore has them. The
+ * result depends only on the current endpoints and sandboxes.
+ *
+ * - A pod that has a sandbox gets the sandbox's addresses, whatever its endpoint says.
+ * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
+ * - A static pod without a mirror pod gets a synthetic endpoint.
+ * - Any other endpoint without addresses, local or remote, is removed.
+ *
+ * Invariant: `#forwarded` has the value that the next stage holds for each local workload.
+ */
+export class LocalSandboxes {
+  readonly #hostname: string;
+  readonly #forward: (update: Update) => void;
+  /** The local endpoints as the datastore has them, by key path. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  readonly #forwarded = new Map<string, WorkloadEndpoint>();
+  #sandboxes: readonly Sandbox[] = [];
+  #matched: readonly MatchedSandbox[] = [];
+  #isDirty = false;
+
+  constructor(hostname: string, forward: (update: Update) => void) {
+    this.#hostname = hostname;
+    this.#forward = forward;
+  }
+
+  /** Passes a datastore update on. While the host has sandboxes, updates of local workloads wait for `flush`. */
+  onUpdate(update: Update): void {
+    const { key, path } = update;
+    if (key.type !== "WorkloadEndpoint") return this.#forward(update);
+    const value = update.value as WorkloadEndpoint | undefined;
+    const usable = value === undefined || isPending(value) ? undefined : value;
+    if (key.hostname === this.#hostname) {
+      if (value === undefined) this.#endpoints.delete(path);
+      else this.#endpoints.set(path, { value, nets: workloadNets(value) });
+      this.#isDirty ||= this.#sandboxes.length > 0;
+      if (this.#isDirty) return;
+      this.#record(path, usable);
+    }
+    this.#forward(usable === value ? update : { ...update, value: undefined });
+  }
+
+  set(sandboxes: readonly Sandbox[]): void {
+    this.#sandboxes = sandboxes;
+    this.#isDirty = true;
+  }
+
+  /** Passes the changed local endpoints on. Returns the sandboxes and their state, if either has changed. */
+  flush(): readonly MatchedSandbox[] | undefined {
+    if (!this.#isDirty) return undefined;
+    this.#isDirty = false;
+    const takenNets = new Set(this.#sandboxes.flatMap(({ addresses }) => hostNets(addresses)));
+    const takenInterfaces = new Set(this.#sandboxes.map((sandbox) => sandbox.interface));
+    const desired = new Map<string, WorkloadEndpoint>();
+    const holders = new Map<string, number>();
+    for (const [path, { nets, value }] of this.#endpoints) {
+      for (const net of nets) holders.set(net, (holders.get(net) ?? 0) + 1);
+      const isReplaced = takenInterfaces.has(value.name) || nets.some((net) => takenNets.has(net));
+      if (!isReplaced && !isPending(value)) desired.set(path, value);
+    }
+
+    const bound = new Set<string>();
+    const matched = this.#sandboxes.map((sandbox): MatchedSandbox => {
+      const path = this.#pathOf(sandbox);
+      const known = this.#endpoints.get(path);
+      const own = known !== undefined && isPodOf(sandbox, known.value) ? known : undefined;
+      if (bound.has(path) || (own === undefined && !sandbox.isMirrorPodDue))
+        return { ...sandbox, endpoint: "none", isPublished: false };
+      bound.add(path);
+      const nets = hostNets(sandbox.addresses);
+      desired.set(path, withNets(own?.value ?? syntheticEndpoint(sandbox), nets));
+      // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
+      if (own === undefined)
+        return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => holders.has(net)) };
+      // The kubelet reports only the first address of each family.
+      const isPublished =
+        own.nets.length > 0 &&
+        own.nets.every((net) => nets.includes(net)) &&
+        nets.every((net) => (holders.get(net) ?? 0) === (own.nets.includes(net) ? 1 : 0));
+      return { ...sandbox, endpoint: "datastore", isPublished };
+    });
+
+    this.#send(desired);
+    if (sameValue(matched, this.#matched)) return undefined;
+    return (this.#matched = matched);
+  }
+
+  /** Replaces the local workloads among the graph's endpoints with those of the datastore. */
+  *withDatastoreAddresses(endpoints: AddressesByPath): AddressesByPath {
+    for (const entry of endpoints) if (!this.#forwarded.has(entry[0])) yield entry;
+    for (const [path, { nets }] of this.#endpoints) yield [path, nets];
+  }
+
+  #send(desired: ReadonlyMap<string, WorkloadEndpoint>): void {
+    for (const path of new Set([...this.#forwarded.keys(), ...desired.keys()])) {
+      const value = desired.get(path);
+      if (sameValue(this.#forwarded.get(path), value)) continue;
+      this.#record(path, value);
+      this.#forward({ key: must(parseKey(path), path), path, value, revision: "", type: "unknown" });
+    }
+  }
+
+  #record(path: string, value: WorkloadEndpoint | undefined): void {
+    if (value === undefined) this.#forwarded.delete(path);
+    else this.#forwarded.set(path, value);
+  }
+
+  #pathOf({ workload }: Sandbox): string {
+    const hostname = this.#hostname;
+    return formatKey({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" });
+  }
+}
+
+/** Returns whether the endpoint belongs to a pod that has no address yet. */
+function isPending(value: WorkloadEndpoint): boolean {
+  return !value.ipv4_nets?.length && !value.ipv6_nets?.length && hasUnconfirmedAddresses(value);
+}
+
+/** Returns the endpoint with the addresses that the runtime recorded, which confirms them. */
+function withNets(value: WorkloadEndpoint, nets: readonly string[]): WorkloadEndpoint {
+  const isOwn = ({ int_ip }: NatMapping): boolean => hostNets([int_ip]).some((net) => nets.includes(net));
+  const annotations = new Map(value.annotations);
+  annotations.delete(UNCONFIRMED_ADDRESSES_ANNOTATION);
+  return {
+    ...value,
+    annotations,
+    ipv4_nets: nets.filter((net) => !net.includes(":")),
+    ipv6_nets: nets.filter((net) => net.includes(":")),
+    ipv4_nat: value.ipv4_nat?.filter(isOwn) ?? [],
+    ipv6_nat: value.ipv6_nat?.filter(isOwn) ?? [],
+  };
+}
+
+function syntheticEndpoint(sandbox: Sandbox): WorkloadEndpoint {
+  const [namespace = ""] = sandbox.workload.split("/");
+  return {
+    state: "active",
+    name: sandbox.interface,
+    profile_ids: [NAMESPACE_PROFILE_PREFIX + namespace],
+    labels: new Map([
+      [NAMESPACE_LABEL, namespace],
+      [ORCHESTRATOR_LABEL, "k8s"],
+    ]),
+  };
+}

@@ -1,0 +1,268 @@
+import { type CancelTimer, messageOf, minOf } from "@bulrush/base";
+import { areWithin } from "@bulrush/ip";
+import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
+import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
+import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
+import { HOLD_QUEUE, type HoldScope, renderBridgeHold, renderInetHold } from "./hold-tables.ts";
+import type { AttachedPod, Discovery } from "./pod-attachments.ts";
+
+/** How long a packet waits for its pod's rules or address. It is less than the 5 s after which glibc asks again. */
+export const MAX_HOLD_MS = 3000;
+/**
+ * How long a new pod's packets still wait once the datastore has its address, so that the other nodes can apply the same
+ * update. The minimum is a busy agent's interval between applies. Within the range, the time is as long as publishing
+ * took, which reflects the load on the cluster.
+ */
+export const SETTLE_MS = { min: 100, max: 500 } as const;
+/** Maximum number of waiting packets per interface. The kernel also bounds their total. */
+export const MAX_HELD_PACKETS = 256;
+/** Enough for an IPv6 header. */
+const COPY_BYTES = 40;
+const RETRY_MS = 10_000;
+
+/** A pod whose rules are in. Times are monotonic. */
+interface Admission extends AttachedPod {
+  readonly sinceMs: number;
+  /** Until this time, all packets of the pod wait. */
+  readonly holdUntilMs: number;
+}
+
+interface Held {
+  readonly packet: QueuedPacket;
+  readonly expiresAtMs: number;
+}
+
+/**
+ * Delays the packets of a starting pod until they can get their policy's verdict, here and on other nodes. See
+ * `hold-tables.ts` for the rules.
+ *
+ *     unknown ──rules are in──> unpublished ──address on the stream──> settling ──SETTLE_MS──> open
+ *     all packets wait,         packets to and from other nodes        all packets wait
+ *     then meet policy          wait, then are dropped
+ *
+ * With the Kubernetes datastore the address is due within moments, so all packets of an unpublished pod wait at first.
+ *
+ * Invariant: no packet is released between `apply` and `release`, while `#admissions` is ahead of the kernel.
+ */
+export class PacketHold implements Reconciler {
+  readonly #host: Host;
+  readonly #tables: RulesetManagers["holdTables"];
+  readonly #discover: () => Discovery | undefined;
+  /** The addresses and pod CIDRs of each node, and the CIDR of each IP pool. */
+  readonly #nodes = new Map<string, { readonly addresses: readonly string[]; readonly podCidrs: readonly string[] }>();
+  readonly #pools = new Map<string, string>();
+  /** The waiting packets in order of arrival, by interface index. No list is empty. */
+  readonly #held = new Map<number, Held[]>();
+  /** Indexes of the interfaces without a pod that sent too many packets. Their packets meet policy at once. */
+  readonly #flooding = new Set<number>();
+  #admissions = new Map<number, Admission>();
+  #discovery: Discovery | undefined;
+  /** Monotonic time at which the tables must be rendered again, even if no pod has changed. */
+  #renderAtMs = Infinity;
+  #statements: Record<"inet" | "bridge", QueueStatement | undefined> | undefined;
+  #queue: PacketQueue | undefined;
+  #failure: { readonly cause: string; readonly retryAtMs: number } | undefined;
+  #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  #isApplying = false;
+
+  /** @param discover Returns the outcome of pod discovery, as the same object while it is unchanged. */
+  constructor(host: Host, tables: RulesetManagers["holdTables"], discover: () => Discovery | undefined) {
+    this.#host = host;
+    this.#tables = tables;
+    this.#discover = discover;
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "HostMetadataUpdate") {
+      const addresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
+      this.#nodes.set(message.hostname, { addresses, podCidrs: message.pod_cidrs ?? [] });
+    } else if (message.msg === "HostMetadataRemove") this.#nodes.delete(message.hostname);
+    else if (message.msg === "IPAMPoolUpdate") this.#pools.set(message.id, message.pool.cidr);
+    else if (message.msg === "IPAMPoolRemove") this.#pools.delete(message.id);
+    else return;
+    if (this.#admissions.values().some(({ isPublished }) => !isPublished)) this.#renderAtMs = -Infinity;
+  }
+
+  /** Renders the tables. Call it after pod discovery and before the rules are written. */
+  apply(context: ApplyContext): void {
+    const discovery = this.#discover();
+    this.#isApplying = true;
+    if (discovery !== undefined && (discovery !== this.#discovery || context.nowMs >= this.#renderAtMs)) {
+      this.#admit(discovery, context.nowMs);
+      this.#render(discovery, context);
+    }
+    if (this.#renderAtMs < Infinity) context.requeueAt(this.#renderAtMs);
+  }
+
+  /** Releases the packets that need not wait any longer. Call it after the rules and routes are written. */
+  release(): void {
+    this.#isApplying = false;
+    this.#releaseDue();
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
+    for (const { packet } of [...this.#held.values()].flat()) packet.release(packet.isPrerouting ? "accept" : "drop");
+    this.#held.clear();
+    const queue = this.#queue;
+    this.#queue = undefined;
+    await queue?.close();
+  }
+
+  #admit(discovery: Discovery, nowMs: number): void {
+    const previous = this.#admissions;
+    const admit = (pod: AttachedPod): Admission => {
+      // Pods that predate the agent may have connections, which must not stall.
+      const old =
+        this.#discovery === undefined ? { sinceMs: nowMs, holdUntilMs: nowMs, ...pod } : previous.get(pod.index);
+      const sinceMs = old?.sinceMs ?? nowMs;
+      if (pod.isPublished && old?.isPublished !== true) {
+        const settleMs = Math.min(Math.max(nowMs - sinceMs, SETTLE_MS.min), SETTLE_MS.max);
+        return { ...pod, sinceMs, holdUntilMs: nowMs + settleMs };
+      }
+      const firstHoldMs = this.#host.config.kubernetesDatastore ? MAX_HOLD_MS : 0;
+      return { ...pod, sinceMs, holdUntilMs: old?.holdUntilMs ?? nowMs + firstHoldMs };
+    };
+    this.#admissions = new Map(discovery.pods.map((pod) => [pod.index, admit(pod)]));
+    this.#discovery = discovery;
+    for (const index of this.#flooding)
+      if (this.#admissions.has(index) || !discovery.links.byIndex.has(index)) this.#flooding.delete(index);
+  }
+
+  #render({ links, network }: Discovery, context: ApplyContext): void {
+    const { config } = this.#host;
+    const { nowMs } = context;
+    const admissions = [...this.#admissions.values()];
+    const unpublished = admissions.filter(({ isPublished }) => !isPublished);
+    const expectsPods = config.kubernetesDatastore || network.cidrs.length + network.interfaces.length > 0;
+    const statements = expectsPods || unpublished.length > 0 ? this.#listen(context) : undefined;
+    const scope: HoldScope = {
+      open: links.all.filter(({ index }) => this.#isOpen(index, nowMs)).map(({ name }) => name),
+      podInterfaces: [...network.interfaces, ...network.podPorts],
+      prefixes: config.InterfacePrefix,
+      podCidrs: network.cidrs,
+      unpublished: unpublished.flatMap(({ addresses }) => addresses),
+      local: admissions.flatMap(({ addresses }) => addresses),
+      // The list grows with the cluster, so it is programmed only when a pod's packets get as far as its rule.
+      remote: unpublished.some(({ holdUntilMs }) => holdUntilMs <= nowMs) ? this.#remoteCidrs(unpublished) : undefined,
+    };
+    renderInetHold(this.#tables.inet, scope, statements?.inet);
+    renderBridgeHold(this.#tables.bridge, scope, statements?.bridge);
+    const deadlines = admissions.map(({ holdUntilMs }) => holdUntilMs).concat(this.#failure?.retryAtMs ?? []);
+    this.#renderAtMs = minOf(deadlines.filter((atMs) => atMs > nowMs));
+  }
+
+  /** Returns whether an interface's packets need not wait on arrival. */
+  #isOpen(index: number, nowMs: number): boolean {
+    const admission = this.#admissions.get(index);
+    if (admission !== undefined) return admission.holdUntilMs <= nowMs;
+    return this.#flooding.has(index) || this.#discovery?.others.has(index) === true;
+  }
+
+  /** Returns the CIDRs of the other nodes and their pods, or `undefined` if pods evidently have addresses elsewhere. */
+  #remoteCidrs(pods: readonly Admission[]): string[] | undefined {
+    const nodes = [...this.#nodes.values()];
+    const pools = [...this.#pools.values()];
+    const own = this.#nodes.get(this.#host.config.FelixHostname)?.podCidrs ?? [];
+    if (pools.length === 0 && nodes.some(({ podCidrs }) => podCidrs.length === 0)) return undefined;
+    if (!pods.every(({ addresses }) => areWithin(addresses, [...own, ...pools]))) return undefined;
+    return withoutOverlaps([...pools, ...nodes.flatMap(({ addresses, podCidrs }) => [...addresses, ...podCidrs])]);
+  }
+
+  /** Binds the queue unless it is bound. Returns the statements that lead to it, or `undefined` if it is unavailable. */
+  #listen({ kernel, log, nowMs }: ApplyContext): Record<"inet" | "bridge", QueueStatement | undefined> | undefined {
+    if (this.#queue !== undefined) return this.#statements;
+    if (kernel.openPacketQueue === undefined || nowMs < (this.#failure?.retryAtMs ?? -Infinity)) return undefined;
+    try {
+      const inet = probeQueue(kernel.nft, "inet", HOLD_QUEUE);
+      if (inet === undefined) throw new Error("the kernel cannot queue packets");
+      this.#statements = { inet, bridge: probeQueue(kernel.nft, "bridge", HOLD_QUEUE) };
+      this.#queue = kernel.openPacketQueue({
+        queue: HOLD_QUEUE,
+        copyBytes: COPY_BYTES,
+        onPacket: (packet) => this.#onPacket(packet),
+        onError: (error) => {
+          log("warn", "Failed to read the queue of starting pods; binding it again", { error: error.message });
+          this.#queue = undefined;
+          this.#held.clear();
+          this.#renderAtMs = -Infinity;
+          this.#host.requestApply(1000);
+        },
+      });
+      this.#failure = undefined;
+      return this.#statements;
+    } catch (error) {
+      const cause = messageOf(error);
+      const remedy = `Load the kernel modules nfnetlink_queue and nft_queue, and free NFQUEUE ${HOLD_QUEUE}`;
+      if (cause !== this.#failure?.cause)
+        log("warn", "Failed to hold packets; starting pods will lose their first packets", { cause, remedy });
+      this.#failure = { cause, retryAtMs: nowMs + RETRY_MS };
+      return undefined;
+    }
+  }
+
+  #onPacket(packet: QueuedPacket): void {
+    const { clock, requestApply } = this.#host;
+    const { inputDevice: index } = packet;
+    const held = this.#held.get(index) ?? [];
+    if (held.length < MAX_HELD_PACKETS) {
+      held.push({ packet, expiresAtMs: clock.monotonicMs() + MAX_HOLD_MS });
+      this.#held.set(index, held);
+      // One pass serves a whole burst of packets.
+      this.#wakeAt(clock.monotonicMs());
+      return;
+    }
+    packet.release("drop");
+    if (!packet.isPrerouting || this.#admissions.has(index) || this.#flooding.has(index)) return;
+    this.#flooding.add(index);
+    this.#renderAtMs = -Infinity;
+    requestApply();
+  }
+
+  #releaseDue(): void {
+    if (this.#isApplying) return;
+    const nowMs = this.#host.clock.monotonicMs();
+    let nextMs = Infinity;
+    for (const [index, held] of this.#held) {
+      const waiting = held.filter((entry) => {
+        const { atMs, verdict } = this.#planRelease(entry, nowMs);
+        if (atMs <= nowMs) entry.packet.release(verdict);
+        else nextMs = Math.min(nextMs, atMs);
+        return atMs > nowMs;
+      });
+      if (waiting.length === 0) this.#held.delete(index);
+      else this.#held.set(index, waiting);
+    }
+    this.#wakeAt(nextMs);
+  }
+
+  /** Schedules a release. The dataplane's applies are throttled, so packets have a timer of their own. */
+  #wakeAt(atMs: number): void {
+    if (atMs >= (this.#timer?.atMs ?? Infinity)) return;
+    const { clock } = this.#host;
+    this.#timer?.cancel();
+    const cancel = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => {
+      this.#timer = undefined;
+      this.#releaseDue();
+    });
+    this.#timer = { atMs, cancel };
+  }
+
+  #planRelease({ expiresAtMs, packet }: Held, nowMs: number): { atMs: number; verdict: "accept" | "drop" } {
+    if (packet.isPrerouting) {
+      if (this.#isOpen(packet.inputDevice, nowMs)) return { atMs: nowMs, verdict: "accept" };
+      return { atMs: this.#admissions.get(packet.inputDevice)?.holdUntilMs ?? expiresAtMs, verdict: "accept" };
+    }
+    const { destination = "", source = "" } = readHeaders(packet.bytes) ?? {};
+    const pod = this.#admissions
+      .values()
+      .find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
+    // The address may pass to another pod, which must not receive or vouch for this packet.
+    if (pod === undefined || pod.sinceMs > expiresAtMs - MAX_HOLD_MS) return { atMs: nowMs, verdict: "drop" };
+    return pod.isPublished ? { atMs: pod.holdUntilMs, verdict: "accept" } : { atMs: expiresAtMs, verdict: "drop" };
+  }
+}

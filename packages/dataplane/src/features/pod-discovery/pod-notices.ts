@@ -1,0 +1,86 @@
+import type { MatchedSandbox } from "@bulrush/proto";
+import type { PodNotice } from "../../api/protection.ts";
+import type { ApplyContext } from "../../core/reconciler.ts";
+
+/** How long a condition must last before it is reported. Every pod is blocked for a moment when it starts. */
+export const NOTICE_DELAY_MS = 5000;
+
+/** The sandbox's pod is not among this node's endpoints. */
+export function unknownPod({ addresses, workload }: MatchedSandbox): PodNotice {
+  return {
+    kind: "BlockedPod",
+    subject: workload,
+    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its node has not received the pod`,
+    remedy: "Check that the node's agent is connected to Typha, and that the pod is not among the rejected objects",
+  };
+}
+
+export function unpublishedPod({ addresses, workload }: MatchedSandbox): PodNotice {
+  return {
+    kind: "BlockedPod",
+    subject: workload,
+    message:
+      `Pod ${workload} (${addresses.join(", ")}) cannot reach other nodes, because they do not know its address: ` +
+      "the pod's status lacks it, or another pod's status still has it",
+    remedy:
+      "If the pod waits in a postStart hook, enable admissionPolicies so that the agent can publish the address, or " +
+      "give the pod an init container. On EKS, set ANNOTATE_POD_IP=true",
+  };
+}
+
+export function unknownInterface(name: string, resultDirectory: string): PodNotice {
+  return {
+    kind: "BlockedPod",
+    subject: name,
+    message: `The pod on interface ${name} has no network, because neither the container runtime nor a pod's status identifies it`,
+    remedy: `${checkResults(resultDirectory)}. If no pod uses the interface, delete it`,
+  };
+}
+
+export function reusedAddress(workload: string, addresses: readonly string[], resultDirectory: string): PodNotice {
+  return {
+    kind: "BlockedPod",
+    subject: workload,
+    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its address is on a new interface that may be another pod's`,
+    remedy: `Wait for the kubelet to update the pod's status. ${checkResults(resultDirectory)}`,
+  };
+}
+
+export function discoveredPod(workload: string, resultDirectory: string): PodNotice {
+  return {
+    kind: "DegradedIdentity",
+    subject: workload,
+    message: `Pod ${workload} was identified by its status, because the container runtime has no record of it`,
+    remedy: checkResults(resultDirectory),
+  };
+}
+
+export function unmirroredPod({ workload }: MatchedSandbox): PodNotice {
+  return {
+    kind: "DegradedIdentity",
+    subject: workload,
+    message: `Static pod ${workload} has no mirror pod, so policies select it only by namespace, and only on its own node`,
+    remedy: "Read the kubelet's log to learn why the API server refuses the mirror pod",
+  };
+}
+
+function checkResults(directory: string): string {
+  return `Check that the container runtime writes its CNI results to CNIResultDir (${directory}; chart value cni.resultDir)`;
+}
+
+/** Reports the notices that have lasted {@link NOTICE_DELAY_MS}. */
+export class LastingNotices {
+  /** The current notices and the monotonic time at which each is due, by message. */
+  #current = new Map<string, { readonly notice: PodNotice; readonly dueMs: number }>();
+
+  set(notices: readonly PodNotice[], nowMs: number): void {
+    const dueMs = ({ message }: PodNotice): number => this.#current.get(message)?.dueMs ?? nowMs + NOTICE_DELAY_MS;
+    this.#current = new Map(notices.map((notice) => [notice.message, { notice, dueMs: dueMs(notice) }]));
+  }
+
+  report(context: ApplyContext): void {
+    for (const { dueMs, notice } of this.#current.values())
+      if (dueMs <= context.nowMs) context.notices.push(notice);
+      else context.requeueAt(dueMs);
+  }
+}
