@@ -13,7 +13,7 @@ const cacheFile = v.object({
   ifName: v.literal(PRIMARY_INTERFACE),
   cniArgs: v.pipe(
     v.array(v.tuple([v.string(), v.string()])),
-    v.transform((pairs) => Object.fromEntries(pairs)),
+    v.transform((pairs): unknown => Object.fromEntries(pairs)),
     v.object({ K8S_POD_NAMESPACE: objectName, K8S_POD_NAME: objectName, K8S_POD_UID: v.optional(v.string(), "") }),
   ),
   result: v.object({

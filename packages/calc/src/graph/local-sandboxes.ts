@@ -167,6 +167,8 @@ function syntheticEndpoint(sandbox: Sandbox): WorkloadEndpoint {
     state: "active",
     name: sandbox.interface,
     profile_ids: [NAMESPACE_PROFILE_PREFIX + namespace],
+    ipv4_nets: [],
+    ipv6_nets: [],
     labels: new Map([
       [NAMESPACE_LABEL, namespace],
       [ORCHESTRATOR_LABEL, "k8s"],

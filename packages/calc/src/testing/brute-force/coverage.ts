@@ -92,6 +92,7 @@ const WORKLOAD: Fields<WorkloadEndpoint> = {
   state: true,
   name: true,
   active_instance_id: true,
+  uid_hash: true,
   mac: true,
   profile_ids: true,
   ipv4_nets: true,
