@@ -67,7 +67,14 @@ export {
 export { ProtoError } from "./sync/errors.ts";
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
 export { CLIENT_MESSAGE_LIMITS, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
-export { problemText, type ProtectionReport, protectionReport } from "./sync/protection-report.ts";
+export {
+  degradedIdentitySummary,
+  problemText,
+  type ProtectionReport,
+  protectionReport,
+  type ReportedProblem,
+  truncateProblem,
+} from "./sync/protection-report.ts";
 export {
   type Ack,
   type ClientMessage,

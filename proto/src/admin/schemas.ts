@@ -20,9 +20,11 @@ export const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimest
 const syncer = v.picklist(SYNCER_TYPES);
 const syncStatus = v.picklist(["wait-for-ready", "resync", "in-sync"]);
 
+const problem = v.object({ kind: v.string(), subject: v.string(), message: v.string(), remedy: v.string() });
+
 const protection = v.object({
   workloads: doc(count, "Running local pods, protected or not."),
-  problems: v.array(v.object({ kind: v.string(), subject: v.string(), message: v.string(), remedy: v.string() })),
+  problems: v.array(problem),
   omitted: doc(count, "Problems that did not fit in the report."),
 });
 
@@ -31,6 +33,12 @@ const nodeReport = v.object({
   unprotectedPods: count,
   rejected: doc(v.array(v.object({ policy: v.string(), reason: v.string() })), "Policies that failed closed."),
   omitted: doc(count, "Policies that did not fit in rejected."),
+  notices: v.exactOptional(
+    v.object({
+      listed: doc(v.array(problem), "BlockedPod notices, then at most one DegradedIdentity notice for the node."),
+      omitted: doc(count, "BlockedPod notices that did not fit in listed."),
+    }),
+  ),
 });
 
 export const client = v.object({

@@ -38,7 +38,15 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     sequence: 301,
     protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
   }),
-  "node-report": roundTrip({
+  "node-report-notices": roundTrip({
+    type: "node-report",
+    flowLogs: false,
+    unprotectedPods: 0,
+    rejected: [],
+    omitted: 0,
+    notices: { listed: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 3 },
+  }),
+  "node-report": decodeOnly({
     type: "node-report",
     flowLogs: true,
     unprotectedPods: 2,

@@ -1,4 +1,4 @@
-import { printable } from "@bulrush/base";
+import { pluralize, printable } from "@bulrush/base";
 
 /** A condition that leaves pod traffic on a node unprotected or cut off. Newer agents may send new kinds. */
 export interface ReportedProblem {
@@ -26,17 +26,33 @@ export const REPORT_LIMITS = { problems: 5, kind: 64, subject: 320, message: 800
 /** Truncates a node's problems to {@link REPORT_LIMITS}, keeping the first of each kind ahead of the rest. */
 export function protectionReport({ workloads, problems }: Omit<ProtectionReport, "omitted">): ProtectionReport {
   const firstOfEachKind = problems.filter((problem) => problems.find(({ kind }) => kind === problem.kind) === problem);
-  const included = [...new Set([...firstOfEachKind, ...problems])].slice(0, REPORT_LIMITS.problems).map((problem) => {
-    const truncate = (field: keyof ReportedProblem): string =>
-      problem[field].slice(0, REPORT_LIMITS[field]).toWellFormed();
-    return {
-      kind: truncate("kind"),
-      subject: truncate("subject"),
-      message: truncate("message"),
-      remedy: truncate("remedy"),
-    };
-  });
+  const included = [...new Set([...firstOfEachKind, ...problems])]
+    .slice(0, REPORT_LIMITS.problems)
+    .map(truncateProblem);
   return { workloads, problems: included, omitted: problems.length - included.length };
+}
+
+/** Truncates each field of a problem to {@link REPORT_LIMITS}. */
+export function truncateProblem(problem: ReportedProblem): ReportedProblem {
+  const truncate = (field: keyof ReportedProblem): string =>
+    problem[field].slice(0, REPORT_LIMITS[field]).toWellFormed();
+  return {
+    kind: truncate("kind"),
+    subject: truncate("subject"),
+    message: truncate("message"),
+    remedy: truncate("remedy"),
+  };
+}
+
+/**
+ * Combines a node's DegradedIdentity notices into at most one, because the usual cause affects every pod of the node.
+ * Notices of other kinds are ignored.
+ */
+export function degradedIdentitySummary<T extends ReportedProblem>(notices: readonly T[]): T[] {
+  const degraded = notices.filter(({ kind }) => kind === "DegradedIdentity");
+  const others = new Set(degraded.map(({ subject }) => subject)).size - 1;
+  const suffix = others > 0 ? ` (and ${pluralize(others, "more pod")} with a degraded identity)` : "";
+  return degraded.slice(0, 1).map((first) => ({ ...first, message: first.message + suffix }));
 }
 
 /** Formats a problem and its remedy as one line that is safe to print to a terminal. */

@@ -1,3 +1,5 @@
+import type { ReportedProblem } from "./protection-report.ts";
+
 /**
  * An agent's status beyond its acks. The agent sends it on each connection, and again when it changes. A change precedes
  * the next ack, so the report is at least as recent as the acknowledged sequence number.
@@ -11,6 +13,13 @@ export interface NodeReport {
   readonly rejected: readonly { readonly policy: string; readonly reason: string }[];
   /** Number of policies that did not fit in `rejected`. */
   readonly omitted: number;
+  /** Pods that need attention although the agent is ready. Absent if there are none. */
+  readonly notices?: {
+    /** BlockedPod notices, then at most one DegradedIdentity notice for the whole node. */
+    readonly listed: readonly ReportedProblem[];
+    /** Number of BlockedPod notices that did not fit in `listed`. */
+    readonly omitted: number;
+  };
 }
 
 /** The packets of one flow that a rule denied or logged since the last report, from any source port. */
@@ -38,8 +47,11 @@ export interface FlowReport {
   readonly lost: number;
 }
 
-/** Size limits that make every node report fit in a client frame. Lengths are in UTF-16 code units. */
-export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500 } as const;
+/**
+ * Size limits of a node report. Lengths are in UTF-16 code units. The rejected policies always fit in a client frame,
+ * and the sender must limit the notices to the bytes that remain.
+ */
+export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500, notices: 20 } as const;
 
 /** Limits of flow reports. `text` bounds the tier, policy and rule, which come from an NFLOG prefix of that size. */
 export const FLOW_REPORT_LIMITS = { flows: 60, text: 128, packets: 1_000_000, intervalMs: 1000 } as const;

@@ -121,6 +121,7 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
         NODE_REPORT_LIMITS.rejected,
       ),
       omitted: uint(0, 1_000_000),
+      notices: optional(group({ listed: list(problem, NODE_REPORT_LIMITS.notices), omitted: uint(0, 1_000_000) })),
     },
   },
   "flow-report": {

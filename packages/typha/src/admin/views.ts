@@ -136,6 +136,7 @@ function clientView(
         unprotectedPods: nodeReport.unprotectedPods,
         rejected: nodeReport.rejected,
         omitted: nodeReport.omitted,
+        ...(nodeReport.notices && { notices: nodeReport.notices }),
       },
     }),
     unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),

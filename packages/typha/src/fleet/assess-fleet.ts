@@ -54,6 +54,7 @@ export function assessFleet(facts: FleetFacts): FleetView {
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...agents.flatMap(agentProblems),
+    ...agents.flatMap(noticeProblems),
     ...objects,
   ];
   const problems = selectProblems(all);
@@ -76,7 +77,11 @@ export function assessFleet(facts: FleetFacts): FleetView {
     omittedProblems:
       all.length -
       problems.length +
-      sum(agents, ({ protection, nodeReport }) => Math.min(1e6, protection?.omitted ?? 0) + (nodeReport?.omitted ?? 0)),
+      sum(
+        agents,
+        ({ protection, nodeReport }) => Math.min(1e6, protection?.omitted ?? 0) + (nodeReport?.omitted ?? 0),
+      ) +
+      sum(agents, ({ nodeReport }) => nodeReport?.notices?.omitted ?? 0),
   };
 }
 
@@ -273,6 +278,15 @@ function agentProblems(agent: ClientView): FleetProblem[] {
     ];
   return problems.map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
+  );
+}
+
+/** A kind that only newer agents know is a warning. */
+function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
+  return (nodeReport?.notices?.listed ?? []).map(({ kind, subject, message, remedy }) =>
+    kind === "BlockedPod"
+      ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)
+      : warning(kind, hostname, `Node ${hostname}: ${message}`, remedy),
   );
 }
 
