@@ -14,7 +14,7 @@ export type {
   Outcome,
   SideVerdict,
 } from "./flow/flow.ts";
-export { resolveFlow } from "./flow/packet.ts";
+export { podsOfFlow } from "./flow/packet.ts";
 export { AddressTraits } from "./classes/address-traits.ts";
 export { classifyEndpoints, type Endpoint, type EndpointVersions } from "./classes/endpoint-classes.ts";
 export { classifyExternal, type ExternalClass } from "./classes/external-addresses.ts";

@@ -36,6 +36,7 @@ export { readKV } from "./v1/read-kv.ts";
 export type { HTTPMatch, LabelMap, Rule } from "./v1/rule.ts";
 export { sameValue } from "./v1/same-value.ts";
 export { SYNCER_TYPES, type SyncerType } from "./v1/syncer-type.ts";
+export { isPendingEndpoint } from "./v1/pending-endpoint.ts";
 export type { SyncerCallbacks, SyncStatus, Update, UpdateType } from "./v1/update.ts";
 export {
   type Block,

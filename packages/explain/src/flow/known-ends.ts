@@ -1,7 +1,7 @@
 import { nearestName } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress, parseAddress } from "@bulrush/ip";
-import { canonicalDomain, isDomainPattern, type PodResource, type Update } from "@bulrush/model";
+import { canonicalDomain, isDomainPattern, isPendingEndpoint, type PodResource, type Update } from "@bulrush/model";
 import type { FlowEnd } from "./flow.ts";
 
 /** Resolves user-supplied names to flow sources and destinations. */
@@ -33,6 +33,9 @@ export function knownEnds(
       return key.type === "Resource" && key.kind === "Node" ? [key.name] : [];
     }),
   );
+  const pending = new Set(
+    updates.filter(isPendingEndpoint).flatMap(({ key }) => ("workload" in key ? key.workload : [])),
+  );
   const pods = new Map<string, PodResource>();
   for (const pod of podResources) pods.set(`${pod.metadata.namespace ?? "default"}/${pod.metadata.name}`, pod);
   const unknown = (kind: string, name: string, names: Iterable<string>): { readonly problem: string } => {
@@ -52,9 +55,10 @@ export function knownEnds(
       if (field === "to" && isDomainName(text)) return { domain: canonicalDomain(text) };
       if (!text.includes("/")) return { problem: `"${text}" (${field}) is neither ${END_FORMS}` };
       if (workloads.has(text)) return { workload: text };
+      if (pending.has(text)) return { problem: `Pod "${text}" has no address yet` };
       const pod = pods.get(text);
       if (pod !== undefined) return { problem: `Pod "${text}" ${missingEndpointReason(pod)}` };
-      return unknown("pod", text, [...workloads, ...pods.keys()]);
+      return unknown("pod", text, [...workloads, ...pending, ...pods.keys()]);
     },
   };
 }

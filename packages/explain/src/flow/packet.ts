@@ -84,6 +84,12 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   };
 }
 
+/** Returns the pods at the ends of a flow, as `namespace/name`. Throws like {@link resolveFlow}. */
+export function podsOfFlow(state: DataplaneState, flow: Flow): string[] {
+  const { source, destination } = resolveFlow(state, flow);
+  return [source, destination].flatMap(({ workload }) => workload?.id.workload ?? []);
+}
+
 /** An endpoint's first IPv4 address and first IPv6 address. */
 export interface Addresses {
   readonly 4: Address | undefined;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DataplaneState, type StateWorkload } from "@bulrush/calc";
+import type { Update } from "@bulrush/model";
 import { knownEnds } from "./known-ends.ts";
 import { type FlowText, parseFlow } from "./parse-flow.ts";
 
@@ -63,3 +64,16 @@ for (const [change, want] of invalidCases) {
     assert.match(String(parse(change)), want);
   });
 }
+
+test("knownEnds() reports a pod without an address, unless the pod also has an endpoint with one", () => {
+  const pending = (workload: string): Update => ({
+    key: { type: "WorkloadEndpoint", hostname: "one", orchestrator: "k8s", workload, endpoint: "eth0" },
+    path: "",
+    value: { state: "active", name: "cali1", profile_ids: [], ipv4_nets: [], ipv6_nets: [], labels: new Map() },
+    revision: "",
+    type: "new",
+  });
+  const ends = knownEnds(STATE, [pending("x/c"), pending("x/a")]);
+  assert.deepEqual(ends.find("x/c", "from"), { problem: 'Pod "x/c" has no address yet' });
+  assert.deepEqual(ends.find("x/a", "from"), { workload: "x/a" });
+});
