@@ -5,7 +5,14 @@ import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
 import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/explain";
-import { errorAt, formatIssue, type Issue, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import {
+  errorAt,
+  formatIssue,
+  isPendingEndpoint,
+  type Issue,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
 import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
@@ -119,6 +126,8 @@ export class Agent {
   readonly #stopping = new AbortController();
   readonly #health: AgentHealth;
   readonly #protectionLog: ProtectionLog;
+  /** The local pods that have no address yet, by path. The dataplane's state omits them. */
+  readonly #pendingPods = new Map<string, Update>();
   readonly #reloads = new SerialQueue();
   #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
   /**
@@ -144,6 +153,7 @@ export class Agent {
     this.#metrics = registerAgentMetrics(options.metrics, hostname, {
       dataplane: () => this.#health.dataplaneStatus?.counters,
       problems: () => this.#health.dataplaneStatus?.protection.problems ?? [],
+      notices: () => this.#health.dataplaneStatus?.notices ?? [],
       graph: () => this.#driver.stats,
       local: () => this.dataplane?.sizes(),
       state: () => options.state?.report(),
@@ -156,7 +166,7 @@ export class Agent {
     this.#driver = new CalcDriver({
       hostname,
       clock,
-      validate: (updates) => this.#trackCluster(validate(updates)),
+      validate: (updates) => this.#trackPendingPods(this.#trackCluster(validate(updates)), hostname),
       store: options.state,
       begin: (contents) => this.#begin(contents),
       events: this.#graphEvents(),
@@ -179,7 +189,7 @@ export class Agent {
 
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText): HostExplanation | undefined {
-    return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id));
+    return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id), [...this.#pendingPods.values()]);
   }
 
   /**
@@ -378,6 +388,15 @@ export class Agent {
     return undefined;
   }
 
+  #trackPendingPods(updates: readonly Update[], hostname: string): readonly Update[] {
+    for (const update of updates) {
+      if (update.key.type !== "WorkloadEndpoint" || update.key.hostname !== hostname) continue;
+      if (isPendingEndpoint(update)) this.#pendingPods.set(update.path, update);
+      else this.#pendingPods.delete(update.path);
+    }
+    return updates;
+  }
+
   #readiness(): { ready: boolean; detail: string } {
     const { collected, running, status } = this.#driver;
     const { detail } = this.#source.report();
@@ -457,8 +476,9 @@ export class Agent {
   #reportNode(): void {
     const { FlowLogsLocalReporter, ShadowMode } = this.#options.settings.current.values;
     if (ShadowMode) return;
-    const problems = this.#health.dataplaneStatus?.protection.problems ?? [];
-    this.#source.reportNode?.(nodeReport(FlowLogsLocalReporter === "Enabled", problems, this.rejected.list()));
+    const { protection, notices = [] } = this.#health.dataplaneStatus ?? {};
+    const flowLogs = FlowLogsLocalReporter === "Enabled";
+    this.#source.reportNode?.(nodeReport(flowLogs, protection?.problems ?? [], this.rejected.list(), notices));
   }
 
   #isInputStale(): boolean {
@@ -476,7 +496,7 @@ export class Agent {
         // reports twice a second.
         this.dataplane?.setInputStale(this.#isInputStale());
         this.#health.onDataplaneStatus(status);
-        this.#protectionLog.update(protection.problems);
+        this.#protectionLog.update(protection.problems, status.notices ?? []);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);
         this.#source.reportProtection?.(protectionReport(protection));

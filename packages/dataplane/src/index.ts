@@ -7,7 +7,13 @@ export { statusDirectory } from "./features/endpoint-status/status-files.ts";
 export type { FlowBatch, FlowRecord } from "./api/flow-record.ts";
 export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierReport } from "./api/host-report.ts";
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
-export { PROTECTION_PROBLEM_KINDS, type Protection, type ProtectionProblem } from "./api/protection.ts";
+export {
+  POD_NOTICE_KINDS,
+  type PodNotice,
+  PROTECTION_PROBLEM_KINDS,
+  type Protection,
+  type ProtectionProblem,
+} from "./api/protection.ts";
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
 export { findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";

@@ -8,11 +8,13 @@ import type {
   DataplaneStatus,
   FromDataplane,
   HostReport,
+  PodNotice,
   Protection,
   StagedConnections,
   TrackedFlow,
 } from "@bulrush/dataplane";
-import type { ToDataplane } from "@bulrush/proto";
+import type { Update } from "@bulrush/model";
+import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
 import { stagedConnections } from "../report/staged-connections.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
@@ -85,6 +87,8 @@ export class LiveDataplane implements DataplaneHandle {
    * ignored until it has programmed the kernel.
    */
   #protection: Protection | undefined;
+  /** The notices from the last dataplane instance that was ready. */
+  #notices: readonly PodNotice[] = [];
   #stopped = false;
 
   private constructor(start: StartDataplane, events: DataplaneEvents) {
@@ -117,17 +121,28 @@ export class LiveDataplane implements DataplaneHandle {
     };
     const { phase = "starting", reason = "the dataplane has not reported a status yet" } = this.#status ?? {};
     const problems = this.#protection?.problems ?? [];
-    return { phase, reason, problems, endpoints: endpointReports(this.#state, statuses, problems) };
+    const notices = this.#notices;
+    const endpoints = endpointReports(this.#state, statuses, [...problems, ...notices]);
+    return { phase, reason, problems, ...(notices.length > 0 && { notices }), endpoints };
   }
 
   /**
    * Evaluates a flow between a local pod and any address against the desired state. Returns a `problem` if the flow is
-   * invalid or names an unknown pod. `describeIpSet` supplies readable descriptions of IP sets.
+   * invalid or names an unknown pod. `describeIpSet` supplies readable descriptions of IP sets, and `pending` has
+   * the local pods without an address.
    */
-  explain(text: FlowText, describeIpSet: (id: string) => IpSetDescription | undefined): HostExplanation {
+  explain(
+    text: FlowText,
+    describeIpSet: (id: string) => IpSetDescription | undefined,
+    pending: readonly Update[] = [],
+  ): HostExplanation {
     const { hostEndpoints } = this.#state;
-    const parsed = parseFlow(text, knownEnds(this.#state, []));
-    if ("problem" in parsed) return { problem: `${parsed.problem}. The agent knows only the pods on its own node` };
+    const parsed = parseFlow(text, knownEnds(this.#state, pending));
+    const blocked = this.#notices.filter(({ kind }) => kind === "BlockedPod");
+    if ("problem" in parsed) {
+      const reasons = blocked.filter(({ subject }) => subject === text.from || subject === text.to).map(problemText);
+      return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
+    }
     try {
       const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true });
       const { phase, reason, problems } = this.report();
@@ -139,7 +154,10 @@ export class LiveDataplane implements DataplaneHandle {
         ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),
       ];
       return {
-        verdict: { ...withProblems(verdict, this.#state, parsed.flow, problems), ...(notes.length > 0 && { notes }) },
+        verdict: {
+          ...withProblems(verdict, this.#state, parsed.flow, [...problems, ...blocked]),
+          ...(notes.length > 0 && { notes }),
+        },
       };
     } catch (error) {
       if (!(error instanceof FlowError)) throw error;
@@ -272,6 +290,7 @@ export class LiveDataplane implements DataplaneHandle {
         if (id !== this.#active.id) return;
         this.#status = status;
         if (status.ready) this.#protection = status.protection;
+        this.#notices = status.notices ?? this.#notices;
         onStatus?.(this.#statusOf(status));
       },
       onApplied: (sequence) => {
@@ -298,6 +317,7 @@ export class LiveDataplane implements DataplaneHandle {
       ...status,
       ready,
       protection: this.#protection ?? status.protection,
+      notices: this.#notices,
       counters: this.#countersWith(status) ?? status.counters,
     };
   }

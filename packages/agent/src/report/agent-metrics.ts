@@ -1,5 +1,11 @@
 import type { CalcGraph } from "@bulrush/calc";
-import { type DataplaneCounters, PROTECTION_PROBLEM_KINDS, type ProtectionProblem } from "@bulrush/dataplane";
+import {
+  type DataplaneCounters,
+  POD_NOTICE_KINDS,
+  type PodNotice,
+  PROTECTION_PROBLEM_KINDS,
+  type ProtectionProblem,
+} from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
@@ -17,6 +23,7 @@ export interface MetricSources {
   /** Returns the dataplane's counters, or undefined before its first status report. */
   dataplane(): DataplaneCounters | undefined;
   problems(): readonly ProtectionProblem[];
+  notices(): readonly PodNotice[];
   /** Returns cluster-wide resource counts, or undefined until the graph is running. */
   graph(): CalcGraph["stats"] | undefined;
   /** Returns this node's resource counts, or undefined until the dataplane has started. */
@@ -63,11 +70,15 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       help: "Problems that leave pod traffic on this node unprotected or cut off",
       labels: ["kind"],
     },
-    () =>
-      PROTECTION_PROBLEM_KINDS.map((kind) => [
-        { kind },
-        sources.problems().filter((problem) => problem.kind === kind).length,
-      ]),
+    () => countByKind(PROTECTION_PROBLEM_KINDS, sources.problems()),
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_agent_pod_notices",
+      help: "Local pods that are blocked for a reason other than policy, or whose identity is degraded",
+      labels: ["kind"],
+    },
+    () => countByKind(POD_NOTICE_KINDS, sources.notices()),
   );
   const local = { endpoints: "endpoints", policies: "policies", selectors: "ipSets" } as const;
   for (const [name, field] of Object.entries(local))
@@ -203,6 +214,10 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
     },
     () => Object.entries(read()?.drift ?? {}).map(([kind, count]) => [{ kind }, count]),
   );
+}
+
+function countByKind(kinds: readonly string[], items: readonly { kind: string }[]): [{ kind: string }, number][] {
+  return kinds.map((kind) => [{ kind }, items.filter((item) => item.kind === kind).length]);
 }
 
 function valueOrZero(counters: DataplaneCounters | undefined, value: (counters: DataplaneCounters) => number): number {

@@ -1,6 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
-import type { EndpointReport, EndpointStatus, ProtectionProblem, TierReport } from "@bulrush/dataplane";
+import type { EndpointReport, EndpointStatus, PodNotice, ProtectionProblem, TierReport } from "@bulrush/dataplane";
 import type { TierInfo } from "@bulrush/proto";
 
 /** An endpoint's last status message from the dataplane. */
@@ -16,9 +16,12 @@ export interface ReportedStatus {
 export function endpointReports(
   state: DataplaneState,
   statuses: (endpoint: string) => ReportedStatus | undefined,
-  problems: readonly ProtectionProblem[],
+  problems: readonly (ProtectionProblem | PodNotice)[],
 ): readonly EndpointReport[] {
-  const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
+  const overrides = new Map<string, EndpointReport["status"]>();
+  for (const { kind, subject } of problems)
+    if (kind === "UnprotectedPod") overrides.set(subject, "unprotected");
+    else if (kind === "BlockedPod" && !overrides.has(subject)) overrides.set(subject, "blocked");
   const reports: EndpointReport[] = [];
   for (const [id, { id: names, endpoint }] of state.workloadEndpoints) {
     const { ipv4_nets, ipv6_nets, name, profile_ids, tiers } = endpoint;
@@ -28,7 +31,7 @@ export function endpointReports(
       name: names.workload,
       interfaceName: reported?.discoveredInterface ?? name,
       addresses: [...ipv4_nets, ...ipv6_nets],
-      ...statusOf(unprotected.has(names.workload) ? "unprotected" : reported?.status),
+      ...statusOf(overrides.get(names.workload) ?? reported?.status),
       tiers: tiers.map((tier) => tierReport(tier, "normal")),
       profiles: profile_ids,
     });

@@ -1,24 +1,41 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
-import type { ProtectionProblem } from "@bulrush/dataplane";
+import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
+import { degradedIdentitySummary } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
+
+type Problem = ProtectionProblem | PodNotice;
 
 /**
  * How long a policy enforcement problem must last before it is logged. Brief problems are normal: a new node waits for
  * its tunnel address, and a rebooted node has stale pod addresses. Readiness and metrics are not delayed.
  */
-const GRACE_MS: Partial<Record<ProtectionProblem["kind"], number>> = {
+const GRACE_MS: Partial<Record<Problem["kind"], number>> = {
   UnprotectedPod: 15_000,
   TunnelUnavailable: 15_000,
   StaleNodeAddress: 15_000,
 };
 
+const PROBLEM_LINES = {
+  level: "warn",
+  detected: "Protection problem detected",
+  resolved: "Protection problem resolved",
+} as const;
+const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; detected: string; resolved: string }>> = {
+  BlockedPod: { level: "warn", detected: "Pod is blocked", resolved: "Pod is no longer blocked" },
+  DegradedIdentity: {
+    level: "info",
+    detected: "Pod identity is degraded",
+    resolved: "Pod identity is no longer degraded",
+  },
+};
+
 interface Entry {
-  problem: ProtectionProblem;
+  problem: Problem;
   logged: boolean;
   readonly cancel: CancelTimer;
 }
 
-/** Logs each policy enforcement problem once when it appears and once when it clears. */
+/** Logs each protection problem and pod notice once when it appears and once when it clears. */
 export class ProtectionLog {
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -29,13 +46,18 @@ export class ProtectionLog {
     this.#clock = clock;
   }
 
-  update(problems: readonly ProtectionProblem[]): void {
-    const current = new Map(problems.map((problem) => [`${problem.kind} ${problem.subject}`, problem]));
+  update(problems: readonly ProtectionProblem[], notices: readonly PodNotice[]): void {
+    const current = new Map<string, Problem>();
+    for (const problem of [...problems, ...notices.filter(({ kind }) => kind === "BlockedPod")])
+      current.set(`${problem.kind} ${problem.subject}`, problem);
+    // The key has no subject, so that the node logs this once however its pods change.
+    for (const summary of degradedIdentitySummary(notices)) current.set(summary.kind, summary);
     for (const [key, { problem, logged, cancel }] of this.#entries) {
       if (current.has(key)) continue;
       cancel();
       this.#entries.delete(key);
-      if (logged) this.#logger.info("Protection problem resolved", { kind: problem.kind, subject: problem.subject });
+      const { resolved } = NOTICE_LINES[problem.kind] ?? PROBLEM_LINES;
+      if (logged) this.#logger.info(resolved, { kind: problem.kind, subject: problem.subject });
     }
     for (const [key, problem] of current) {
       const entry = this.#entries.get(key);
@@ -48,10 +70,11 @@ export class ProtectionLog {
     for (const { cancel } of this.#entries.values()) cancel();
   }
 
-  #track(problem: ProtectionProblem): Entry {
+  #track(problem: Problem): Entry {
     const cancel = this.#clock.after(GRACE_MS[problem.kind] ?? 0, () => {
       const { kind, subject, message, remedy } = entry.problem;
-      this.#logger.warn("Protection problem detected", { kind, subject, problem: message, remedy });
+      const { level, detected } = NOTICE_LINES[kind] ?? PROBLEM_LINES;
+      this.#logger[level](detected, { kind, subject, problem: message, remedy });
       entry.logged = true;
     });
     const entry: Entry = { problem, logged: false, cancel };

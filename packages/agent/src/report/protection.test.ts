@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ProtectionProblem } from "@bulrush/dataplane";
+import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
 import { agentRig, readyFlag, update } from "../testing/agent-rig.ts";
 
 const options = { timeout: 60_000 };
@@ -11,16 +11,16 @@ const UNPROTECTED: ProtectionProblem = {
   remedy: "Use a veth",
 };
 
-async function start() {
+async function start(names = ["db", "web"]) {
   const rig = agentRig();
-  const pods = ["db", "web"].map((name, i) =>
+  const pods = names.map((name, i) =>
     update(
       { type: "WorkloadEndpoint", hostname: "h", orchestrator: "k8s", workload: `shop/${name}`, endpoint: "eth0" },
       {
         state: "active",
         name: `cali${name}`,
         profile_ids: [],
-        ipv4_nets: [`10.0.0.${i + 1}/32`],
+        ipv4_nets: name === "new" ? [] : [`10.0.0.${i + 1}/32`],
         ipv6_nets: [],
         labels: new Map(),
       },
@@ -30,7 +30,11 @@ async function start() {
   await rig.clock.advance(1000);
   const report = (...problems: ProtectionProblem[]): void =>
     rig.dataplane.status("in-sync", "In sync", {}, { workloads: 2, problems });
-  return { rig, report };
+  const notify = (...notices: PodNotice[]): Promise<void> => {
+    rig.dataplane.status("in-sync", "In sync", {}, { workloads: 2, problems: [] }, notices);
+    return rig.clock.advance(1000);
+  };
+  return { rig, report, notify };
 }
 
 test("a brief problem fails readiness but is not logged; a lasting one is logged once", options, async () => {
@@ -66,5 +70,64 @@ test("an unprotected pod affects only its own endpoint and flows, by name or by 
     rig.agent.dataplane?.report()?.endpoints.map(({ status }) => status),
     ["unprotected", undefined],
   );
+  await rig.agent.stop();
+});
+
+const blocked = (subject: string): PodNotice => ({ kind: "BlockedPod", subject, message: "Held", remedy: "Wait" });
+const degraded = (subject: string): PodNotice => ({ ...blocked(subject), kind: "DegradedIdentity" });
+
+test(
+  "notices leave the agent ready, and are logged once per blocked pod and once per degraded node",
+  options,
+  async () => {
+    const { rig, notify } = await start();
+    await notify(degraded("shop/db"));
+    await notify(degraded("shop/web"), degraded("shop/new"), blocked("shop/db"));
+    await notify(degraded("shop/web"), degraded("shop/new"), blocked("shop/db"));
+    assert.equal(rig.health.summary().ready, true);
+    const metrics = await rig.metrics.text();
+    assert.match(metrics, /^bulrush_agent_pod_notices\{kind="BlockedPod"\} 1$/m);
+    assert.match(metrics, /^bulrush_agent_pod_notices\{kind="DegradedIdentity"\} 2$/m);
+    await notify();
+    assert.deepEqual(
+      rig.logger.records.flatMap(({ level, message }) => (message.startsWith("Pod ") ? `${level} ${message}` : [])),
+      [
+        "info Pod identity is degraded",
+        "warn Pod is blocked",
+        "info Pod is no longer blocked",
+        "info Pod identity is no longer degraded",
+      ],
+    );
+    await rig.agent.stop();
+  },
+);
+
+test("a blocked pod is marked in its own endpoint and flows, also if it has no endpoint", options, async () => {
+  const { rig, notify } = await start();
+  const notices = [blocked("shop/db"), blocked("other/invalid"), degraded("shop/web")];
+  await notify(...notices);
+  const explain = (from: string, to: string): unknown => {
+    const result = rig.agent.explain({ from, to, protocol: "tcp", port: 80 }) ?? assert.fail();
+    return "verdict" in result ? result.verdict.problems : result.problem;
+  };
+  assert.deepEqual(explain("shop/web", "10.0.0.1"), [blocked("shop/db")]);
+  assert.equal(explain("shop/web", "8.8.8.8"), undefined);
+  assert.match(String(explain("other/invalid", "8.8.8.8")), /BlockedPod: Held\. Wait\./);
+  const report = rig.agent.dataplane?.report();
+  assert.deepEqual(report?.notices, notices);
+  assert.deepEqual(
+    report.endpoints.map(({ name, status }) => [name, status]),
+    [
+      ["shop/db", "blocked"],
+      ["shop/web", undefined],
+    ],
+  );
+  await rig.agent.stop();
+});
+
+test("explain says that a local pod has no address yet", options, async () => {
+  const { rig } = await start(["db", "new"]);
+  const result = rig.agent.explain({ from: "shop/new", to: "shop/db", protocol: "tcp", port: 80 });
+  assert.match(JSON.stringify(result), /has no address yet/);
   await rig.agent.stop();
 });

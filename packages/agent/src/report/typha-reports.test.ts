@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rejection } from "@bulrush/calc";
+import type { PodNotice } from "@bulrush/dataplane";
 import { decodeClientMessage, encodeMessage } from "@bulrush/proto";
 import { nodeReport, reportedFlow } from "./typha-reports.ts";
 
@@ -12,7 +13,7 @@ test("a server accepts the node report of any rejections, and one namespace does
     reason: "€".repeat(5000),
   });
   const noisy = Array.from({ length: 1000 }, (_, i) => rejection("noisy", `${i}${"€".repeat(500)}`));
-  const report = nodeReport(true, [], [...noisy, rejection("quiet", "p")]);
+  const report = nodeReport(true, [], [...noisy, rejection("quiet", "p")], []);
   assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
   assert.ok(report.rejected.some(({ policy }) => policy === "NetworkPolicy quiet/p"));
   assert.equal(report.rejected.length + report.omitted, 1001);
@@ -38,4 +39,36 @@ test("a server accepts a flow whose rule has any name", () => {
   });
   const report = { type: "flow-report", flows: [flow], lost: 0 } as const;
   assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
+});
+
+const notices = (kind: PodNotice["kind"], length: number, message = "m"): PodNotice[] =>
+  Array.from({ length }, (_, i) => ({ kind, subject: `shop/p${i}`, message, remedy: message }));
+
+test("a node report lists blocked pods first, and one notice for all degraded identities", () => {
+  const report = nodeReport(false, [], [], [...notices("DegradedIdentity", 110), ...notices("BlockedPod", 30)]);
+  const { listed = [], omitted } = report.notices ?? {};
+  assert.deepEqual(
+    listed.map(({ kind }) => kind),
+    [...Array<string>(19).fill("BlockedPod"), "DegradedIdentity"],
+  );
+  assert.match(listed.at(-1)?.message ?? "", /109 more pods/);
+  assert.equal(omitted, 11);
+});
+
+test("a server accepts notices of any size beside any number of rejections", () => {
+  for (const length of [0, 100, 300, 5000])
+    for (const count of [0, 5, 10]) {
+      const long = "€".repeat(5000);
+      const rejection: Rejection = { kind: "NetworkPolicy", namespace: "n", name: long, reason: long };
+      const all = [...notices("DegradedIdentity", 9), ...notices("BlockedPod", 300, "€".repeat(length))];
+      const report = nodeReport(
+        true,
+        [],
+        Array.from({ length: count }, () => ({ ...rejection })),
+        all,
+      );
+      assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
+      const { listed = [], omitted = 0 } = report.notices ?? {};
+      assert.equal(listed.filter(({ kind }) => kind === "BlockedPod").length + omitted, 300);
+    }
 });

@@ -1,13 +1,22 @@
 import type { Rejection } from "@bulrush/calc";
-import type { FlowRecord, ProtectionProblem } from "@bulrush/dataplane";
+import type { FlowRecord, PodNotice, ProtectionProblem } from "@bulrush/dataplane";
 import { objectName } from "@bulrush/model";
-import { FLOW_REPORT_LIMITS, NODE_REPORT_LIMITS, type NodeReport, type ReportedFlow } from "@bulrush/proto";
+import {
+  CLIENT_MESSAGE_LIMITS,
+  degradedIdentitySummary,
+  FLOW_REPORT_LIMITS,
+  NODE_REPORT_LIMITS,
+  type NodeReport,
+  type ReportedFlow,
+  truncateProblem,
+} from "@bulrush/proto";
 
 /** Builds the node report within the protocol's limits. It lists one policy per namespace ahead of the rest. */
 export function nodeReport(
   flowLogs: boolean,
   problems: readonly ProtectionProblem[],
   rejections: readonly Rejection[],
+  notices: readonly PodNotice[],
 ): NodeReport {
   const limits = NODE_REPORT_LIMITS;
   const onePerNamespace = new Map(rejections.map((rejection) => [rejection.namespace, rejection])).values();
@@ -19,7 +28,21 @@ export function nodeReport(
     }));
   const unprotectedPods = new Set(problems.flatMap(({ kind, subject }) => (kind === "UnprotectedPod" ? subject : [])))
     .size;
-  return { type: "node-report", flowLogs, unprotectedPods, rejected, omitted: rejections.length - rejected.length };
+  const omitted = rejections.length - rejected.length;
+  const report = { type: "node-report", flowLogs, unprotectedPods, rejected, omitted } as const;
+  return notices.length === 0 ? report : { ...report, notices: noticesWithin(report, notices) };
+}
+
+/** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
+function noticesWithin(report: NodeReport, notices: readonly PodNotice[]): NonNullable<NodeReport["notices"]> {
+  const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
+  const listed = [...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1), ...degradedIdentitySummary(notices)].map(
+    truncateProblem,
+  );
+  // JSON includes the field names, so it is longer than the wire encoding.
+  while (listed.length > 0 && Buffer.byteLength(JSON.stringify([report, listed])) > CLIENT_MESSAGE_LIMITS.maxBodyBytes)
+    listed.pop();
+  return { listed, omitted: blocked.length - listed.filter(({ kind }) => kind === "BlockedPod").length };
 }
 
 /** Converts a flow log record to its wire form, in which text is printable ASCII. */

@@ -1,26 +1,27 @@
 import type { DataplaneState } from "@bulrush/calc";
-import { type Flow, type FlowVerdict, resolveFlow } from "@bulrush/explain";
-import type { ProtectionProblem } from "@bulrush/dataplane";
+import { type Flow, type FlowVerdict, podsOfFlow } from "@bulrush/explain";
+import type { ReportedProblem } from "@bulrush/proto";
 
 /** A flow's policy verdict, with any enforcement problems that can make real traffic behave differently. */
-export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ProtectionProblem[] };
+export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ReportedProblem[] };
 
-const BETWEEN_NODES: ReadonlySet<ProtectionProblem["kind"]> = new Set(["TunnelUnavailable", "StaleNodeAddress"]);
+const BETWEEN_NODES: ReadonlySet<string> = new Set(["TunnelUnavailable", "StaleNodeAddress"]);
 
 /**
- * Annotates a flow's verdict with the enforcement problems that affect its pods or the node. Problems between nodes
+ * Annotates a flow's verdict with the enforcement problems and BlockedPod notices that affect its pods or the node. Problems between nodes
  * are omitted for a flow between local pods.
  */
 export function withProblems(
   verdict: FlowVerdict,
   state: DataplaneState,
   flow: Flow,
-  all: readonly ProtectionProblem[],
+  all: readonly ReportedProblem[],
 ): AgentVerdict {
-  const { source, destination } = resolveFlow(state, flow);
-  const pods = [source, destination].flatMap(({ workload }) => workload?.id.workload ?? []);
+  const pods = podsOfFlow(state, flow);
   const problems = all.filter(({ kind, subject }) =>
-    kind === "UnprotectedPod" ? pods.includes(subject) : !BETWEEN_NODES.has(kind) || pods.length < 2,
+    kind === "UnprotectedPod" || kind === "BlockedPod"
+      ? pods.includes(subject)
+      : !BETWEEN_NODES.has(kind) || pods.length < 2,
   );
   return problems.length === 0 ? verdict : { ...verdict, problems };
 }

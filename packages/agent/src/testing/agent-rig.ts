@@ -80,12 +80,14 @@ class FakeDataplane {
     reason: string,
     counters: Partial<DataplaneCounters> = {},
     protection: DataplaneStatus["protection"] = { workloads: 0, problems: [] },
+    notices: DataplaneStatus["notices"] = [],
   ): void {
     this.events?.onStatus?.({
       phase,
       reason,
       ready: phase === "in-sync",
       protection,
+      notices,
       counters: { ...COUNTERS, ...counters },
     });
   }

@@ -1,4 +1,4 @@
-import type { ProtectionProblem } from "./protection.ts";
+import type { PodNotice, ProtectionProblem } from "./protection.ts";
 import type { DataplaneStatus, EndpointStatus } from "./status.ts";
 
 /** A node's dataplane status and endpoints (sorted by name), as served on the agent's admin socket. */
@@ -8,6 +8,8 @@ export interface HostReport {
   /** Human-readable explanation of the phase, such as the latest failure. */
   readonly reason: string;
   readonly problems: readonly ProtectionProblem[];
+  /** Absent if there are none. */
+  readonly notices?: readonly PodNotice[];
   readonly endpoints: readonly EndpointReport[];
 }
 
@@ -21,9 +23,9 @@ export interface EndpointReport {
   readonly addresses: readonly string[];
   /**
    * Endpoint status, absent until first reported. "error" is a host endpoint that matches no interface; "unprotected"
-   * is a pod with an UnprotectedPod problem.
+   * is a pod with an UnprotectedPod problem, and "blocked" is one with a BlockedPod notice.
    */
-  readonly status?: EndpointStatus | "unprotected";
+  readonly status?: EndpointStatus | "unprotected" | "blocked";
   readonly tiers: readonly TierReport[];
   /** Profiles, which apply to packets that no tier allows or denies. */
   readonly profiles: readonly string[];

@@ -19,6 +19,9 @@ export interface ProtectionProblem {
   readonly remedy: string;
 }
 
+/** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
+export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity"] as const;
+
 /**
  * A local pod that needs attention although policy is enforced on it. Unlike a {@link ProtectionProblem}, it leaves the
  * agent ready. `subject` is the pod, as `namespace/name`, or its interface if the pod is unknown.
@@ -27,7 +30,7 @@ export interface ProtectionProblem {
  * - `DegradedIdentity`: the container runtime or the datastore did not say who the pod is.
  */
 export interface PodNotice extends Omit<ProtectionProblem, "kind"> {
-  readonly kind: "BlockedPod" | "DegradedIdentity";
+  readonly kind: (typeof POD_NOTICE_KINDS)[number];
 }
 
 /** The local pod count and the reasons why policy is not enforced on this node. Any reason makes the agent unready. */

@@ -1,5 +1,5 @@
 import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
-import type { Protection } from "./protection.ts";
+import type { PodNotice, Protection } from "./protection.ts";
 
 /**
  * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Supports
@@ -22,6 +22,8 @@ export interface DataplaneStatus {
   readonly protection: Protection;
   /** The policies that fail closed as of the latest apply. Absent while the dataplane is not ready. */
   readonly rejectedPolicies?: readonly RejectedPolicy[];
+  /** The pods that are blocked or have a degraded identity as of the latest apply. Absent while not ready. */
+  readonly notices?: readonly PodNotice[];
   readonly counters: Readonly<DataplaneCounters>;
 }
 

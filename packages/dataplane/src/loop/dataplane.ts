@@ -254,7 +254,10 @@ class DataplaneLoop implements InspectableDataplane {
       ...describeState(state),
       ready: state.kind === "ready",
       protection: state.kind === "ready" ? state.lastApply.protection : (this.#lastStatus?.protection ?? NOT_ASSESSED),
-      ...(state.kind === "ready" && { rejectedPolicies: state.lastApply.rejectedPolicies }),
+      ...(state.kind === "ready" && {
+        rejectedPolicies: state.lastApply.rejectedPolicies,
+        notices: state.lastApply.notices,
+      }),
       counters: structuredClone(this.#counters),
     };
     if (!force && isDeepStrictEqual(status, this.#lastStatus)) return;

@@ -3,7 +3,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents } from "../api/handle.ts";
-import type { Protection } from "../api/protection.ts";
+import type { PodNotice, Protection } from "../api/protection.ts";
 import type { FromDataplane, RejectedPolicy } from "../api/status.ts";
 import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.ts";
 import { repeat } from "../core/repeat.ts";
@@ -34,6 +34,7 @@ export interface ApplyResult {
   readonly messages: readonly FromDataplane[];
   readonly protection: Protection;
   readonly rejectedPolicies: readonly RejectedPolicy[];
+  readonly notices: readonly PodNotice[];
   /** True if a reconciler has work left that must precede the acknowledgment of a mark. */
   readonly delaysMark: boolean;
   /** Monotonic time by which the next apply must run; `Infinity` if none is needed. */
@@ -129,6 +130,7 @@ export class Pipeline {
       failures,
       messages: contexts.flatMap(({ messages }) => messages),
       rejectedPolicies: contexts.flatMap(({ rejectedPolicies }) => rejectedPolicies),
+      notices: contexts.flatMap(({ notices }) => notices),
       protection: {
         workloads: contexts.reduce((sum, { protection }) => sum + protection.workloads, 0),
         problems: contexts.flatMap(({ protection }) => protection.problems),
