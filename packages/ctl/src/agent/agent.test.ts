@@ -102,6 +102,23 @@ describe("drift", () => {
 });
 
 describe("endpoints", () => {
+  it("prints each blocked pod, and one line for all degraded identities", async () => {
+    const notices = ["BlockedPod", "DegradedIdentity"].flatMap((kind) =>
+      ["a", "b", "c"].map((name) => ({ kind, subject: `shop/${name}`, message: `Pod ${name}`, remedy: "Fix it" })),
+    );
+    const body = { phase: "in-sync", reason: "In sync", problems: [], notices, endpoints: [] };
+    await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(body) });
+    const lines = async (...names: string[]): Promise<unknown> =>
+      (await runCli(["endpoints", ...names, "--socket", SOCKET])).out.match(/^\w+: Pod [^.]*/gm);
+    assert.deepEqual(await lines(), [
+      "BlockedPod: Pod a",
+      "BlockedPod: Pod b",
+      "BlockedPod: Pod c",
+      "DegradedIdentity: Pod a (and 2 more pods with a degraded identity)",
+    ]);
+    assert.deepEqual(await lines("shop/b"), ["BlockedPod: Pod b", "DegradedIdentity: Pod b"]);
+  });
+
   const tier = (name: string, overrides: object): object => ({
     name,
     stage: "normal",

@@ -1,6 +1,6 @@
 import { printable } from "@bulrush/base";
 import type { EndpointReport, HostReport } from "@bulrush/dataplane";
-import { problemText } from "@bulrush/proto";
+import { degradedIdentitySummary, problemText } from "@bulrush/proto";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -13,7 +13,7 @@ export const endpoints: Command = {
   usage: ["endpoints [NAME...] [-n NAMESPACE] [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "List the local agent's pods and host endpoints with their interface, addresses, status and policies in evaluation order. A pod is down if its interface is missing, down or not yet configured. A host endpoint is down if its interface is down, and in error if it matches no interface. The first line shows the dataplane state: in-sync when the kernel is up to date, or retrying after a failed write.",
-    "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected.",
+    "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected, and one whose traffic the agent drops for a reason other than policy is marked blocked. Pods with a degraded identity share one line; name a pod or use -o json to see each.",
     "This command shows the state that the node has received; `explain --live` uses the datastore instead. NAME is namespace/pod or the name of a host endpoint. Exits with 1 if the node has no such endpoint.",
   ],
   options: [
@@ -43,16 +43,24 @@ async function runEndpoints(args: Arguments, io: CommandIo): Promise<number> {
   const report = await queryAgent<HostReport>(args, "/api/v1/endpoints");
   const prefix = args.has("namespace") && !args.has("all-namespaces") ? `${args.get("namespace")}/` : "";
   const positionals = args.positionals.map((name) => (name.startsWith(prefix) ? name : prefix + name));
+  const isSelected = (name: string): boolean =>
+    positionals.length === 0 ? name.startsWith(prefix) : positionals.includes(name);
+  const notices = report.notices?.filter(({ subject }) => isSelected(subject)) ?? [];
   for (const name of positionals)
-    if (!report.endpoints.some((endpoint) => endpoint.name === name))
+    if (
+      !report.endpoints.some((endpoint) => endpoint.name === name) &&
+      !notices.some(({ subject }) => subject === name)
+    )
       throw inputError(`The local agent has no endpoint "${name}" (agent is ${report.phase}: ${report.reason})`);
-  const shown = report.endpoints.filter(({ name }) =>
-    positionals.length === 0 ? name.startsWith(prefix) : positionals.includes(name),
-  );
-  if (format !== "text") await printValue(io.out, format, { ...report, endpoints: shown });
+  const shown = report.endpoints.filter(({ name }) => isSelected(name));
+  if (format !== "text")
+    await printValue(io.out, format, { ...report, ...(report.notices && { notices }), endpoints: shown });
   else {
     await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);
-    for (const problem of report.problems) await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
+    for (const problem of [...report.problems, ...notices.filter(({ kind }) => kind === "BlockedPod")])
+      await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
+    for (const summary of degradedIdentitySummary(notices))
+      await io.out.write(`${io.out.style("yellow", problemText(summary))}\n`);
     for (const endpoint of shown) await io.out.write(`\n${endpointText(endpoint, io.out)}\n`);
     if (shown.length === 0) await io.out.write("No endpoints found.\n");
   }

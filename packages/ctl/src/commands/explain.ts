@@ -5,6 +5,8 @@ import { explainByAgent } from "../agent/explain-by-agent.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
+import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
+import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { manifestReader, storeReader, withSources } from "../flow/find-source.ts";
 import { type FlowTitle, verdictRecord, verdictText } from "../flow/print-verdict.ts";
@@ -27,6 +29,7 @@ export const explain: Command = {
     'Specify a pod as namespace/name, and a workload such as a Deployment as namespace/workload. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
+    'With --live or --agent, the output gives the reason if an agent blocks either pod regardless of policy. In JSON, "blocked" lists those pods and "verdict" remains the verdict of policy. --live asks Typha, as `status` does, and warns if it cannot. With a file or etcd datastore, it asks only if --admin is set.',
     "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. The exit code is still 0; use `validate` or `test` to fail on invalid resources.",
   ],
   options: [
@@ -59,6 +62,7 @@ export const explain: Command = {
     },
     { name: "flows", value: "FILE", doc: "Evaluate the flows in FILE, one JSON object per line." },
     { name: "steps", doc: "Show every evaluation step. Implied by -o json." },
+    ...ADMIN_OPTIONS,
     outputOption(FORMATS, "text, ndjson with --flows"),
   ],
   examples: [
@@ -100,7 +104,9 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
   const explainer = await explainerFor(await readStateAndWarn(args, io));
   const withSteps = args.has("steps") || format === "json";
-  await printItems(io.out, format, explainFlowFile(flows, args.get("ip-version"), explainer, withSteps, io));
+  const blocked = await readBlockedPods(explainer, args, io);
+  const evaluate = (text: FlowText): Record<string, unknown> => explainFlow(text, explainer, blocked, withSteps);
+  await printItems(io.out, format, explainFlowFile(flows, args.get("ip-version"), evaluate, io));
   return 0;
 }
 
@@ -128,14 +134,15 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
   const targets = explainer.targets(text);
   if ("problem" in targets) throw inputError(targets.problem);
   const { service } = targets;
+  const blocked = await readBlockedPods(explainer, args, io);
   const parsed = targets.flows.map((target) => ({ ...target, ...parseFlow(target, explainer.ends) }));
   const withSteps = args.has("steps") || format === "json";
   const flows = parsed.map((target) => {
-    if ("problem" in target) throw inputError(target.problem);
+    if ("problem" in target) throw inputError(blocked.annotateError(target.problem, target));
     return { to: String(target.to), flow: target.flow };
   });
   const verdicts = await withSources(
-    flows.map(({ flow }) => withNote(explainer.explain(flow, true), targets.note)),
+    flows.map(({ flow }) => blocked.annotate(withNote(explainer.explain(flow, true), targets.note), flow)),
     args.has("live") ? storeReader(io) : manifestReader(cluster),
   );
   const results = verdicts.flatMap((verdict, i) => (flows[i] === undefined ? [] : [{ ...flows[i], verdict }]));
@@ -176,8 +183,7 @@ async function readStateAndWarn(args: Arguments, io: CommandIo): Promise<Cluster
 async function* explainFlowFile(
   path: string,
   ipVersion: string | undefined,
-  explainer: Explainer,
-  withSteps: boolean,
+  evaluate: (text: FlowText) => Record<string, unknown>,
   io: CommandIo,
 ): AsyncGenerator<Record<string, unknown>> {
   let isEmpty = true;
@@ -188,20 +194,25 @@ async function* explainFlowFile(
       yield { error: `Line ${number}: ${line}` };
       continue;
     }
-    yield { ...line, ...explainFlow({ ...(ipVersion !== undefined && { ipVersion }), ...line }, explainer, withSteps) };
+    yield { ...line, ...evaluate({ ...(ipVersion !== undefined && { ipVersion }), ...line }) };
   }
   if (isEmpty) throw inputError(`Nothing to check: "${path}" contains no flows`);
 }
 
-function explainFlow(text: FlowText, explainer: Explainer, withSteps: boolean): Record<string, unknown> {
+function explainFlow(
+  text: FlowText,
+  explainer: Explainer,
+  blocked: BlockedPods,
+  withSteps: boolean,
+): Record<string, unknown> {
   const targets = explainer.targets(text);
   if ("problem" in targets) return { error: targets.problem };
   const backends: Record<string, unknown>[] = [];
   for (const target of targets.flows) {
     const parsed = parseFlow(target, explainer.ends);
-    if ("problem" in parsed) return { error: parsed.problem };
+    if ("problem" in parsed) return { error: blocked.annotateError(parsed.problem, target) };
     const verdict = withNote(explainer.explain(parsed.flow, withSteps), targets.note);
-    const record = verdictRecord(verdict, withSteps);
+    const record = verdictRecord(blocked.annotate(verdict, parsed.flow), withSteps);
     if (targets.service === undefined) return record;
     backends.push({ to: target.to, port: target.port, ...record });
   }

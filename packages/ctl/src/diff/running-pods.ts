@@ -1,6 +1,6 @@
 /** Matches the workloads of a proposed change with the pods that the baseline already has. */
 import { isPodOf, type Repository, type RepositoryResource } from "@bulrush/datastore/manifests";
-import type { PodResource, ResourceMetadata, WorkloadEndpoint } from "@bulrush/model";
+import { isPendingEndpoint, type PodResource, type ResourceMetadata, type WorkloadEndpoint } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 
 interface RunningPod {
@@ -56,7 +56,7 @@ function* runningPods({ updates, resources }: ClusterState): Iterable<RunningPod
     pods.map((entry) => [`${entry.resource.metadata.namespace}/${entry.resource.metadata.name}`, entry]),
   );
   for (const { key, value } of updates) {
-    if (key.type !== "WorkloadEndpoint" || key.orchestrator !== "k8s") continue;
+    if (key.type !== "WorkloadEndpoint" || key.orchestrator !== "k8s" || isPendingEndpoint({ key, value })) continue;
     const { labels, ipv4_nets, ipv6_nets } = value as WorkloadEndpoint;
     const [namespace = "", name = ""] = key.workload.split("/");
     const manifest = manifests.get(key.workload);

@@ -1,6 +1,6 @@
 import { builtInResources, convertResources } from "@bulrush/convert";
 import type { RepositoryResource } from "@bulrush/datastore/manifests";
-import { sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 
 /** Resources to apply to and delete from a cluster state. */
 export interface StateChange {
@@ -16,7 +16,9 @@ export function applyChange(before: readonly Update[], change: StateChange): rea
   // An assumed Namespace or ServiceAccount serves new pods only. It must not change the verdicts of existing ones.
   const profilesInUse = new Set(
     before.flatMap(({ key, value }) =>
-      key.type === "WorkloadEndpoint" ? (value as WorkloadEndpoint).profile_ids : [],
+      key.type === "WorkloadEndpoint" && !isPendingEndpoint({ key, value })
+        ? (value as WorkloadEndpoint).profile_ids
+        : [],
     ),
   );
   for (const update of convertResources(change.apply.filter(({ isAssumed }) => isAssumed)).updates)

@@ -21,7 +21,7 @@ const DAY_MS = 86_400_000;
 export const status: Command = {
   usage: ["status [-n NAMESPACE] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, missing or lagging agents, unprotected pods, rejected objects and certificate expiry. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects and certificate expiry. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
     "Exits with 1 if any problem is an error, or if no Typha responds. Warnings do not affect the exit code.",
   ],
   options: [...ADMIN_OPTIONS, outputOption(FORMATS, "text")],

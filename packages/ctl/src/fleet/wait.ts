@@ -1,5 +1,5 @@
 import { pushAll, sleep, systemClock } from "@bulrush/base";
-import { objectName, plainValue, type Update } from "@bulrush/model";
+import { isPendingEndpoint, objectName, plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type {
   ClientsView,
@@ -86,7 +86,8 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     namespace,
   );
   await reportProblems(problems.filter(affectsEnforcement), io);
-  const kvs = updates.map(toCompared);
+  // A Pod manifest has no address, so its endpoint stops matching as soon as the pod starts.
+  const kvs = updates.filter((update) => !isPendingEndpoint(update)).map(toCompared);
   const policies = new Set(updates.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])));
   // Conversion adds the built-in tiers, so `updates` is never empty.
   if (resources.length === 0) throw usageError("The manifests contain no resources that are sent to agents");

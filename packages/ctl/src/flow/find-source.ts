@@ -1,8 +1,8 @@
 import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/explain";
-import type { ProtectionProblem } from "@bulrush/dataplane";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { lookupKind } from "@bulrush/model";
+import type { ReportedProblem } from "@bulrush/proto";
 import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
@@ -14,10 +14,10 @@ export type Sourced<S> = S & { readonly source?: RuleSource };
 
 export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" | "hosts"> {
   /**
-   * Problems on the node, such as an unprotected pod, that can affect the flow. Set only when the verdict comes from an
-   * agent.
+   * Problems on the node, such as an unprotected or blocked pod, that can affect the flow. Set only with --agent or
+   * --live.
    */
-  readonly problems?: readonly ProtectionProblem[];
+  readonly problems?: readonly ReportedProblem[];
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];

@@ -1,4 +1,4 @@
-import { pushAll } from "@bulrush/base";
+import { printable, pushAll } from "@bulrush/base";
 import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
@@ -16,6 +16,7 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
     ...(isUnprotected(verdict)
       ? { verdict: "unprotected", policyVerdict: verdict.verdict }
       : { verdict: verdict.verdict }),
+    ...(blockedPods(verdict).length > 0 && { blocked: blockedPods(verdict) }),
     ...(verdict.problems !== undefined && { problems: verdict.problems }),
     ...(verdict.egress !== undefined && { egress: side(verdict.egress) }),
     ...(verdict.ingress !== undefined && { ingress: side(verdict.ingress) }),
@@ -28,6 +29,11 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
 /** Returns whether a verdict may not be enforced, because a pod is unprotected. */
 function isUnprotected({ problems = [] }: SourcedVerdict): boolean {
   return problems.some(({ kind }) => kind === "UnprotectedPod");
+}
+
+/** Returns the pods of a flow whose traffic an agent drops, in whole or in part, for a reason other than policy. */
+function blockedPods({ problems = [] }: SourcedVerdict): string[] {
+  return [...new Set(problems.flatMap(({ kind, subject }) => (kind === "BlockedPod" ? subject : [])))];
 }
 
 function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {
@@ -45,10 +51,13 @@ export interface FlowTitle {
 /** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
 export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
   const [policy, flow] = [styleVerdict(verdict.verdict, out), `${title.from} -> ${title.to}  ${title.traffic}`];
+  const blocked = printable(blockedPods(verdict).join(" and "));
   const lines = [
     isUnprotected(verdict)
       ? `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`
-      : `${policy}  ${flow}`,
+      : blocked !== "" && verdict.verdict === "allow"
+        ? `${out.style("red", "blocked")}  ${flow}  (policy would ${policy}, but the agent blocks traffic of ${blocked})`
+        : `${policy}  ${flow}`,
   ];
   for (const problem of verdict.problems ?? [])
     lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);

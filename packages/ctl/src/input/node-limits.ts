@@ -1,7 +1,7 @@
 import type { CalcMessage } from "@bulrush/calc";
 import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { overBudgetPolicies } from "@bulrush/dataplane";
-import { formatKey, lookupKind, type Policy, type Update } from "@bulrush/model";
+import { formatKey, isPendingEndpoint, lookupKind, type Policy, type Update } from "@bulrush/model";
 import { createSyncedGraph } from "./graph.ts";
 import { agentConfigFor } from "./graph-config.ts";
 import type { ManifestInput } from "./manifests.ts";
@@ -89,7 +89,7 @@ function rejectionsBySelector(updates: readonly Update[], settings: Settings): R
 function nodesAtRisk(updates: readonly Update[], possible: readonly Rejection[], settings: Settings): Set<string> {
   const maxBindings = agentConfigFor(updates, EMPTY_NODE, settings).values.NamespaceMaxPolicyBindings;
   const flagged = new Set(possible.map(({ namespace }) => namespace));
-  const keys = updates.map(({ key }) => key);
+  const keys = updates.filter((update) => !isPendingEndpoint(update)).map(({ key }) => key);
   const policies = Map.groupBy(
     keys.filter((key) => key.type === "Policy"),
     ({ namespace }) => namespace,

@@ -90,10 +90,18 @@ const RUNNING = ["web", "db"].map((app, i) => ({
   status: { podIP: `10.0.0.${i + 1}` },
 }));
 
+const PENDING = {
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name: "new-5d9c-abcde", labels: { app: "new", "pod-template-hash": "5d9c" } },
+  spec: { nodeName: "one" },
+};
+
 for (const [title, objects, option] of [
   ["stand-ins", [deployment("web", { client: "db" }), deployment("db")], "--against"],
   ["running pods", RUNNING, "--against"],
   ["a datastore", RUNNING, "--live"],
+  ["a datastore with a pod that has no address yet", [...RUNNING, PENDING], "--live"],
 ] as const) {
   test(`diff compares a changed pod template with a baseline of ${title}`, async () => {
     const directory = cluster(...objects);

@@ -1,7 +1,7 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
 import { printable } from "@bulrush/base";
 import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/datastore/manifests";
-import type { Update } from "@bulrush/model";
+import { isPendingEndpoint, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -80,9 +80,9 @@ export function requireContent({ resources, problems, skippedPolicies }: Reposit
     throw inputError(`Nothing to check: ${input} contains no policy, workload or other resource that Bulrush reads`);
 }
 
-/** Returns whether a key-value pair is a workload endpoint or a host endpoint. */
-export function isEndpoint({ key }: Update): boolean {
-  return key.type === "WorkloadEndpoint" || key.type === "HostEndpoint";
+/** Returns whether a key-value pair is a workload endpoint with an address, or a host endpoint. */
+export function isEndpoint({ key, value }: Update): boolean {
+  return (key.type === "WorkloadEndpoint" && !isPendingEndpoint({ key, value })) || key.type === "HostEndpoint";
 }
 
 /** Returns its argument. Throws CTL_INPUT if there is no endpoint, because every flow would then be allowed. */

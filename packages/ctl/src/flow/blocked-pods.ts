@@ -1,0 +1,77 @@
+import { messageOf, pluralize, printable } from "@bulrush/base";
+import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
+import { type Flow, type FlowText, podsOfFlow } from "@bulrush/explain";
+import { problemText, type ReportedProblem } from "@bulrush/proto";
+import type { ClientView, FleetClientsView } from "@bulrush/proto/admin";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { anyTypha } from "../fleet/admin-client.ts";
+import type { Explainer } from "./explain-input.ts";
+import type { SourcedVerdict } from "./find-source.ts";
+
+/** Adds what the agents report about blocked pods to the results of `explain`. */
+export interface BlockedPods {
+  /** Adds the BlockedPod notices of a flow's pods as problems, and a note if a node did not list all of its notices. */
+  annotate(verdict: SourcedVerdict, flow: Flow): SourcedVerdict;
+  /** Appends the notices of the pods that a flow names to the reason why the flow cannot be evaluated. */
+  annotateError(problem: string, text: FlowText): string;
+}
+
+/** Asks Typha for the blocked pods if --live is set. Prints a warning instead of failing if Typha does not respond. */
+export async function readBlockedPods(
+  { updates, state }: Explainer,
+  args: Arguments,
+  io: CommandIo,
+): Promise<BlockedPods> {
+  const reports = (await readClients(args, io)).flatMap(({ hostname, nodeReport }) =>
+    nodeReport?.notices ? [{ hostname, ...nodeReport.notices }] : [],
+  );
+  if (reports.length === 0) return { annotate: (verdict) => verdict, annotateError: (problem) => problem };
+  const byNode = new Map(reports.map((report) => [report.hostname, report]));
+  const nodeOf = new Map(
+    updates.flatMap(({ key }) => (key.type === "WorkloadEndpoint" ? [[key.workload, key.hostname]] : [])),
+  );
+  const noticesOf = (pod: string): ReportedProblem[] =>
+    reports
+      // An invalid Pod has no endpoint, so its node is unknown.
+      .filter(({ hostname }) => hostname === (nodeOf.get(pod) ?? hostname))
+      .flatMap(({ listed }) => listed.filter(({ kind, subject }) => kind === "BlockedPod" && subject === pod));
+  const unlistedNote = (pod: string): string[] => {
+    const { hostname = "", omitted = 0 } = byNode.get(nodeOf.get(pod) ?? "") ?? {};
+    if (omitted === 0 || noticesOf(pod).length > 0) return [];
+    const unlisted = pluralize(omitted, "blocked pod");
+    return [
+      printable(
+        `${pod} may be blocked: its node did not list ${unlisted}. Run bulrushctl endpoints --node ${hostname}`,
+      ),
+    ];
+  };
+  return {
+    annotate(verdict, flow) {
+      const pods = [...new Set(podsOfFlow(state, flow))];
+      const problems = pods.flatMap(noticesOf);
+      const notes = [...(verdict.notes ?? []), ...pods.flatMap(unlistedNote)];
+      return { ...verdict, ...(problems.length > 0 && { problems }), ...(notes.length > 0 && { notes }) };
+    },
+    annotateError(problem, { from, to }) {
+      const reasons = [from, to].map(String).flatMap(noticesOf).map(problemText);
+      return reasons.length === 0 ? problem : `${problem}. ${reasons.join(" ")}`;
+    },
+  };
+}
+
+async function readClients(args: Arguments, io: CommandIo): Promise<readonly ClientView[]> {
+  if (!args.has("live")) return [];
+  // Agents often read the other datastores without Typha.
+  if (!args.has("admin") && datastoreConfigFromEnvironment(io.env).type !== "kubernetes") return [];
+  const warn = (cause: string): Promise<void> =>
+    io.err.write(`${io.err.style("yellow", "warning:")} Cannot check for blocked pods: ${printable(cause)}\n`);
+  try {
+    const { clients, unreachable } = await anyTypha(args, io).get<FleetClientsView>("/api/v1/fleet/clients");
+    if (unreachable.length > 0) await warn(`no response from ${unreachable.join(", ")}`);
+    return clients;
+  } catch (error) {
+    await warn(messageOf(error).split("\n")[0] ?? "");
+    return [];
+  }
+}
