@@ -159,6 +159,16 @@ groups:
           description: >-
             The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
             See docs/how-to/troubleshooting.md#unprotectedpod.
+      - alert: PodsBlocked
+        expr: bulrush_agent_pod_notices{kind="BlockedPod"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The agent on {{ $labels.instance }} blocks {{ $value }} pod(s) for a reason other than policy.
+          description: >-
+            Run "bulrushctl status" for the pods, reasons and remedies.
+            See docs/how-to/troubleshooting.md#blockedpod.
       - alert: TunnelUnavailable
         expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0
         for: 2m

@@ -17,6 +17,19 @@ tests:
         eval_time: 90m
         exp_samples: []
 
+  - name: a pod that stays blocked fires an alert, and a degraded identity does not
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: 'bulrush_agent_pod_notices{instance="a", kind="BlockedPod"}', values: 1+0x10}
+      - {series: 'bulrush_agent_pod_notices{instance="b", kind="DegradedIdentity"}', values: 9+0x10}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="PodsBlocked", instance="a"}', value: 1}
+
   - name: each lasting protection problem fires exactly one alert, which resolves with it
     interval: 1m
     input_series:
