@@ -94,8 +94,8 @@ test(
       [
         "info Pod identity is degraded",
         "warn Pod is blocked",
-        "info Pod is no longer blocked",
         "info Pod identity is no longer degraded",
+        "info Pod is no longer blocked",
       ],
     );
     await rig.agent.stop();
