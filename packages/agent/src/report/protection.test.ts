@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
+import { UNCONFIRMED_ADDRESSES_ANNOTATION } from "@bulrush/model";
 import { agentRig, readyFlag, update } from "../testing/agent-rig.ts";
 
 const options = { timeout: 60_000 };
@@ -23,6 +24,7 @@ async function start(names = ["db", "web"]) {
         ipv4_nets: name === "new" ? [] : [`10.0.0.${i + 1}/32`],
         ipv6_nets: [],
         labels: new Map(),
+        ...(name === "new" && { annotations: new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]) }),
       },
     ),
   );

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DataplaneState, type StateWorkload } from "@bulrush/calc";
-import type { Update } from "@bulrush/model";
+import { UNCONFIRMED_ADDRESSES_ANNOTATION, type Update } from "@bulrush/model";
 import { knownEnds } from "./known-ends.ts";
 import { type FlowText, parseFlow } from "./parse-flow.ts";
 
@@ -69,7 +69,15 @@ test("knownEnds() reports a pod without an address, unless the pod also has an e
   const pending = (workload: string): Update => ({
     key: { type: "WorkloadEndpoint", hostname: "one", orchestrator: "k8s", workload, endpoint: "eth0" },
     path: "",
-    value: { state: "active", name: "cali1", profile_ids: [], ipv4_nets: [], ipv6_nets: [], labels: new Map() },
+    value: {
+      state: "active",
+      name: "cali1",
+      profile_ids: [],
+      ipv4_nets: [],
+      ipv6_nets: [],
+      labels: new Map(),
+      annotations: new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]),
+    },
     revision: "",
     type: "new",
   });
