@@ -4,15 +4,22 @@
 ARG NODE_IMAGE=node:24-bookworm-slim
 ARG GO_IMAGE=golang:1.26-bookworm
 
-# The standard CNI plugins. They are copied to the host, so they are linked statically.
+# The standard CNI plugins and the gate. They are copied to the host, so they are linked statically.
 FROM ${GO_IMAGE} AS cni
+ENV CGO_ENABLED=0 GOBIN=/out/cni GOPATH=/tmp/go GOCACHE=/tmp/go-build
 RUN module=github.com/containernetworking/plugins version=v1.9.1 \
-    && export CGO_ENABLED=0 GOBIN=/out/cni GOPATH=/tmp/go GOCACHE=/tmp/go/cache \
     && go install -trimpath -ldflags="-s -w -X $module/pkg/utils/buildversion.BuildVersion=$version" \
       $module/plugins/main/ptp@$version $module/plugins/main/loopback@$version \
       $module/plugins/ipam/host-local@$version $module/plugins/meta/portmap@$version \
-    && install -D -m644 /tmp/go/pkg/mod/$module@$version/LICENSE /out/licenses/cni-plugins \
-    && rm -rf /tmp/go
+    && rm -rf /tmp/go-build
+COPY packages/agent/gate /src
+# The module cache holds only the modules that these builds needed, so their licenses are copied from there.
+RUN go build -C /src -trimpath -ldflags="-s -w" -o /out/cni/bulrush-gate . \
+    && install -D -m644 "$(go env GOROOT)/LICENSE" /out/licenses/go/LICENSE \
+    && cd /tmp/go/pkg/mod \
+    && find . -type f \( -name 'LICENSE*' -o -name 'NOTICE*' -o -name 'COPYING*' \) \
+      -exec install -D -m644 {} /out/licenses/{} \; \
+    && rm -rf /tmp/go /tmp/go-build
 
 # Extracts only the package manifests, so that a source change does not reinstall dependencies.
 FROM ${NODE_IMAGE} AS manifests

@@ -1,5 +1,6 @@
 import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
+import { expectReadiness, survivesWrongPluginDirectory } from "../harness/real-cluster/gate.ts";
 import { followGuide } from "../harness/real-cluster/guide.ts";
 import {
   expectAuthentication,
@@ -63,6 +64,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   let paths = await checkPolicies(cluster, "iptables");
   await expectQuietLogs(cluster);
 
+  if (network === "ptp") await survivesWrongPluginDirectory(cluster);
   // `cniGate` keeps pods from starting after a reboot until policy is enforced. Enable it explicitly only for
   // third-party CNI plugins, to verify that Bulrush networking turns it on by default.
   const gate = network === "bulrush" ? "" : " --set cniGate.enabled=true";
@@ -76,6 +78,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
 
   await drainTyphaNode(cluster);
   const rebootConnections = await rebootUnderTraffic(cluster, 3);
+  await expectReadiness(cluster, /used by the runtime/);
   await uninstall(cluster, network);
   return { paths, upgradeConnections, rebootConnections };
 }

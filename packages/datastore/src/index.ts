@@ -19,4 +19,9 @@ export {
   type Syncer,
   type SyncerConsumer,
 } from "./syncer/syncer.ts";
-export { type NodeNetwork, publishNodeNetwork, withdrawNodeNetwork } from "./drivers/kubernetes/node-network.ts";
+export {
+  type NodeNetwork,
+  publishNodeNetwork,
+  runtimeNetworkError,
+  withdrawNodeNetwork,
+} from "./drivers/kubernetes/node-network.ts";

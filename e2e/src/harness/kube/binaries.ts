@@ -39,7 +39,7 @@ export type KubeBinaries = Readonly<Record<KubeProgram, string>>;
 const SETUP_HINT = "run `npm run setup:kube` once";
 
 /** Returns the Go version, or undefined if Go is not installed. */
-function goVersion(): string | undefined {
+export function goVersion(): string | undefined {
   try {
     const options = { cwd: TOOLS_DIRECTORY, env: goEnvironment(), encoding: "utf8", stdio: "pipe" } as const;
     return execFileSync("go", ["env", "GOVERSION"], options).trim();

@@ -34,6 +34,7 @@ const ENV = {
   FELIX_CNIGATEFILE: join(FILES, "gate"),
   FELIX_CNICONFDIR: FILES,
   FELIX_CNIBINDIR: FILES,
+  FELIX_CNIPLUGINSOURCEDIR: "/run",
 };
 
 const FOREIGN_OBJECTS = `
@@ -119,6 +120,8 @@ labTests(import.meta.filename, () => {
     }
     shell(FOREIGN_OBJECTS);
     mkdirSync(FILES);
+    // No runtime calls these plugins.
+    for (const path of ["/run/bulrush-gate", join(FILES, "calico")]) writeFileSync(path, "");
     const conflist = { cniVersion: "1.0.0", name: "other", plugins: [{ type: "calico" }] };
     writeFileSync(join(FILES, "10-other.conflist"), JSON.stringify(conflist));
     writeManifest(join(MANIFESTS, "world.json"), RESOURCES);

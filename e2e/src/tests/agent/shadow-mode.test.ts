@@ -31,6 +31,7 @@ const SHADOW_ENV = {
   FELIX_CNIGATEFILE: join(FILES, "gate"),
   FELIX_CNICONFDIR: FILES,
   FELIX_CNIBINDIR: FILES,
+  FELIX_CNIPLUGINSOURCEDIR: WORK_DIR,
 };
 const SHADOW_HEALTH_PORT = 9096;
 const SHADOW_METRICS_PORT = 9095;
@@ -82,6 +83,7 @@ labTests(import.meta.filename, () => {
 
   before(async () => {
     mkdirSync(FILES, { recursive: true });
+    writeFileSync(join(WORK_DIR, "bulrush-gate"), "");
     const ports = [{ containerPort: 7001, protocol: "TCP" }];
     const resources = guardedResources().map((resource) =>
       resource.metadata.name === "server"

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { kernelTests, waitFor } from "@bulrush/testkit";
+import { buildCniPlugins, skipWithoutCniPlugins } from "../../harness/cni-plugins.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";
@@ -10,14 +11,14 @@ import { mountTmpfs } from "../../harness/lab/posix.ts";
 import { Program } from "../../harness/program.ts";
 import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./test-node.ts";
 
-const PLUGINS = "/usr/lib/cni";
+const skip = skipWithoutKube() || skipWithoutCniPlugins();
+const PLUGINS = skip ? "" : await buildCniPlugins();
 const RBAC = "rbac.authorization.k8s.io";
 
 // The tests run in order on one cluster. The test network routes between two node subnets but not to pod CIDRs. The
 // labTests helper is not used because it adds a PID namespace, in which the CNI plugins cannot find themselves in
 // /proc.
 kernelTests(import.meta.filename, () => {
-  const skip = skipWithoutKube() || (!existsSync(PLUGINS) && "containernetworking-plugins is not installed");
   const options = { skip, timeout: 240_000 };
   const nodes: TestNode[] = [];
   let store: KubernetesStore;
@@ -138,10 +139,11 @@ kernelTests(import.meta.filename, () => {
 
   test("provides a dual-stack network with outgoing NAT and clears NetworkUnavailable", options, async () => {
     rmSync(join(first.dir, "net.d/05-other.conflist"));
-    await waitForReadiness(first, /^200/);
+    await waitForReadiness(first, /^200.*no pod has started since/s);
     assert.deepEqual(await conditions(first), { Ready: "True", NetworkUnavailable: "False" });
     client = await first.addPod("client");
     assert.deepEqual(client.addresses, ["10.244.1.2", "fd44:1::2"]);
+    await waitForReadiness(first, /^200.*used by the runtime/s);
     assert.match(
       client.namespace.run(() => ip("link show eth0")),
       /mtu 1430/,
@@ -177,6 +179,23 @@ kernelTests(import.meta.filename, () => {
       await store.server.admin.delete(node.object);
       await waitFor(() => assert.doesNotMatch(routeTo(pod.addresses[0]), direct), withLogs);
     });
+
+  test("is unready while the kubelet reports that the runtime has no CNI configuration", options, async () => {
+    const node = await addNode(1, 15, []);
+    const setReady = (status: string, message: string) =>
+      putObject(store.server.admin, {
+        ...node.object,
+        spec: { podCIDR: "10.244.5.0/24" },
+        status: { conditions: [{ type: "Ready", status, message }] },
+      });
+    await node.agent?.stop();
+    await setReady("False", "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady");
+    node.startAgent();
+    await waitForReadiness(node, /^503.*Waiting for the runtime to load.*cni.confDir.*NetworkPluginNotReady/s);
+    await setReady("True", "kubelet is posting ready status");
+    await waitForReadiness(node, /^200.*no pod has started since/s);
+    await node.agent?.stop();
+  });
 
   test("follows a change of the node's address and MTU", options, async () => {
     remote.namespace.run(() =>

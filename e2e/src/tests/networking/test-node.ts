@@ -120,6 +120,7 @@ export class TestNode {
         FELIX_MTUFILE: join(this.dir, "mtu"),
         FELIX_CNICONFDIR: join(this.dir, "net.d"),
         FELIX_CNIBINDIR: join(this.dir, "bin"),
+        FELIX_CNIRESULTDIR: join(this.dir, "results"),
         FELIX_CNIGATEFILE: `/run/${this.name}/gate`,
         ...this.#env,
       },

@@ -4,6 +4,7 @@ import { createServer, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DriftReport, FlowRecord, HostReport } from "@bulrush/dataplane";
+import { HealthAggregator } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";
@@ -49,6 +50,7 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     path,
     clock,
     logger: recordingLogger(),
+    health: new HealthAggregator(clock),
     inspect: () => Promise.resolve(REPORT),
     report: () => undefined,
     rejected: () => [],
@@ -85,6 +87,15 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     assert.equal(statSync(path).mode & 0o777, 0o600);
     await close();
     assert.equal(socketExists(path), false);
+  });
+
+  it("serves the health components", async () => {
+    const health = new HealthAggregator(new ManualClock());
+    health.register("CNI").report({ live: true, ready: false, detail: "why" });
+    const { close, path } = await serve({ health });
+    const [{ name, ready, detail }] = JSON.parse(await readBody(await get(path, "/api/v1/health"))).components;
+    assert.deepEqual([name, ready, detail], ["CNI", false, "why"]);
+    await close();
   });
 
   it("serves the endpoint and staged-policy reports", async () => {

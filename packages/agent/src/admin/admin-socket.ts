@@ -3,7 +3,15 @@ import type { Clock } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/explain";
 import type { DriftReport, HostReport, ShadowReport, StagedConnections } from "@bulrush/dataplane";
-import { type Logger, type Reply, type Routes, serveUnixSocket, simpleRouter, textReply } from "@bulrush/service";
+import {
+  type HealthAggregator,
+  type Logger,
+  type Reply,
+  type Routes,
+  serveUnixSocket,
+  simpleRouter,
+  textReply,
+} from "@bulrush/service";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import type { FlowLine, FlowRing } from "./flow-ring.ts";
 
@@ -17,6 +25,7 @@ export interface AdminSocketOptions {
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly health: HealthAggregator;
   /** Compares the desired and actual kernel state. Returns undefined until the dataplane has started. */
   readonly inspect: () => Promise<DriftReport> | undefined;
   /** Returns the local endpoints and their status, or undefined until the dataplane has started. */
@@ -38,6 +47,7 @@ export interface AdminSocketOptions {
  *     GET /api/v1/drift             differences between the desired and actual kernel state
  *     GET /api/v1/endpoints         local endpoints and their status
  *     GET /api/v1/explain?from=...  the verdict for a flow, given as `from`, `to`, `protocol`, `port` and so on
+ *     GET /api/v1/health            the components of the readiness and liveness probes
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
  *     GET /api/v1/staged            connections whose verdict staged policies would change
@@ -54,6 +64,7 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       if (result !== undefined && "problem" in result) return textReply(400, `${result.problem}\n`);
       return jsonReply(result?.verdict);
     },
+    "/api/v1/health": () => jsonReply({ components: options.health.rows() }),
     "/api/v1/rejected": () => jsonReply({ rejected: options.rejected() }),
     "/api/v1/shadow": async () => {
       if (shadow === undefined) return textReply(409, "The agent is not in shadow mode (FELIX_SHADOWMODE=true)\n");

@@ -3,10 +3,11 @@ import { join, parse } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
+import type { FelixConfig } from "@bulrush/config";
 import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
-import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
+import { ensureFile, ignoreMissing, modifiedAtMs, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
 
 /** File name of the CNI configuration for Bulrush's pod network. */
@@ -17,6 +18,11 @@ export const NETWORK_CONFIG = "10-bulrush.conflist";
  * until policy is programmed. "-" sorts before ".", so the copy takes precedence.
  */
 const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
+
+/** The values of `cniVersion` that the gate's CNI library accepts. */
+const GATE_VERSIONS = /^(?:|0\.[1-4]\.0|0\.3\.1|1\.[01]\.0)$/;
+
+type CniPaths = Pick<FelixConfig, "CNIBinDir" | "CNIConfDir" | "CNIGateFile">;
 
 interface ConfigList {
   readonly [field: string]: unknown;
@@ -32,14 +38,14 @@ export async function firstForeignConfig(confDir: string): Promise<string | unde
  * Writes the pod network's CNI configuration and removes Bulrush's other configurations. The plugins are ptp,
  * host-local, portmap and Bulrush's gate plugin, which blocks new pods until policy is programmed. `mtu` is in bytes.
  */
-export function writeNetworkConfig(confDir: string, networks: readonly PodNetwork[], mtu: number): Promise<void> {
-  return activate(confDir, NETWORK_CONFIG, {
+export function writeNetworkConfig(paths: CniPaths, networks: readonly PodNetwork[], mtu: number): Promise<void> {
+  return activate(paths.CNIConfDir, NETWORK_CONFIG, {
     // Use CNI specification 0.4.0, because plugins already on the host may not support 1.0.0.
     cniVersion: "0.4.0",
     name: CNI_NETWORK_NAME,
     plugins: [
       { type: "ptp", mtu, ipam: ipamConfig(networks) },
-      { type: GATE_PLUGIN },
+      gateConfig(paths),
       { type: "portmap", capabilities: { portMappings: true } },
     ],
   });
@@ -49,6 +55,10 @@ export function writeNetworkConfig(confDir: string, networks: readonly PodNetwor
 export async function isConfiguredFor(confDir: string, networks: readonly PodNetwork[]): Promise<boolean> {
   const [ptp] = (await readOwnConfig(join(confDir, NETWORK_CONFIG)))?.plugins ?? [];
   return isObject(ptp) && isDeepStrictEqual(ptp["ipam"], ipamConfig(networks));
+}
+
+function gateConfig({ CNIGateFile }: CniPaths): unknown {
+  return { type: GATE_PLUGIN, gateFile: CNIGateFile };
 }
 
 function ipamConfig(networks: readonly PodNetwork[]): unknown {
@@ -65,23 +75,41 @@ function ipamConfig(networks: readonly PodNetwork[]): unknown {
  * Copies another CNI's configuration and appends the gate plugin, which blocks new pods until policy is programmed. The
  * copy takes precedence over the original. The original is not edited, because some CNIs rewrite their file at boot,
  * before the agent runs.
- * @throws If the original is unreadable or invalid. An earlier copy then stays in place.
+ * @returns The path of the copy.
+ * @throws If the original is unreadable or invalid; an earlier copy then stays in place. Also throws if the runtime
+ * could not run the gate; an earlier copy is then removed, because it would keep every pod from starting.
  */
-export async function writeGatedCopy(confDir: string, original: string): Promise<void> {
+export async function writeGatedCopy(paths: CniPaths, original: string): Promise<string> {
+  const confDir = paths.CNIConfDir;
   const { name, ext } = parse(original);
+  const failure = `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${original}`;
   let list: ConfigList;
   try {
     list = parseConfig(await readFile(join(confDir, original), "utf8"), ext);
   } catch (cause) {
-    throw new AgentError(
-      "AGENT_CNI",
-      `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${original}: ${messageOf(cause)}`,
-      {
-        cause,
-      },
-    );
+    throw new AgentError("AGENT_CNI", `${failure}: ${messageOf(cause)}`, { cause });
   }
-  await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, { type: GATE_PLUGIN }] });
+  const obstacle = await findObstacle(list, paths.CNIBinDir);
+  if (obstacle !== undefined) {
+    await removeOwnConfigs(confDir);
+    throw new AgentError("AGENT_CNI", `${failure}: ${obstacle}`);
+  }
+  await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, gateConfig(paths)] });
+  return join(confDir, name + GATED_SUFFIX);
+}
+
+/** Returns the reason why the runtime could not run the gate from `binDir` as part of `list`, with a remedy. */
+async function findObstacle(list: ConfigList, binDir: string): Promise<string | undefined> {
+  const version = String(list["cniVersion"] ?? "");
+  if (!GATE_VERSIONS.test(version))
+    return `cniVersion ${version} is not supported. Upgrade Bulrush, or set cniGate.enabled=false`;
+  // The runtime finds the other plugins, so a directory that lacks one of them is not the runtime's.
+  const missing = new Set<string>();
+  for (const plugin of list.plugins.filter(isObject))
+    for (const type of [plugin["type"], isObject(plugin["ipam"]) && plugin["ipam"]["type"]])
+      if (typeof type === "string" && (await modifiedAtMs(join(binDir, type))) === undefined) missing.add(type);
+  if (missing.size === 0) return undefined;
+  return `${binDir} lacks the plugins ${[...missing].join(", ")}. Set cni.binDir to the runtime's plugin directory`;
 }
 
 /** Removes the CNI configurations that the agent wrote, except the file named `keep`. Returns the removed paths. */

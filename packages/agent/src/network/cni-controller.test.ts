@@ -1,5 +1,15 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
@@ -10,24 +20,33 @@ import { CniController } from "./cni-controller.ts";
 import { removeCniFiles } from "./remove-cni-files.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
-const GATE = { type: "bulrush-gate" };
 const FLANNEL = { cniVersion: "0.3.1", name: "cbr0", plugins: [{ type: "flannel" }, { type: "portmap" }] };
-const GATED_FLANNEL = { ...FLANNEL, plugins: [...FLANNEL.plugins, GATE] };
+const COPY = "10-flannel-bulrush-gate.conflist";
 
 describe("CNI files", { timeout: 120_000 }, () => {
   const clock = new ManualClock();
   let dir: string;
   let config: FelixConfig;
+  let gate: { type: string; gateFile: string };
+  let gatedFlannel: typeof FLANNEL;
   let health: HealthAggregator;
   let controller: CniController | undefined;
 
   beforeEach(() => {
     dir = tempDirectory();
-    for (const name of ["conf", "bin", "image"]) mkdirSync(join(dir, name));
+    for (const name of ["conf", "bin", "image", "results"]) mkdirSync(join(dir, name));
+    // These tests only copy the executables. The end-to-end suite runs them.
+    writeFileSync(join(dir, "image/bulrush-gate"), "executable");
+    // As on k3s, the plugins are symlinks to a directory that the agent's container does not have.
+    for (const name of ["flannel", "portmap"]) symlinkSync("/nonexistent", join(dir, "bin", name));
+    gate = { type: "bulrush-gate", gateFile: join(dir, "gate") };
+    gatedFlannel = { ...FLANNEL, plugins: [...FLANNEL.plugins, gate] };
     const env = {
       FELIX_CNIGATEENABLED: "true",
       FELIX_CNICONFDIR: join(dir, "conf"),
       FELIX_CNIBINDIR: join(dir, "bin"),
+      FELIX_CNIRESULTDIR: join(dir, "results"),
+      FELIX_CNIPLUGINSOURCEDIR: join(dir, "image"),
       FELIX_CNIGATEFILE: join(dir, "gate"),
     };
     config = loadFelixConfig({ env, fileText: undefined, fileName: "" }).values;
@@ -58,10 +77,120 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await waitFor(() => health.summary().ready, { onRetry: () => clock.advance(1000), intervalMs: 5 });
   }
 
+  const callGate = (): void => writeFileSync(join(dir, "gate.called"), "");
+
+  /** Writes a result as CNI's library does, dated `seconds` from now. */
+  function writeResult(id: string, network: object, seconds: number, argument = "K8S_POD_NAME"): string {
+    const path = join(dir, "results", `cbr0-${id}-eth0`);
+    const encoded = Buffer.from(JSON.stringify(network)).toString("base64");
+    writeFileSync(
+      join(dir, "result"),
+      JSON.stringify({ kind: "cniCacheV1", config: encoded, cniArgs: [[argument, id]] }),
+    );
+    utimesSync(join(dir, "result"), new Date(), Date.now() / 1000 + seconds);
+    renameSync(join(dir, "result"), path);
+    return path;
+  }
+
+  /** Leaves the traces of a sandbox that containerd failed to set up. */
+  function failSandbox(): void {
+    writeFileSync(join(dir, "results/cni-loopback-a-lo"), "{}");
+    rmSync(join(dir, "results/cni-loopback-a-lo"));
+  }
+
+  /** Waits until a complete pass has run after the current one, each later than any grace period. */
+  async function settle(): Promise<void> {
+    for (let pass = 0; pass < 3; pass++) {
+      rmSync(config.CNIGateFile);
+      await waitFor(() => existsSync(config.CNIGateFile), { onRetry: () => clock.advance(10_000), intervalMs: 5 });
+    }
+  }
+
+  for (const [title, network, message] of [
+    [
+      "a plugin",
+      { plugins: [{ type: "flannel" }, { type: "tuning" }] },
+      /bin lacks the plugins tuning. Set cni.binDir/,
+    ],
+    ["an IPAM plugin", { plugins: [{ type: "flannel", ipam: { type: "dhcp" } }] }, /bin lacks the plugins dhcp\./],
+    ["support for the CNI version", { cniVersion: "1.2.0" }, /cniVersion 1.2.0 is not supported/],
+  ] as const)
+    test(`removes its copy and is unready while ${title} is missing`, async () => {
+      write(COPY, gatedFlannel);
+      write("10-flannel.conflist", { ...FLANNEL, ...network });
+      (await start(false)).onDataplane({ msg: "DataplaneInSync" });
+      await reports(message);
+      assert.deepEqual([list("conf"), health.summary().ready], [["10-flannel.conflist"], false]);
+      write("10-flannel.conflist", FLANNEL);
+      await reports(/and open/);
+      assert.deepEqual(active(), gatedFlannel);
+    });
+
+  test("replaces the script and the configuration of an earlier agent, and restores a deleted gate", async () => {
+    const path = join(dir, "bin/bulrush-gate");
+    writeFileSync(path, "#!/bin/sh");
+    write(COPY, { ...FLANNEL, plugins: [...FLANNEL.plugins, { type: "bulrush-gate" }] });
+    await startOpen();
+    assert.deepEqual([readFileSync(path, "utf8"), active()], ["executable", gatedFlannel]);
+    rmSync(path);
+    await settle();
+    assert.ok(existsSync(path));
+  });
+
+  test("reports use by the runtime only after the runtime has called the gate", async () => {
+    await startOpen();
+    await reports(/open; no pod has started since/);
+    callGate();
+    await reports(/open; used by the runtime/);
+  });
+
+  test("is unready from a pod that starts without the gate until one starts with it", async () => {
+    await startOpen();
+    const path = writeResult("a", FLANNEL, 60);
+    await reports(/started a pod without the gate.*cni.confDir \(.*conf\)/);
+    rmSync(path);
+    await settle();
+    assert.equal(health.summary().ready, false);
+    writeResult("b", gatedFlannel, 70);
+    await reports(/used by the runtime/);
+    assert.equal(health.summary().ready, true);
+  });
+
+  test("ignores older pods, other programs' containers and invalid results", async () => {
+    await startOpen();
+    writeResult("old", FLANNEL, -60);
+    writeResult("nerdctl", FLANNEL, 60, "NERDCTL_CNI_DHCP_HOSTNAME");
+    for (const [index, text] of ["", '{"config":"', "null", '{"cniArgs":[["K8S_POD_NAME"]]}'].entries()) {
+      const path = join(dir, "results", `cbr0-${index}-eth0`);
+      writeFileSync(path, text);
+      utimesSync(path, new Date(), Date.now() / 1000 + 60);
+    }
+    await settle();
+    assert.match(health.summary().text, /no pod has started since/);
+  });
+
+  test("removes its copy if the runtime gives up a sandbox without calling the gate", async () => {
+    await startOpen();
+    failSandbox();
+    await reports(/Gate removed.*did not call the gate.*cni.binDir \(.*bin\)/);
+    assert.deepEqual([list("conf"), health.summary().ready], [["10-flannel.conflist"], false]);
+  });
+
+  test("keeps its copy if a sandbox fails for another reason, or an older one is removed", async () => {
+    writeFileSync(join(dir, "results/cni-loopback-old-lo"), "{}");
+    await startOpen();
+    rmSync(join(dir, "results/cni-loopback-old-lo"));
+    await settle();
+    callGate();
+    failSandbox();
+    await settle();
+    assert.deepEqual([active(), health.summary().ready], [gatedFlannel, true]);
+  });
+
   test("adds a closed gate before the first ruleset", async () => {
     await start(false);
     await reports(/first ruleset/);
-    assert.deepEqual([active(), existsSync(config.CNIGateFile)], [GATED_FLANNEL, false]);
+    assert.deepEqual([active(), existsSync(config.CNIGateFile)], [gatedFlannel, false]);
   });
 
   test("keeps the gate open across a restart only if the kernel still has rules", async () => {
@@ -79,17 +208,17 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await reports(/No CNI configuration/);
     await controller?.stop();
     write("10-flannel.conflist", FLANNEL);
-    assert.deepEqual(active(), GATED_FLANNEL);
+    assert.deepEqual(active(), gatedFlannel);
   });
 
   test("follows a rewritten configuration and a new .conf file that takes precedence", async () => {
     await startOpen();
     write("10-flannel.conflist", { ...FLANNEL, name: "renamed" });
     await waitFor(() => active().name === "renamed", { onRetry: () => clock.advance(1000), intervalMs: 5 });
-    const single = { cniVersion: "0.4.0", name: "net", type: "bridge" };
+    const single = { cniVersion: "0.4.0", name: "net", type: "flannel" };
     write("00-a.conf", single);
     await reports(/added to 00-a.conf/);
-    assert.deepEqual(active(), { cniVersion: "0.4.0", name: "net", plugins: [single, GATE] });
+    assert.deepEqual(active(), { cniVersion: "0.4.0", name: "net", plugins: [single, gate] });
     assert.equal(list("conf").length, 3);
   });
 
@@ -97,13 +226,13 @@ describe("CNI files", { timeout: 120_000 }, () => {
     await startOpen();
     write("10-flannel.conflist", { plugins: 1 });
     await reports(/10-flannel.conflist.*plugins/);
-    assert.deepEqual([active(), health.summary().ready], [GATED_FLANNEL, false]);
+    assert.deepEqual([active(), health.summary().ready], [gatedFlannel, false]);
   });
 
   test("keeps a plugin that a service mesh appended", async () => {
-    const extended = { ...FLANNEL, plugins: [...GATED_FLANNEL.plugins, { type: "istio-cni" }] };
-    write("10-flannel-bulrush-gate.conflist", extended);
-    await writeGatedCopy(config.CNIConfDir, "10-flannel.conflist");
+    const extended = { ...FLANNEL, plugins: [...gatedFlannel.plugins, { type: "istio-cni" }] };
+    write(COPY, extended);
+    await writeGatedCopy(config, "10-flannel.conflist");
     assert.deepEqual(active(), extended);
   });
 
@@ -117,8 +246,10 @@ describe("CNI files", { timeout: 120_000 }, () => {
   test("cleanup removes the gate and is idempotent", async () => {
     await startOpen();
     await controller?.stop();
+    callGate();
     await removeCniFiles(config);
-    assert.deepEqual([list("conf"), list("bin"), existsSync(config.CNIGateFile)], [["10-flannel.conflist"], [], false]);
+    assert.deepEqual([list("conf"), list("bin")], [["10-flannel.conflist"], ["flannel", "portmap"]]);
+    assert.deepEqual(list(""), ["bin", "conf", "image", "results"]);
     assert.deepEqual(await removeCniFiles(config), []);
   });
 
@@ -129,6 +260,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
 
   test("upgrades and removes only the plugins that it installed", async () => {
     rmSync(join(dir, "conf/10-flannel.conflist"));
+    for (const name of list("bin")) rmSync(join(dir, "bin", name));
     symlinkSync("/nonexistent", join(dir, "bin/loopback"));
     await install("v1");
     writeFileSync(join(dir, "bin/portmap"), "theirs");
@@ -144,6 +276,6 @@ describe("CNI files", { timeout: 120_000 }, () => {
   test("cleanup leaves the standard plugins to another CNI", async () => {
     await install("v1");
     await removeCniFiles(config);
-    assert.deepEqual(list("bin"), ["host-local", "loopback", "portmap", "ptp"]);
+    assert.deepEqual(list("bin"), ["flannel", "host-local", "loopback", "portmap", "ptp"]);
   });
 });

@@ -4,7 +4,7 @@ import { type Clock, messageOf, sleep } from "@bulrush/base";
 import { podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
-import { type NodeNetwork, publishNodeNetwork } from "@bulrush/datastore";
+import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
 import type { Block, NodeResource, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { HealthAggregator, Logger } from "@bulrush/service";
@@ -19,8 +19,9 @@ import {
   writeGatedCopy,
   writeNetworkConfig,
 } from "./cni-config.ts";
-import { readText, removeFiles } from "./files.ts";
-import { installGate, openGate } from "./gate.ts";
+import { modifiedAtMs, readText, removeFiles } from "./files.ts";
+import { GATE_PLUGIN, installGate, openGate } from "./gate.ts";
+import { GateMonitor, type GateUse } from "./gate-monitor.ts";
 import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
@@ -61,12 +62,15 @@ const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
  *     CNIGateEnabled     install gate -> copy the other CNI's configuration -> first ruleset -> open gate
  *     neither            remove the configurations that an earlier agent wrote
  *
+ * Readiness then follows what the container runtime does with the configuration: see {@link GateMonitor}.
+ *
  * Passes are idempotent and never overlap. Stopping leaves everything in place, so pods start while the agent restarts.
  */
 export class CniController implements AgentListener {
   readonly #options: CniControllerOptions;
   readonly #stop = new AbortController();
   readonly #done: Promise<void>;
+  readonly #monitor: GateMonitor;
   /**
    * This node's IPAM blocks, from which other nodes compute routes. The blocks match the Node's pod CIDRs only if
    * USE_POD_CIDR is set.
@@ -80,6 +84,10 @@ export class CniController implements AgentListener {
   #wake = new AbortController();
   #installed = false;
   #rulesApplied = false;
+  /** Set once the runtime has failed to call the gate. Another attempt would block pods again, so it needs a restart. */
+  #withdrawn = false;
+  /** The kubelet's last report on the runtime's network. It is not read again once it has no error. */
+  #runtime: { readonly error: string | undefined; readonly atMs: number } | undefined;
 
   /**
    * Starts reconciling without waiting for the datastore, so that the CNI plugin that blocks unprotected pods is
@@ -88,6 +96,7 @@ export class CniController implements AgentListener {
   constructor(options: CniControllerOptions) {
     this.#options = options;
     this.#config = options.config;
+    this.#monitor = new GateMonitor(options.config, options.clock);
     const { CNIGateEnabled, NetworkingEnabled } = options.config;
     this.#done = CNIGateEnabled || NetworkingEnabled ? this.#run() : this.#disable();
   }
@@ -121,6 +130,7 @@ export class CniController implements AgentListener {
     this.#wake.abort();
     await this.#done;
     this.#watcher?.close();
+    this.#monitor.close();
     this.#kernel?.close();
   }
 
@@ -170,10 +180,11 @@ export class CniController implements AgentListener {
   }
 
   async #install(): Promise<void> {
-    const { CNIBinDir, CNIConfDir, CNIGateFile, CNIPluginSourceDir, NetworkingEnabled } = this.#config;
+    const { CNIBinDir, CNIConfDir, CNIPluginSourceDir, NetworkingEnabled } = this.#config;
     try {
       if (!this.#installed && !this.#options.hadRules) await this.#closeGate();
-      await installGate(CNIBinDir, CNIGateFile);
+      if (!this.#installed || (await modifiedAtMs(join(CNIBinDir, GATE_PLUGIN))) === undefined)
+        await installGate(CNIPluginSourceDir, CNIBinDir);
       if (!this.#installed && NetworkingEnabled) await installStandardPlugins(CNIPluginSourceDir, CNIBinDir);
       this.#installed = true;
     } catch (cause) {
@@ -200,10 +211,17 @@ export class CniController implements AgentListener {
         `No CNI configuration in ${CNIConfDir}. Install a CNI, or set cni.confDir to the runtime's directory`,
       );
     }
-    await writeGatedCopy(CNIConfDir, original);
+    const use = this.#withdrawn
+      ? "unreachable"
+      : await this.#monitor.observe(await writeGatedCopy(this.#config, original));
+    if (use === "unreachable") {
+      this.#withdrawn = true;
+      await removeOwnConfigs(CNIConfDir);
+      return this.#readiness(`Gate removed from ${original} until the agent restarts`, use);
+    }
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     await openGate(CNIGateFile);
-    return { ready: true, detail: `Gate added to ${original} and open` };
+    return this.#readiness(`Gate added to ${original} and open`, use);
   }
 
   async #provideNetwork(): Promise<Readiness> {
@@ -252,10 +270,42 @@ export class CniController implements AgentListener {
     }
     // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
     const mtu = Math.min(vxlanMtu, Number(await readText(MTUFile)) || vxlanMtu);
-    await writeNetworkConfig(CNIConfDir, networks, mtu);
+    await writeNetworkConfig(this.#config, networks, mtu);
+    const use = await this.#monitor.observe(join(CNIConfDir, NETWORK_CONFIG));
     await openGate(CNIGateFile);
     await this.#publish(node, { addresses, available: true });
-    return { ready: true, detail: `Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}` };
+    const runtimeError = use === "idle" ? await this.#runtimeError() : undefined;
+    if (runtimeError !== undefined)
+      return notReady(
+        `Waiting for the runtime to load ${NETWORK_CONFIG} from ${CNIConfDir}. If this persists, check cni.confDir and cni.binDir. The kubelet reports: ${runtimeError}`,
+      );
+    return this.#readiness(`Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}`, use);
+  }
+
+  /** Combines `state`, which describes what the agent wrote, with what the runtime did with it. */
+  #readiness(state: string, use: GateUse): Readiness {
+    const { CNIBinDir, CNIConfDir } = this.#config;
+    const remedy = `Check that cni.binDir (${CNIBinDir}) and cni.confDir (${CNIConfDir}) are the runtime's directories`;
+    const observed = {
+      idle: "no pod has started since",
+      used: "used by the runtime",
+      bypassed: `the runtime started a pod without the gate. ${remedy}`,
+      unreachable: `the runtime did not call the gate for a new pod. ${remedy}`,
+    }[use];
+    return { ready: use === "idle" || use === "used", detail: `${state}; ${observed}` };
+  }
+
+  /** A runtime that has no CNI configuration starts no pods, so only the Node shows that it reads another directory. */
+  async #runtimeError(): Promise<string | undefined> {
+    const atMs = this.#options.clock.monotonicMs();
+    if (this.#runtime === undefined || (this.#runtime.error !== undefined && atMs - this.#runtime.atMs >= INTERVAL_MS))
+      this.#runtime = { error: await runtimeNetworkError(this.#nodeTarget()), atMs };
+    return this.#runtime.error;
+  }
+
+  #nodeTarget(): Parameters<typeof publishNodeNetwork>[0] {
+    const { clock, config, env } = this.#options;
+    return { datastore: datastoreOf(config, env), node: config.FelixHostname, clock, signal: this.#stop.signal };
   }
 
   async #closeGate(): Promise<void> {
@@ -263,20 +313,15 @@ export class CniController implements AgentListener {
   }
 
   async #publish(node: NodeResource, network: NodeNetwork): Promise<void> {
-    const { clock, config, env, logger } = this.#options;
+    const { clock, logger } = this.#options;
     // Include the Node's spec when checking for changes since the last write. If another client changes one of the
     // agent's Node annotations, the agent then restores it immediately.
     const json = JSON.stringify([network, node.spec]);
     const previous = this.#published?.json === json ? this.#published : undefined;
     if (previous !== undefined && clock.monotonicMs() - previous.atMs < NODE_RECHECK_MS) return;
-    const target = {
-      datastore: datastoreOf(config, env),
-      node: config.FelixHostname,
-      clock,
-      signal: this.#stop.signal,
-    };
     try {
-      if (await publishNodeNetwork(target, network)) logger.info("Updated the Node's network status", { ...network });
+      if (await publishNodeNetwork(this.#nodeTarget(), network))
+        logger.info("Updated the Node's network status", { ...network });
     } catch (error) {
       // If the Node's network status was already written, a failed recheck is only a warning. An API server outage does
       // not break pod networking.

@@ -1,4 +1,4 @@
-import { mkdir, open, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
+import { lstat, mkdir, open, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { hasCode } from "@bulrush/base";
 
@@ -10,6 +10,14 @@ export function ignoreMissing(error: unknown): undefined {
 /** Returns the file's text, or `undefined` if it does not exist. */
 export function readText(path: string): Promise<string | undefined> {
   return readFile(path, "utf8").catch(ignoreMissing);
+}
+
+/**
+ * Returns a file's modification time in Unix milliseconds, or `undefined` if it does not exist. Does not follow a
+ * symlink, whose target may be a host path that is not mounted in the agent's container.
+ */
+export async function modifiedAtMs(path: string): Promise<number | undefined> {
+  return (await lstat(path).catch(ignoreMissing))?.mtimeMs;
 }
 
 /**

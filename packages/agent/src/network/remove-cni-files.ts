@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { FelixConfig } from "@bulrush/config";
 import { firstForeignConfig, removeOwnConfigs } from "./cni-config.ts";
 import { removeFiles } from "./files.ts";
-import { GATE_PLUGIN } from "./gate.ts";
+import { callRecordOf, GATE_PLUGIN } from "./gate.ts";
 import { removeStandardPlugins } from "./standard-plugins.ts";
 
 /**
@@ -16,7 +16,7 @@ export async function removeCniFiles({ CNIBinDir, CNIConfDir, CNIGateFile }: Fel
   return [
     // Remove the CNI configurations first, so that the container runtime never loads one that names a missing plugin.
     ...(await removeOwnConfigs(CNIConfDir)),
-    ...(await removeFiles([join(CNIBinDir, GATE_PLUGIN), CNIGateFile])),
+    ...(await removeFiles([join(CNIBinDir, GATE_PLUGIN), CNIGateFile, callRecordOf(CNIGateFile)])),
     // Another CNI provider, such as flannel, may use the standard plugins without naming them in its configuration.
     ...(await removeStandardPlugins(CNIBinDir, (await firstForeignConfig(CNIConfDir)) !== undefined)),
   ];

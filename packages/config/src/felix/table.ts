@@ -145,7 +145,7 @@ const STARTUP = settings(
       type: text("path"),
       default: "/opt/bulrush/cni",
       nonZero: true,
-      doc: "Directory from which the standard CNI plugins are installed.",
+      doc: "Directory from which the gate and the standard CNI plugins are installed.",
     },
   },
 );

@@ -18,7 +18,7 @@ export const SOCKET_OPTION: OptionSpec = {
  *
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
-export async function queryAgent<T>(args: Arguments, path: string): Promise<T> {
+export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   return withResponse(args, path, async (response) => {
@@ -51,7 +51,7 @@ export async function streamFromAgent<T>(
 }
 
 async function withResponse<T>(
-  args: Arguments,
+  args: Pick<Arguments, "get">,
   path: string,
   read: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { beforeEach, test } from "node:test";
 import { openNftConnection } from "@bulrush/nftables";
@@ -99,6 +100,18 @@ kernelTests(import.meta.filename, () => {
     assert.match((await run("cni")).text, /^fail Cilium/m);
     setCni("unheard-of", "bridge");
     assert.match((await run("cni")).text, /^warn Not checked/);
+  });
+
+  test("preflight --host repeats the agent's verdict on the CNI gate", async (t) => {
+    const env = { FELIX_CNIGATEENABLED: "true", FELIX_ADMINSOCKETPATH: join(directory, "agent.sock") };
+    assert.match((await run("cni", env)).text, /^warn Not checked: Failed to query the agent/m);
+    const cni = { name: "CNI", ready: true, detail: "the detail" };
+    const agent = createServer((_, response) => response.end(JSON.stringify({ components: [cni] })));
+    agent.listen(env.FELIX_ADMINSOCKETPATH);
+    t.after(() => agent.close());
+    assert.match((await run("cni", env)).text, /^pass the detail$/m);
+    cni.ready = false;
+    assert.match((await run("cni", env)).text, /^fail the detail$/m);
   });
 
   test("preflight --host commits no nftables transaction and changes no rule or device", async () => {

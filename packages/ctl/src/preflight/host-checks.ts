@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
-import { hasCode } from "@bulrush/base";
+import { hasCode, messageOf } from "@bulrush/base";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
   dataplaneConfig,
@@ -13,6 +13,7 @@ import {
 } from "@bulrush/dataplane";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
+import { queryAgent } from "../agent/agent-client.ts";
 import { inputError } from "../errors.ts";
 import { type Checks, fail, type Finding, notChecked, once, orPass, pass, warn } from "./finding.ts";
 import { cniFinding, ebpfFinding, enforcerFinding, PRODUCTS } from "./products.ts";
@@ -30,7 +31,7 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
   const firewall = asRoot(() => inspectHostFirewall(settings.InterfacePrefix));
   return {
     kernel: async () => checkKernel(await kernel()),
-    cni: () => checkCni(settings.CNIConfDir || "/etc/cni/net.d"),
+    cni: async () => [...checkCni(settings.CNIConfDir || "/etc/cni/net.d"), ...(await checkGate(settings))],
     "kube-proxy": async () => checkKubeProxy(await kernel()),
     "other-enforcers": async () => checkEnforcers(await kernel()),
     ebpf: async () => checkEbpf(await kernel()),
@@ -124,6 +125,24 @@ function checkCni(directory: string): readonly Finding[] {
   );
   if (findings.length > 0) return findings.map((product) => cniFinding(product, path));
   return notChecked(`${path} does not start with a known plugin`, "Compare the plugin with docs/reference/cni.md");
+}
+
+/** Repeats the agent's verdict on the CNI gate, because only the agent has observed the container runtime over time. */
+async function checkGate(settings: FelixConfig): Promise<readonly Finding[]> {
+  if (settings.ShadowMode || !(settings.CNIGateEnabled || settings.NetworkingEnabled)) return [];
+  try {
+    const { components } = await queryAgent<{ components: { name: string; ready?: boolean; detail: string }[] }>(
+      { get: () => settings.AdminSocketPath },
+      "/api/v1/health",
+    );
+    const cni = components.find(({ name }) => name === "CNI");
+    if (cni === undefined) throw new Error("the agent does not manage the CNI gate");
+    return [
+      cni.ready === true ? pass(cni.detail) : fail(cni.detail, 'See "CNI problems" in docs/how-to/troubleshooting.md'),
+    ];
+  } catch (error) {
+    return notChecked(messageOf(error), "Run the command in the pod of a running agent to check the CNI gate");
+  }
 }
 
 function filesIn(directory: string): string[] {

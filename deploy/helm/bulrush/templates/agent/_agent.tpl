@@ -68,10 +68,10 @@ resources:
 # /proc/sys is read-only in an unprivileged container.
 - {name: BULRUSH_PROC_SYS_DIR, value: /host/proc/sys}
 # The CNI directory is always set, so that the agent can remove its configuration after the gate is turned off.
-- {name: FELIX_CNICONFDIR, value: /host/etc/cni/net.d}
+- {name: FELIX_CNICONFDIR, value: {{ print "/host" .Values.cni.confDir | quote }}}
 - {name: FELIX_CNIRESULTDIR, value: /host/var/lib/cni/results}
 {{- if include "bulrush.agent.installsCni" . }}
-- {name: FELIX_CNIBINDIR, value: /host/opt/cni/bin}
+- {name: FELIX_CNIBINDIR, value: {{ print "/host" .Values.cni.binDir | quote }}}
 - {name: FELIX_CNIGATEENABLED, value: "true"}
 {{- end }}
 {{- if .Values.networking.enabled }}
@@ -133,10 +133,11 @@ resources:
 - {name: var-run-calico, mountPath: /var/run/calico}
 - {name: var-lib-calico, mountPath: /var/lib/calico}
 - {name: proc-sys-net, mountPath: /host/proc/sys/net}
-- {name: cni-conf, mountPath: /host/etc/cni/net.d}
+{{- /* These mounts keep the node's paths, so that the agent's messages name the configured directories. */}}
+- {name: cni-conf, mountPath: {{ print "/host" .Values.cni.confDir | quote }}}
 - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
 {{- if include "bulrush.agent.installsCni" . }}
-- {name: cni-bin, mountPath: /host/opt/cni/bin}
+- {name: cni-bin, mountPath: {{ print "/host" .Values.cni.binDir | quote }}}
 {{- end }}
 - {name: tmp, mountPath: /tmp}
 {{- end }}

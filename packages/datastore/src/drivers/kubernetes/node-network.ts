@@ -34,6 +34,8 @@ interface NodeTarget {
 interface NodeState {
   readonly annotations: Readonly<Record<string, string>>;
   readonly condition: { readonly status?: string; readonly reason?: string } | undefined;
+  /** The message of the kubelet's Ready condition. */
+  readonly readyMessage: string;
 }
 
 interface NodeChange {
@@ -79,6 +81,20 @@ export async function withdrawNodeNetwork(target: NodeTarget): Promise<boolean> 
   }
 }
 
+/**
+ * Returns the kubelet's message if it reports that the container runtime has no usable CNI configuration.
+ *
+ * @throws DatastoreError as {@link publishNodeNetwork} does.
+ */
+export async function runtimeNetworkError(target: NodeTarget): Promise<string | undefined> {
+  let error: string | undefined;
+  await patchNode(target, ({ readyMessage }) => {
+    if (readyMessage.includes("NetworkReady=false")) error = readyMessage;
+    return { annotations: {}, condition: undefined };
+  });
+  return error;
+}
+
 function annotationsOf(addresses: NodeNetwork["addresses"]): NodeChange["annotations"] {
   const annotations: Record<string, string | null> = { [OWNER_ANNOTATION]: addresses.length > 0 ? "true" : null };
   for (const family of [4, 6]) {
@@ -102,12 +118,13 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
     const { metadata, status } = (await transport.fetch({ op: `Get Node ${node}`, path, ...limits })) as {
       metadata?: { annotations?: Record<string, string> };
-      status?: { conditions?: { type: string; status?: string; reason?: string }[] };
+      status?: { conditions?: { type: string; status?: string; reason?: string; message?: string }[] };
     };
     const current = metadata?.annotations ?? {};
     const { annotations, condition } = plan({
       annotations: current,
       condition: status?.conditions?.find(({ type }) => type === CONDITION),
+      readyMessage: status?.conditions?.find(({ type }) => type === "Ready")?.message ?? "",
     });
     const changed = Object.entries(annotations).filter(([name, value]) => (current[name] ?? null) !== value);
     if (changed.length === 0 && condition === undefined) return false;

@@ -1,0 +1,93 @@
+/** Runs the gate's executable. Results and error codes follow sections 2 and 5 of the CNI specification. */
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, describe, test } from "node:test";
+import { skipWithoutNamespaces, tempDirectory, waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
+import { buildCniPlugins, skipWithoutCniPlugins } from "../../harness/cni-plugins.ts";
+
+const skip = skipWithoutCniPlugins() || skipWithoutNamespaces();
+const plugins = skip ? "" : await buildCniPlugins();
+const BOOT_ID = readFileSync("/proc/sys/kernel/random/boot_id");
+
+const prevResult = {
+  cniVersion: "1.1.0",
+  interfaces: [{ name: 'a "}], \\', sandbox: "/run/netns/é" }],
+  ips: [{ address: "fd00::2/64", interface: 0 }],
+  unknownField: [1],
+};
+const CONFIG = { cniVersion: "1.1.0", name: "net", type: "bulrush-gate", gateFile: "/gate", prevResult };
+
+describe("the gate on a host that has no shell and no libraries", { skip, timeout: 120_000 }, () => {
+  let root: string;
+  beforeEach(() => {
+    root = tempDirectory();
+    for (const name of ["proc", "var/run/calico"]) mkdirSync(join(root, name), { recursive: true });
+    cpSync(join(plugins, "bulrush-gate"), join(root, "bulrush-gate"));
+  });
+
+  /** Returns the exit code and the parsed output of the gate, run in a root directory that has only it and /proc. */
+  async function run(command: string, config: object | string = CONFIG): Promise<[unknown, Record<string, unknown>?]> {
+    const { exitCode, stderr, stdout } = await execa({
+      env: { CNI_COMMAND: command, CNI_CONTAINERID: "a", CNI_NETNS: "/netns", CNI_IFNAME: "eth0", CNI_PATH: "/" },
+      input: typeof config === "string" ? config : JSON.stringify(config),
+      reject: false,
+    })`unshare --map-root-user --pid --kill-child --root=${root} --mount-proc /bulrush-gate`;
+    assert.equal(stderr, "");
+    return stdout === "" ? [exitCode] : [exitCode, JSON.parse(stdout)];
+  }
+  async function assertFails(code: number, command: string, config?: object | string): Promise<void> {
+    const [exitCode, error] = await run(command, config);
+    assert.deepEqual([exitCode, error?.["code"], typeof error?.["msg"]], [1, code, "string"]);
+  }
+  const open = (path = "gate"): void => writeFileSync(join(root, path), BOOT_ID);
+  const wasCalled = (): boolean => existsSync(join(root, "gate.called"));
+
+  test("ADD passes the previous result through an open gate in every version of the specification", async () => {
+    open();
+    for (const cniVersion of ["", "0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"])
+      assert.deepEqual(await run("ADD", { ...CONFIG, cniVersion }), [0, prevResult]);
+    assert.deepEqual(await run("STATUS"), [0]);
+  });
+
+  test("is closed without a gate file and with one from another boot", async () => {
+    await assertFails(50, "STATUS");
+    writeFileSync(join(root, "gate"), "3f1c9a52-0000-4000-8000-000000000000\n");
+    await assertFails(50, "STATUS");
+  });
+
+  test("ADD waits for the gate, and asks for a retry if it stays closed", async () => {
+    await assertFails(11, "ADD");
+    rmSync(join(root, "gate.called"));
+    const waiting = run("ADD");
+    await waitFor(wasCalled);
+    open();
+    assert.deepEqual(await waiting, [0, prevResult]);
+  });
+
+  test("DEL, CHECK, GC and VERSION succeed while the gate is closed, and DEL records the call", async () => {
+    for (const command of ["DEL", "CHECK", "GC"]) assert.deepEqual(await run(command), [0]);
+    assert.ok(wasCalled());
+    assert.match(String((await run("VERSION"))[1]?.["supportedVersions"]), /0\.3\.1,0\.4\.0,1\.0\.0,1\.1\.0/);
+  });
+
+  test("DEL succeeds with any configuration", async () => {
+    for (const config of ["", "{", { ...CONFIG, cniVersion: "9.0.0" }, { ...CONFIG, gateFile: 1 }])
+      assert.deepEqual(await run("DEL", config), [0]);
+  });
+
+  test("accepts the configuration of an earlier agent, which has no gateFile", async () => {
+    const earlier = { ...CONFIG, gateFile: undefined };
+    assert.deepEqual(await run("DEL", earlier), [0]);
+    await assertFails(50, "STATUS", earlier);
+    open("var/run/calico/bulrush-gate");
+    assert.deepEqual(await run("ADD", earlier), [0, prevResult]);
+  });
+
+  test("rejects an unknown command, invalid JSON and an ADD without a previous result", async () => {
+    await assertFails(4, "LIST");
+    await assertFails(6, "ADD", '{"prevResult":{"a":"\\');
+    for (const missing of [undefined, null]) await assertFails(7, "ADD", { ...CONFIG, prevResult: missing });
+  });
+});
