@@ -212,7 +212,7 @@ kernelTests(import.meta.filename, () => {
 
   test("starts no pod after a power cut until the agent has written its rules", options, async () => {
     await remote.reboot();
-    await assert.rejects(remote.addPod("too-early"), { stdout: /"code":11/ });
+    await assert.rejects(remote.addPod("too-early"), { stdout: /"code": 11/ });
     remote.startAgent();
     await waitForReadiness(remote, /Pod network/);
     await assertReachable(await remote.addPod("after-reboot"));
@@ -223,7 +223,7 @@ kernelTests(import.meta.filename, () => {
     await admin.delete(remote.object);
     await putObject(admin, { ...remote.object, status: { conditions: [{ type: "Ready", status: "True" }] } });
     await waitForReadiness(remote, /has no spec.podCIDRs/);
-    await assert.rejects(remote.addPod("stale-cidr"), { stdout: /"code":11/ });
+    await assert.rejects(remote.addPod("stale-cidr"), { stdout: /"code": 11/ });
     await admin.patch(remote.object, { spec: { podCIDR: "10.244.9.0/24" } });
     await waitForReadiness(remote, /Pod network 10.244.9.0.24;/);
     const pod = await remote.addPod("new-cidr");
