@@ -100,8 +100,8 @@ export async function writeGatedCopy(paths: CniPaths, original: string): Promise
 
 /** Returns the reason why the runtime could not run the gate from `binDir` as part of `list`, with a remedy. */
 async function findObstacle(list: ConfigList, binDir: string): Promise<string | undefined> {
-  const version = String(list["cniVersion"] ?? "");
-  if (!GATE_VERSIONS.test(version))
+  const version = list["cniVersion"];
+  if (typeof version === "string" && !GATE_VERSIONS.test(version))
     return `cniVersion ${version} is not supported. Upgrade Bulrush, or set cniGate.enabled=false`;
   // The runtime finds the other plugins, so a directory that lacks one of them is not the runtime's.
   const missing = new Set<string>();
