@@ -19,5 +19,10 @@ export {
   type Syncer,
   type SyncerConsumer,
 } from "./syncer/syncer.ts";
-export { type NodeNetwork, publishNodeNetwork, withdrawNodeNetwork } from "./drivers/kubernetes/node-network.ts";
+export {
+  type NodeNetwork,
+  publishNodeNetwork,
+  runtimeNetworkError,
+  withdrawNodeNetwork,
+} from "./drivers/kubernetes/node-network.ts";
 export { openPodAddressWriter, type PodAddressWriter } from "./drivers/kubernetes/pod-address-writer.ts";

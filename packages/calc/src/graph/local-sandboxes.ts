@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
 import {
   formatKey,
-  hasUnconfirmedAddresses,
+  isPendingEndpoint,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
   type NatMapping,
@@ -21,6 +21,7 @@ type AddressesByPath = Iterable<readonly [path: string, nets: readonly string[]]
 interface Endpoint {
   readonly value: WorkloadEndpoint;
   readonly nets: readonly string[];
+  readonly isPending: boolean;
 }
 
 /** Returns whether a sandbox belongs to the pod of this endpoint, given that their names are equal. */
@@ -59,10 +60,10 @@ export class LocalSandboxes {
     const { key, path } = update;
     if (key.type !== "WorkloadEndpoint") return this.#forward(update);
     const value = update.value as WorkloadEndpoint | undefined;
-    const usable = value === undefined || isPending(value) ? undefined : value;
+    const usable = isPendingEndpoint(update) ? undefined : value;
     if (key.hostname === this.#hostname) {
       if (value === undefined) this.#endpoints.delete(path);
-      else this.#endpoints.set(path, { value, nets: workloadNets(value) });
+      else this.#endpoints.set(path, { value, nets: workloadNets(value), isPending: usable === undefined });
       this.#isDirty ||= this.#sandboxes.length > 0;
       if (this.#isDirty) return;
       this.#record(path, usable);
@@ -83,10 +84,10 @@ export class LocalSandboxes {
     const takenInterfaces = new Set(this.#sandboxes.map((sandbox) => sandbox.interface));
     const desired = new Map<string, WorkloadEndpoint>();
     const holders = new Map<string, number>();
-    for (const [path, { nets, value }] of this.#endpoints) {
+    for (const [path, { isPending, nets, value }] of this.#endpoints) {
       for (const net of nets) holders.set(net, (holders.get(net) ?? 0) + 1);
       const isReplaced = takenInterfaces.has(value.name) || nets.some((net) => takenNets.has(net));
-      if (!isReplaced && !isPending(value)) desired.set(path, value);
+      if (!isReplaced && !isPending) desired.set(path, value);
     }
 
     const bound = new Set<string>();
@@ -139,11 +140,6 @@ export class LocalSandboxes {
     const hostname = this.#hostname;
     return formatKey({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" });
   }
-}
-
-/** Returns whether the endpoint belongs to a pod that has no address yet. */
-function isPending(value: WorkloadEndpoint): boolean {
-  return !value.ipv4_nets?.length && !value.ipv6_nets?.length && hasUnconfirmedAddresses(value);
 }
 
 /** Returns the endpoint with the addresses that the runtime recorded, which confirms them. */

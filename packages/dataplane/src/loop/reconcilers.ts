@@ -46,7 +46,7 @@ export interface Step {
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
- *       └──> packet-hold ──tables─────┘      ├─ tables <──DNS queue, sets─> domain-names
+ *       └──> packet-hold ──table──────┘      ├─ tables <──DNS queue, sets─> domain-names
  *                                            ├─ bridge table support ──────> pod-release
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
@@ -69,7 +69,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     domainNames.isResolved(flow, set),
   );
   const pods = new PodAttachments(host, discovery, policy);
-  const hold = new PacketHold(host, policy.managers.holdTables, () => pods.discovery);
+  const hold = new PacketHold(host, policy.managers, () => pods.discovery);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));

@@ -112,7 +112,7 @@ export class DomainNames implements Reconciler {
     const hadStatement = this.#statement !== undefined;
     // A probe aborts a transaction, which is too slow to repeat in every apply.
     if (!hadStatement && context.nowMs >= this.#nextProbeMs) {
-      this.#statement = probeQueue(context.kernel.nft, "inet", DNS_QUEUE);
+      this.#statement = probeQueue(context.kernel.nft, DNS_QUEUE);
       this.#nextProbeMs = context.nowMs + RETRY_MS;
     }
     const resolvers = [...new Set([...this.#resolvers.values()].flat())];

@@ -11,7 +11,7 @@ kernelTests(import.meta.filename, () => {
   test("no packet passes a full queue without being inspected", (t) => {
     const nft = openNftConnection();
     t.after(() => nft.close());
-    const statement = probeQueue(nft, "inet", DNS_QUEUE);
+    const statement = probeQueue(nft, DNS_QUEUE);
     if (statement === undefined) return t.skip("this kernel cannot queue packets");
     const table = { family: "inet", name: "queue" } as const;
     nft.run(

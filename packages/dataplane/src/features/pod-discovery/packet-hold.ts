@@ -6,7 +6,7 @@ import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
-import { HOLD_QUEUE, type HoldScope, renderBridgeHold, renderInetHold } from "./hold-tables.ts";
+import { HOLD_QUEUE, type HoldScope, renderHoldTable } from "./hold-table.ts";
 import type { AttachedPod, Discovery } from "./pod-attachments.ts";
 
 /** How long a packet waits for its pod's rules or address. It is less than the 5 s after which glibc asks again. */
@@ -22,6 +22,7 @@ export const MAX_HELD_PACKETS = 256;
 /** Enough for an IPv6 header. */
 const COPY_BYTES = 40;
 const RETRY_MS = 10_000;
+const DROP_NOW = { atMs: -Infinity, verdict: "drop" } as const;
 
 /** A pod whose rules are in. Times are monotonic. */
 interface Admission extends AttachedPod {
@@ -32,16 +33,16 @@ interface Admission extends AttachedPod {
 
 interface Held {
   readonly packet: QueuedPacket;
-  readonly expiresAtMs: number;
+  readonly arrivedAtMs: number;
 }
 
 /**
  * Delays the packets of a starting pod until they can get their policy's verdict, here and on other nodes. See
- * `hold-tables.ts` for the rules.
+ * `hold-table.ts` for the rules.
  *
  *     unknown ──rules are in──> unpublished ──address on the stream──> settling ──SETTLE_MS──> open
  *     all packets wait,         packets to and from other nodes        all packets wait
- *     then meet policy          wait, then are dropped
+ *     then are dropped          wait, then are dropped
  *
  * With the Kubernetes datastore the address is due within moments, so all packets of an unpublished pod wait at first.
  *
@@ -49,29 +50,29 @@ interface Held {
  */
 export class PacketHold implements Reconciler {
   readonly #host: Host;
-  readonly #tables: RulesetManagers["holdTables"];
+  readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
   readonly #discover: () => Discovery | undefined;
   /** The addresses and pod CIDRs of each node, and the CIDR of each IP pool. */
   readonly #nodes = new Map<string, { readonly addresses: readonly string[]; readonly podCidrs: readonly string[] }>();
   readonly #pools = new Map<string, string>();
   /** The waiting packets in order of arrival, by interface index. No list is empty. */
   readonly #held = new Map<number, Held[]>();
-  /** Indexes of the interfaces without a pod that sent too many packets. Their packets meet policy at once. */
+  /** Indexes of the interfaces without a pod that sent too many packets. The kernel drops their packets at once. */
   readonly #flooding = new Set<number>();
   #admissions = new Map<number, Admission>();
   #discovery: Discovery | undefined;
-  /** Monotonic time at which the tables must be rendered again, even if no pod has changed. */
+  /** Monotonic time at which the table must be rendered again, even if no pod has changed. */
   #renderAtMs = Infinity;
-  #statements: Record<"inet" | "bridge", QueueStatement | undefined> | undefined;
+  #statement: QueueStatement | undefined;
   #queue: PacketQueue | undefined;
   #failure: { readonly cause: string; readonly retryAtMs: number } | undefined;
   #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
   #isApplying = false;
 
   /** @param discover Returns the outcome of pod discovery, as the same object while it is unchanged. */
-  constructor(host: Host, tables: RulesetManagers["holdTables"], discover: () => Discovery | undefined) {
+  constructor(host: Host, ruleset: Pick<RulesetManagers, "holdTable" | "pods">, discover: () => Discovery | undefined) {
     this.#host = host;
-    this.#tables = tables;
+    this.#ruleset = ruleset;
     this.#discover = discover;
   }
 
@@ -86,7 +87,7 @@ export class PacketHold implements Reconciler {
     if (this.#admissions.values().some(({ isPublished }) => !isPublished)) this.#renderAtMs = -Infinity;
   }
 
-  /** Renders the tables. Call it after pod discovery and before the rules are written. */
+  /** Renders the table. Call it after pod discovery and before the rules are written. */
   apply(context: ApplyContext): void {
     const discovery = this.#discover();
     this.#isApplying = true;
@@ -106,7 +107,8 @@ export class PacketHold implements Reconciler {
   async stop(): Promise<void> {
     this.#timer?.cancel();
     // Closing the queue drops its packets. Treat them like those that arrive while no agent runs.
-    for (const { packet } of [...this.#held.values()].flat()) packet.release(packet.isPrerouting ? "accept" : "drop");
+    for (const held of [...this.#held.values()].flat())
+      held.packet.release(this.#isApplying ? "drop" : this.#planRelease(held).verdict);
     this.#held.clear();
     const queue = this.#queue;
     this.#queue = undefined;
@@ -139,10 +141,13 @@ export class PacketHold implements Reconciler {
     const admissions = [...this.#admissions.values()];
     const unpublished = admissions.filter(({ isPublished }) => !isPublished);
     const expectsPods = config.kubernetesDatastore || network.cidrs.length + network.interfaces.length > 0;
-    const statements = expectsPods || unpublished.length > 0 ? this.#listen(context) : undefined;
+    const open = admissions.filter(({ holdUntilMs }) => holdUntilMs <= nowMs);
+    const names = (indexes: Iterable<number>): string[] => [...indexes].flatMap((index) => links.byIndex.get(index)?.name ?? []);
     const scope: HoldScope = {
-      open: links.all.filter(({ index }) => this.#isOpen(index, nowMs)).map(({ name }) => name),
-      podInterfaces: [...network.interfaces, ...network.podPorts],
+      openInterfaces: [...network.external, ...names(this.#flooding), ...names(open.map(({ index }) => index))],
+      openAddresses: open.flatMap(({ addresses, isBridged }) => (isBridged ? addresses : [])),
+      bridges: network.bridges,
+      podInterfaces: network.interfaces,
       prefixes: config.InterfacePrefix,
       podCidrs: network.cidrs,
       unpublished: unpublished.flatMap(({ addresses }) => addresses),
@@ -150,17 +155,11 @@ export class PacketHold implements Reconciler {
       // The list grows with the cluster, so it is programmed only when a pod's packets get as far as its rule.
       remote: unpublished.some(({ holdUntilMs }) => holdUntilMs <= nowMs) ? this.#remoteCidrs(unpublished) : undefined,
     };
-    renderInetHold(this.#tables.inet, scope, statements?.inet);
-    renderBridgeHold(this.#tables.bridge, scope, statements?.bridge);
+    const queue = expectsPods || unpublished.length > 0 ? this.#listen(context) : undefined;
+    renderHoldTable(this.#ruleset.holdTable, scope, queue);
+    this.#ruleset.pods.setFloodingPorts(names(this.#flooding));
     const deadlines = admissions.map(({ holdUntilMs }) => holdUntilMs).concat(this.#failure?.retryAtMs ?? []);
     this.#renderAtMs = minOf(deadlines.filter((atMs) => atMs > nowMs));
-  }
-
-  /** Returns whether an interface's packets need not wait on arrival. */
-  #isOpen(index: number, nowMs: number): boolean {
-    const admission = this.#admissions.get(index);
-    if (admission !== undefined) return admission.holdUntilMs <= nowMs;
-    return this.#flooding.has(index) || this.#discovery?.others.has(index) === true;
   }
 
   /** Returns the CIDRs of the other nodes and their pods, or `undefined` if pods evidently have addresses elsewhere. */
@@ -173,14 +172,13 @@ export class PacketHold implements Reconciler {
     return withoutOverlaps([...pools, ...nodes.flatMap(({ addresses, podCidrs }) => [...addresses, ...podCidrs])]);
   }
 
-  /** Binds the queue unless it is bound. Returns the statements that lead to it, or `undefined` if it is unavailable. */
-  #listen({ kernel, log, nowMs }: ApplyContext): Record<"inet" | "bridge", QueueStatement | undefined> | undefined {
-    if (this.#queue !== undefined) return this.#statements;
+  /** Binds the queue unless it is bound. Returns the statement that leads to it, or `undefined` if it is unavailable. */
+  #listen({ kernel, log, nowMs }: ApplyContext): QueueStatement | undefined {
+    if (this.#queue !== undefined) return this.#statement;
     if (kernel.openPacketQueue === undefined || nowMs < (this.#failure?.retryAtMs ?? -Infinity)) return undefined;
     try {
-      const inet = probeQueue(kernel.nft, "inet", HOLD_QUEUE);
-      if (inet === undefined) throw new Error("the kernel cannot queue packets");
-      this.#statements = { inet, bridge: probeQueue(kernel.nft, "bridge", HOLD_QUEUE) };
+      this.#statement ??= probeQueue(kernel.nft, HOLD_QUEUE);
+      if (this.#statement === undefined) throw new Error("the kernel cannot queue packets");
       this.#queue = kernel.openPacketQueue({
         queue: HOLD_QUEUE,
         copyBytes: COPY_BYTES,
@@ -194,7 +192,7 @@ export class PacketHold implements Reconciler {
         },
       });
       this.#failure = undefined;
-      return this.#statements;
+      return this.#statement;
     } catch (error) {
       const cause = messageOf(error);
       const remedy = `Load the kernel modules nfnetlink_queue and nft_queue, and free NFQUEUE ${HOLD_QUEUE}`;
@@ -210,14 +208,16 @@ export class PacketHold implements Reconciler {
     const { inputDevice: index } = packet;
     const held = this.#held.get(index) ?? [];
     if (held.length < MAX_HELD_PACKETS) {
-      held.push({ packet, expiresAtMs: clock.monotonicMs() + MAX_HOLD_MS });
+      held.push({ packet, arrivedAtMs: clock.monotonicMs() });
       this.#held.set(index, held);
       // One pass serves a whole burst of packets.
       this.#wakeAt(clock.monotonicMs());
       return;
     }
     packet.release("drop");
-    if (!packet.isPrerouting || this.#admissions.has(index) || this.#flooding.has(index)) return;
+    // Opening a bridge would let all its pods skip the wait.
+    const isShared = this.#discovery?.links.byIndex.get(index)?.kind === "bridge";
+    if (!packet.isPrerouting || isShared || this.#admissions.has(index) || this.#flooding.has(index)) return;
     this.#flooding.add(index);
     this.#renderAtMs = -Infinity;
     requestApply();
@@ -229,7 +229,7 @@ export class PacketHold implements Reconciler {
     let nextMs = Infinity;
     for (const [index, held] of this.#held) {
       const waiting = held.filter((entry) => {
-        const { atMs, verdict } = this.#planRelease(entry, nowMs);
+        const { atMs, verdict } = this.#planRelease(entry);
         if (atMs <= nowMs) entry.packet.release(verdict);
         else nextMs = Math.min(nextMs, atMs);
         return atMs > nowMs;
@@ -252,17 +252,22 @@ export class PacketHold implements Reconciler {
     this.#timer = { atMs, cancel };
   }
 
-  #planRelease({ expiresAtMs, packet }: Held, nowMs: number): { atMs: number; verdict: "accept" | "drop" } {
-    if (packet.isPrerouting) {
-      if (this.#isOpen(packet.inputDevice, nowMs)) return { atMs: nowMs, verdict: "accept" };
-      return { atMs: this.#admissions.get(packet.inputDevice)?.holdUntilMs ?? expiresAtMs, verdict: "accept" };
-    }
+  #planRelease({ arrivedAtMs, packet }: Held): { readonly atMs: number; readonly verdict: "accept" | "drop" } {
     const { destination = "", source = "" } = readHeaders(packet.bytes) ?? {};
-    const pod = this.#admissions
-      .values()
-      .find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
-    // The address may pass to another pod, which must not receive or vouch for this packet.
-    if (pod === undefined || pod.sinceMs > expiresAtMs - MAX_HOLD_MS) return { atMs: nowMs, verdict: "drop" };
-    return pod.isPublished ? { atMs: pod.holdUntilMs, verdict: "accept" } : { atMs: expiresAtMs, verdict: "drop" };
+    const expiry = { atMs: arrivedAtMs + MAX_HOLD_MS, verdict: "drop" } as const;
+    if (packet.isPrerouting) {
+      const pod = this.#admissions.get(packet.inputDevice);
+      if (pod === undefined) {
+        const name = this.#discovery?.links.byIndex.get(packet.inputDevice)?.name ?? "";
+        return this.#discovery?.network.external.includes(name) ? { atMs: -Infinity, verdict: "accept" } : expiry;
+      }
+      // The packet passed its bridge port before the port's addresses were known, and policy goes by its source.
+      const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
+      return isSpoofed ? DROP_NOW : { atMs: pod.holdUntilMs, verdict: "accept" };
+    }
+    const pod = this.#admissions.values().find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
+    // Policy has judged the packet already, so it must not be released for the next pod with the address.
+    if (pod === undefined || pod.sinceMs > arrivedAtMs) return DROP_NOW;
+    return pod.isPublished ? { atMs: pod.holdUntilMs, verdict: "accept" } : expiry;
   }
 }

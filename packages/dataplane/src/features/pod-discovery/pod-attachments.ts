@@ -53,6 +53,7 @@ export interface AttachedPod {
   /** The index of the pod's interface. */
   readonly index: number;
   readonly addresses: readonly string[];
+  readonly isBridged: boolean;
   /** False while only the container runtime says that the addresses are the pod's. */
   readonly isPublished: boolean;
 }
@@ -62,8 +63,6 @@ export interface Discovery {
   readonly links: HostLinks;
   readonly network: PodNetwork;
   readonly pods: readonly AttachedPod[];
-  /** Indexes of the bridges, and of the interfaces and bridge ports that are known to lead to no pod. */
-  readonly others: ReadonlySet<number>;
 }
 
 /** The dataplane loop state that pod discovery reads. */
@@ -428,9 +427,11 @@ export class PodAttachments implements Reconciler {
   #classify(links: HostLinks, kernel: Kernel): PodNetwork {
     for (const indexes of [this.#used, this.#cniBridges, this.#owned])
       for (const index of indexes) if (!links.byIndex.has(index)) indexes.delete(index);
-    for (const sandbox of this.#sandboxes.values()) {
+    const sandboxes = [...this.#sandboxes.values()].flatMap((sandbox) => {
       const link = links.byName.get(sandbox.interface);
-      if (link === undefined || !this.#isClusterPod(sandbox)) continue;
+      return link !== undefined && this.#isClusterPod(sandbox) ? { link, addresses: sandbox.addresses } : [];
+    });
+    for (const { link } of sandboxes) {
       const bridge = links.bridgeOf(link);
       this.#used.add(link.index);
       if (bridge !== undefined) for (const indexes of [this.#used, this.#cniBridges]) indexes.add(bridge.index);
@@ -440,7 +441,10 @@ export class PodAttachments implements Reconciler {
       links,
       routes: this.#listRoutes(links, kernel),
       interfaces: this.#host.interfaces,
-      endpointAddresses: [...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
+      endpointAddresses: [
+        ...[...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
+        ...sandboxes.flatMap(({ addresses, link }) => (links.isNamedWorkload(link) ? [] : addresses)),
+      ],
       used: this.#used,
       cniBridges: this.#cniBridges,
     });
@@ -460,15 +464,12 @@ export class PodAttachments implements Reconciler {
     const pods = [...this.#pods].flatMap(([key, { addresses, binding, workload }]) => {
       const named = binding.state === "named" ? links.byName.get(workload.endpoint.name) : undefined;
       const index = binding.state === "bound" ? binding.veth.index : named?.index;
-      return index === undefined
-        ? []
-        : { index, addresses, isPublished: this.#sandboxOf.get(key)?.isPublished ?? true };
+      const isBridged = binding.state === "bound" && binding.veth.attachment.kind === "bridged";
+      const isPublished = this.#sandboxOf.get(key)?.isPublished ?? true;
+      return index === undefined ? [] : { index, addresses, isBridged, isPublished };
     });
     for (const { index } of pods) this.#owned.add(index);
-    const podPorts = new Set(network.podPorts);
-    const known = new Set([...network.external, ...network.otherPorts]);
-    const others = links.all.filter(({ kind, name }) => kind === "bridge" || (known.has(name) && !podPorts.has(name)));
-    return { links, network, pods, others: new Set(others.map(({ index }) => index)) };
+    return { links, network, pods };
   }
 
   #listNotices({ links, network }: Discovery): PodNotice[] {

@@ -34,11 +34,11 @@ export function probe(
 export type QueueStatement = Extract<Statement, { kind: "queue" }>;
 
 /** Returns the statement by which this kernel sends packets to an NFQUEUE, with `bypass` set, if it has one. */
-export function probeQueue(nft: NftConnection, family: TableFamily, queue: number): QueueStatement | undefined {
+export function probeQueue(nft: NftConnection, queue: number): QueueStatement | undefined {
   return [false, true]
     .map((xt): QueueStatement => ({ kind: "queue", queue, bypass: true, xt }))
     .find((statement) =>
-      probe(nft, family, (transaction, table) => {
+      probe(nft, "inet", (transaction, table) => {
         transaction.addChain(table, "probe").addRule(table, "probe", { statements: [statement] });
       }),
     );

@@ -57,6 +57,7 @@ export class PodNetworkManager implements Manager {
   constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
     this.#tables = tables;
     this.#endpoints = endpoints;
+    this.setFloodingPorts([]);
     endpoints.onInterfaceChange.add(() => {
       this.#isBridgeTableStale = true;
     });
@@ -87,9 +88,18 @@ export class PodNetworkManager implements Manager {
       table.replaceSet(POD_SETS.classified, "ifname", false, [...network.interfaces, ...network.external]);
       table.replaceSet(POD_SETS.bridges, "ifname", false, network.bridges);
     }
+    for (const family of [4, 6] as const) {
+      const cidrs = this.#tables.has(family) ? setElements(network.cidrs, family) : [];
+      this.bridgeTable.replaceSet(PORT_SETS.cidrs[family], addressKey(family), true, cidrs);
+    }
     this.bridgeTable.replaceSet(PORT_SETS.pods, "ifname", false, network.podPorts);
     this.bridgeTable.replaceSet(PORT_SETS.others, "ifname", false, network.otherPorts);
     if (!isDeepStrictEqual(before, this.topology)) this.onTopologyChange.notify(this.topology);
+  }
+
+  /** Replaces the bridge ports whose packets are dropped, instead of held, until their pod is known. */
+  setFloodingPorts(names: readonly string[]): void {
+    this.bridgeTable.replaceSet(PORT_SETS.flooding, "ifname", false, names);
   }
 
   completeDeferredWork(): void {

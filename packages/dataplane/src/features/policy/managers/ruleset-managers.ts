@@ -35,11 +35,8 @@ export class RulesetManagers implements Manager {
   readonly pods: PodNetworkManager;
   /** The table that queues DNS packets. The `domain-names` feature fills it while a rule needs it. */
   readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
-  /** The tables that queue the packets of starting pods. Pod discovery fills them. */
-  readonly holdTables: Readonly<Record<"inet" | "bridge", DesiredTable>> = {
-    inet: new DesiredTable("inet", "calico-hold", { onDemand: true }),
-    bridge: new DesiredTable("bridge", "calico-hold", { onDemand: true }),
-  };
+  /** The table that queues the packets of starting pods. Pod discovery fills it. */
+  readonly holdTable: DesiredTable = new DesiredTable("inet", "calico-hold", { onDemand: true });
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
@@ -92,7 +89,7 @@ export class RulesetManagers implements Manager {
       this.#arp.table,
       this.pods.bridgeTable,
       this.dnsTable,
-      ...Object.values(this.holdTables),
+      this.holdTable,
     ];
   }
 

@@ -6,7 +6,9 @@
  *             source MAC and IP,    policy, by address         destination IP
  *             ARP and NDP claims
  *
- * Every pod port has a list of what is allowed. Until its pod is known, that is ARP, neighbor discovery and DHCP.
+ * Every pod port has a list of what is allowed. Until its pod is known, that is ARP, neighbor discovery and DHCP. Its
+ * packets from an unclaimed pod address get as far as the IP hooks, which hold them for the pod (hold-table.ts) or drop
+ * them.
  *
  * Rules match `ether type` and not `meta protocol`, which looks through a VLAN tag. br_netfilter skips tagged frames,
  * so they must be dropped here.
@@ -39,8 +41,16 @@ import {
 } from "./statements.ts";
 
 export const BRIDGE_TABLE = "calico-bridge";
-/** Names of the sets of the ports that lead to a pod, and of the ports that are known not to. */
-export const PORT_SETS = { pods: "cali-pod-ports", others: "cali-other-ports" } as const;
+/** Names of the sets of the bridge table. */
+export const PORT_SETS = {
+  /** The ports that lead to a pod, and those that are known not to. */
+  pods: "cali-pod-ports",
+  others: "cali-other-ports",
+  /** Ports of unknown pods that sent more packets than can be held. */
+  flooding: "cali-flooding-ports",
+  /** The local pod addresses of each IP family that the IP hooks filter. */
+  cidrs: { 4: "cali-pod-cidrs-v4", 6: "cali-pod-cidrs-v6" },
+} as const;
 
 const NEIGHBOR_ADVERTISEMENT = 136;
 /**
@@ -158,6 +168,9 @@ function unknownPortChains(gatewayMacs: readonly string[]): ChainState[] {
       ROUTER_MESSAGE,
       ...discovery,
       rule(IPV4, ...DHCP_REQUEST, ...ALLOW),
+      rule(inSet(meta("iifname"), PORT_SETS.flooding), ...DENY),
+      rule(IPV4, inSet(payload("ip saddr"), PORT_SETS.cidrs[4]), ...ALLOW),
+      rule(IPV6, inSet(payload("ip6 saddr"), PORT_SETS.cidrs[6]), ...ALLOW),
       deny,
     ]),
     chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP[4].server, DHCP[4].client), ...ALLOW), deny]),
