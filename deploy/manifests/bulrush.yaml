@@ -605,7 +605,7 @@ spec:
             - {name: var-run-calico, mountPath: /var/run/calico}
             - {name: var-lib-calico, mountPath: /var/lib/calico}
             - {name: proc-sys-net, mountPath: /host/proc/sys/net}
-            - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+            - {name: cni-conf, mountPath: "/host/etc/cni/net.d"}
             - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:

@@ -1,4 +1,4 @@
-import { Backoff, type CancelTimer, type Clock, hasCode } from "@bulrush/base";
+import { Backoff, type CancelTimer, type Clock, hasCode, messageOf } from "@bulrush/base";
 import { hostNets, isPodOf, podCidrsOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { areWithin } from "@bulrush/ip";
@@ -143,7 +143,9 @@ export class AddressPublisher {
         if (sandbox !== undefined) onMissing(sandbox);
       } else if (hasCode(error, "DATASTORE_UNAUTHORIZED") || hasCode(error, "DATASTORE_BAD_CONFIG")) {
         if (!this.#isForbidden)
-          logger.info("Cannot publish pod addresses early; waiting for the status of each pod", { error });
+          logger.info("Cannot publish pod addresses early; waiting for the status of each pod", {
+            reason: messageOf(error),
+          });
         // One refusal may concern only one pod, such as one that was recreated on another node.
         this.#pause(this.#isForbidden ? FORBIDDEN_RETRY_MS : RETRY.initialMs);
         this.#isForbidden = true;

@@ -142,7 +142,8 @@ export class PacketHold implements Reconciler {
     const unpublished = admissions.filter(({ isPublished }) => !isPublished);
     const expectsPods = config.kubernetesDatastore || network.cidrs.length + network.interfaces.length > 0;
     const open = admissions.filter(({ holdUntilMs }) => holdUntilMs <= nowMs);
-    const names = (indexes: Iterable<number>): string[] => [...indexes].flatMap((index) => links.byIndex.get(index)?.name ?? []);
+    const names = (indexes: Iterable<number>): string[] =>
+      [...indexes].flatMap((index) => links.byIndex.get(index)?.name ?? []);
     const scope: HoldScope = {
       openInterfaces: [...network.external, ...names(this.#flooding), ...names(open.map(({ index }) => index))],
       openAddresses: open.flatMap(({ addresses, isBridged }) => (isBridged ? addresses : [])),
@@ -265,7 +266,9 @@ export class PacketHold implements Reconciler {
       const isSpoofed = pod.isBridged && !pod.addresses.includes(source);
       return isSpoofed ? DROP_NOW : { atMs: pod.holdUntilMs, verdict: "accept" };
     }
-    const pod = this.#admissions.values().find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
+    const pod = this.#admissions
+      .values()
+      .find(({ addresses }) => addresses.includes(source) || addresses.includes(destination));
     // Policy has judged the packet already, so it must not be released for the next pod with the address.
     if (pod === undefined || pod.sinceMs > arrivedAtMs) return DROP_NOW;
     return pod.isPublished ? { atMs: pod.holdUntilMs, verdict: "accept" } : expiry;

@@ -84,13 +84,7 @@ export class RulesetManagers implements Manager {
 
   /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS and hold tables. */
   get allTables(): readonly DesiredTable[] {
-    return [
-      ...this.tables.values(),
-      this.#arp.table,
-      this.pods.bridgeTable,
-      this.dnsTable,
-      this.holdTable,
-    ];
+    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable, this.holdTable];
   }
 
   onUpdate(message: ToDataplane): void {
