@@ -16,8 +16,8 @@ const BROADCAST = "ff:ff:ff:ff:ff:ff";
 
 const hex = (ip: string): string => Buffer.from(addressBytes(must(parseAddress(ip), ip))).toString("hex");
 const u16 = (value: number): string => value.toString(16).padStart(4, "0");
-const udp4 = (from: string, to: string): string =>
-  `0800${ipv4Packet(from, to, 17, Buffer.from(UDP, "hex")).toString("hex")}`;
+const udp4 = (from: string, to: string, datagram = UDP): string =>
+  `0800${ipv4Packet(from, to, 17, Buffer.from(datagram, "hex")).toString("hex")}`;
 const ipv6 = (from: string, to: string, nextHeader: string, body: string): string =>
   `86dd60000000${u16(body.length / 2)}${nextHeader}ff${hex(from)}${hex(to)}${body}`;
 const arp = (sender: string): string =>
@@ -103,6 +103,71 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(delivered("unknown", attacks(5)), []);
     });
 
+    /** Sends frames from `pod` to the node, and returns the names of those that the node's protocols received. */
+    const deliveredToNode = (pod: string, self: number): string[] => {
+      const [{ address: gateway }] = JSON.parse(lab.run("ip -j link show cni0")) as [{ address: string }];
+      const frames: ReturnType<typeof attacks> = {
+        "an unclaimed source": [udp4(`10.65.0.${self}`, "10.65.0.1")],
+        "a foreign source": [udp4("10.66.0.9", "10.65.0.1")],
+        "a tagged neighbor's source": [`81000000${udp4("10.65.0.2", "10.65.0.1")}`],
+        "a neighbor's source under two tags": [`88a8000081000000${udp4("10.65.0.2", "10.65.0.1")}`],
+        "a tagged ARP claim": [`81000000${arp("10.65.0.2")}`],
+        "a tagged ARP broadcast": [`81000000${arp("10.65.0.2")}`, BROADCAST],
+        "an ARP claim": [arp("10.65.0.2")],
+        "another protocol": [`88b5${PADDING}`],
+        "its own ARP": [arp(`10.65.0.${self}`)],
+        "a DHCP request": [udp4("0.0.0.0", "255.255.255.255", `0044004302000000${PADDING}`), BROADCAST],
+      };
+      const own = lab.macOf(pod);
+      return Object.entries(frames).flatMap(([name, [payload, to = gateway]]) => {
+        send(pod, to, own, payload);
+        const counts = lab.run("nft reset counters table netdev node") + lab.run("nft reset counters table inet node");
+        return /packets [1-9]/.test(counts) ? name : [];
+      });
+    };
+
+    void test("can send the node only its own ARP and DHCP before it has an endpoint, also while the agent is down", async () => {
+      // IP packets are counted after policy. Other frames meet no filter after the bridge.
+      lab.nft(`
+        table netdev node {
+          counter other {}
+          chain in { type filter hook ingress device cni0 priority 0; meta length > 500 ether type != ip counter name other drop; }
+        }
+        table inet node {
+          counter ipv4 {}
+          chain in { type filter hook input priority 200; meta length > 500 counter name ipv4; }
+        }`);
+      assert.deepEqual(deliveredToNode("unknown", 5), ["its own ARP", "a DHCP request"]);
+      await dataplane.stop();
+      lab.attach("bridge", "late", 6);
+      const [toNode, toVictim] = [deliveredToNode("late", 6), delivered("late", attacks(6))];
+      dataplane = await startCniDataplane(...pods);
+      assert.deepEqual(toNode, ["its own ARP", "a DHCP request"]);
+      assert.deepEqual(toVictim, []);
+    });
+
+    void test("does not affect tagged frames on an uplink of its bridge or on another bridge", async () => {
+      for (const command of [
+        "link add docker0 up type bridge",
+        ...["container", "machine"].map((name) => `netns add ${name}`),
+        "link add veth1234567 master docker0 up type veth peer name eth0 netns container",
+        "link add uplink master cni0 up type veth peer name eth0 netns machine",
+        // A port that is not a veth marks the bridge as shared with other machines.
+        "link add vxlan9 master cni0 type vxlan id 9 dstport 4790",
+        ...["container", "machine"].map((name) => `-n ${name} link set eth0 up`),
+      ])
+        lab.run(`ip ${command}`);
+      lab.nft(
+        "add chain netdev node docker { type filter hook ingress device docker0 priority 0; meta length > 500 counter name other drop; }",
+      );
+      for (const name of ["container", "machine"])
+        await waitFor(`a tagged frame from the ${name} arrives`, () => {
+          send(name, BROADCAST, lab.macOf(name), `81000005${udp4("172.17.0.2", "172.17.0.1")}`);
+          return /packets [1-9]/.test(lab.run("nft reset counters table netdev node"));
+        });
+      for (const name of ["uplink", "vxlan9"]) lab.run(`ip link del ${name}`);
+    });
+
     void test("cannot move a neighbor's MAC address to its own port", () => {
       const mac = lab.macOf("friend");
       for (const pod of ["attacker", "unknown"])
@@ -143,9 +208,11 @@ kernelTests(import.meta.filename, () => {
       lab.run("nft --check -f -", lab.run("nft list table bridge calico-bridge"));
     });
 
-    void test("leaves no bridge table behind when the last endpoint is removed", async () => {
+    void test("stays closed when the last endpoint is removed, and leaves no table once the bridge is gone", async () => {
       await dataplane.send(...["friend", "attacker", "victim"].map(workloadRemove));
-      assert.doesNotMatch(lab.run("nft list tables"), /bridge/);
+      assert.deepEqual(delivered("attacker", { tagged: [`81000000${udp4("10.65.0.3", "10.65.0.4")}`] }), []);
+      lab.run("ip link del cni0");
+      await waitFor("the table is removed", () => !lab.run("nft list tables").includes("bridge"));
     });
   });
 });

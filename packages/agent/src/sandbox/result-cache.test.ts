@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { Link, Route } from "@bulrush/netlink";
+import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
+import { type LiveResult, ResultCache } from "./result-cache.ts";
+
+const BOOT_SECONDS = 1_000_000;
+const MAC = "0a:58:0a:f4:00:05";
+const POD_SIDE = { name: "eth0", mac: MAC, sandbox: "/var/run/netns/cni-1" };
+/** A result of the `bridge` plugin, in the form of https://www.cni.dev/docs/spec/#add-success. */
+const BRIDGED = {
+  cniVersion: "0.4.0",
+  interfaces: [{ name: "cni0", mac: "0a:58:0a:f4:00:01" }, { name: "veth1", mac: "0a:00:00:00:00:01" }, POD_SIDE],
+  ips: [
+    { version: "4", interface: 2, address: "10.244.0.5/24", gateway: "10.244.0.1" },
+    { version: "6", interface: 2, address: "fd00:244:0:0::5/64" },
+  ],
+};
+const WEB = {
+  namespace: "shop",
+  name: "web",
+  uid: "u1",
+  veth: "veth1",
+  mac: MAC,
+  addresses: ["10.244.0.5", "fd00:244::5"],
+};
+
+function cacheFile(result: object, fields: object = {}, name = "web", uid = "u1"): string {
+  const args = { IgnoreUnknown: "1", K8S_POD_NAMESPACE: "shop", K8S_POD_NAME: name, K8S_POD_UID: uid };
+  return JSON.stringify({ kind: "cniCacheV1", ifName: "eth0", cniArgs: Object.entries(args), result, ...fields });
+}
+
+const link = (index: number, name: string, fields: Partial<Link>): Link => ({
+  index,
+  name,
+  up: true,
+  running: true,
+  flags: 0,
+  mtu: 1500,
+  ...fields,
+});
+const LINKS = [
+  link(2, "eth0", {}),
+  link(3, "cni0", { kind: "bridge" }),
+  link(4, "veth1", { kind: "veth", parentNamespaceId: 1, master: 3 }),
+  link(5, "veth2", { kind: "veth", parentNamespaceId: 2 }),
+];
+const ROUTES: Route[] = [{ destination: "10.244.0.5/32", device: 5 }];
+
+/** Starts a cache on a new directory. Files get modification times in the order in which they are listed. */
+function start(context: TestContext, files: Readonly<Record<string, string>>, prepare = (_directory: string) => {}) {
+  const directory = join(tempDirectory(), "results");
+  mkdirSync(directory);
+  for (const [i, [name, text]] of Object.entries(files).entries()) {
+    writeFileSync(join(directory, name), text);
+    utimesSync(join(directory, name), 0, BOOT_SECONDS + 1 + i);
+  }
+  prepare(directory);
+  const clock = new ManualClock();
+  let results: readonly LiveResult[] = [];
+  const cache = new ResultCache({
+    directory,
+    clock,
+    logger: recordingLogger(),
+    bootTimeMs: () => BOOT_SECONDS * 1000,
+    kernel: () => ({ links: () => LINKS, routes: () => ROUTES }),
+    onResults: (live) => (results = live),
+  });
+  cache.start();
+  context.after(() => cache.stop());
+  const pods = () =>
+    results.map(({ addresses, mac, name, namespace, uid, veth }) => ({ namespace, name, uid, veth, mac, addresses }));
+  return { clock, directory, pods };
+}
+
+test("identifies a bridged pod's UID, veth, MAC address and addresses", (context) => {
+  assert.deepEqual(start(context, { a: cacheFile(BRIDGED) }).pods(), [WEB]);
+});
+
+test("finds the veth by route if the plugin names no interface", (context) => {
+  const { pods } = start(context, { a: cacheFile({ ips: [{ address: "10.244.0.5/32" }] }) });
+  assert.deepEqual(pods(), [{ ...WEB, veth: "veth2", mac: "", addresses: ["10.244.0.5"] }]);
+});
+
+const withHostSide = (...names: string[]): object => ({
+  interfaces: [POD_SIDE, ...names.map((name) => ({ name }))],
+  ips: [{ interface: 0, address: "10.244.0.5/24" }],
+});
+
+for (const [title, text] of Object.entries({
+  "an empty file": "",
+  "a truncated file": cacheFile(BRIDGED).slice(0, -20),
+  "a file of null bytes": "\0".repeat(100),
+  "another JSON value": "[]",
+  "an unknown kind": cacheFile(BRIDGED, { kind: "cniCacheV2" }),
+  "a secondary interface": cacheFile(BRIDGED, { ifName: "net1" }),
+  "a container that is not a pod": cacheFile(BRIDGED, { cniArgs: null }),
+  "a name that is not a pod's": cacheFile(BRIDGED, {}, "a/b"),
+  "the loopback result": cacheFile({
+    interfaces: [{ ...POD_SIDE, name: "lo" }],
+    ips: [{ interface: 0, address: "127.0.0.1/8" }],
+  }),
+  "a malformed address": cacheFile({ ...BRIDGED, ips: [{ address: "10.244.0.5/24" }, { address: "x" }] }),
+  "a deleted veth whose address is routed to a new one": cacheFile(withHostSide("veth9")),
+  "a bridged pod without a MAC address": cacheFile({
+    interfaces: [{ name: "veth1" }],
+    ips: [{ address: "10.244.0.5/24" }],
+  }),
+}))
+  test(`identifies nothing from ${title}`, (context) => {
+    assert.deepEqual(start(context, { a: text }).pods(), []);
+  });
+
+test("ignores a file from before the boot, a directory and a FIFO", (context) => {
+  const { pods } = start(context, { a: cacheFile(BRIDGED) }, (directory) => {
+    utimesSync(join(directory, "a"), 0, BOOT_SECONDS - 1);
+    mkdirSync(join(directory, "b"));
+    execFileSync("mkfifo", [join(directory, "c")]);
+  });
+  assert.deepEqual(pods(), []);
+});
+
+test("prefers the newer of two files that claim one veth, address or pod", (context) => {
+  const other = { interfaces: [{ name: "veth2" }], ips: [{ address: "10.244.0.6/32" }] };
+  for (const older of [
+    cacheFile({ ...BRIDGED, ips: other.ips }, {}, "old", "u0"),
+    cacheFile(withHostSide("veth2"), {}, "old", "u0"),
+    cacheFile(other),
+  ])
+    assert.deepEqual(start(context, { z: older, a: cacheFile(BRIDGED) }).pods(), [WEB]);
+});
+
+test("follows a file that is completed and then removed, without polling", async (context) => {
+  const { clock, directory, pods } = start(context, { a: "" });
+  const reaches = (expected: readonly object[]) =>
+    waitFor("the change is seen", async () => {
+      await clock.advance(0);
+      assert.deepEqual(pods(), expected);
+    });
+  writeFileSync(join(directory, "a"), cacheFile(BRIDGED));
+  await reaches([WEB]);
+  rmSync(join(directory, "a"));
+  await reaches([]);
+});
+
+test("finds a directory that the runtime creates later", async (context) => {
+  const { clock, directory, pods } = start(context, {}, (path) => rmSync(path, { recursive: true }));
+  mkdirSync(directory);
+  writeFileSync(join(directory, "a"), cacheFile(BRIDGED));
+  await clock.advance(1000);
+  assert.deepEqual(pods(), [WEB]);
+});

@@ -1,0 +1,191 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, describe, test } from "node:test";
+import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
+import { HOLD_QUEUE } from "../features/pod-discovery/hold-table.ts";
+import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
+import { assertPaths, cniPod, startCniDataplane } from "./cni-suite.ts";
+import type { KernelDataplane } from "./kernel-dataplane.ts";
+import type { DatagramSocket } from "./kernel-lab.ts";
+
+const OUTSIDE = "192.168.7.2";
+/** A pod of another node, and a Service that leads to it. The external host plays both the node and the pod. */
+const REMOTE_POD = "10.66.0.2";
+const SERVICE = "10.96.0.2";
+const OTHER_NODE: ToDataplane = {
+  msg: "HostMetadataUpdate",
+  hostname: "other",
+  ipv4_addr: "192.168.7.9/24",
+  ipv6_addr: "",
+  asnumber: "",
+  labels: new Map(),
+  pod_cidrs: ["10.66.0.0/24"],
+};
+
+/** Returns the number of packets that wait in the kernel for the dataplane's verdict. */
+function heldPackets(): number {
+  const rows = readFileSync("/proc/self/net/netfilter/nfnetlink_queue", "utf8").split("\n");
+  const row = rows.map((line) => line.trim().split(/\s+/)).find(([queue]) => queue === String(HOLD_QUEUE));
+  return Number(row?.[2] ?? 0);
+}
+
+/** Registers the behavior of pods that send as soon as they are attached. The tests share one node and run in order. */
+export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
+  void describe(`a starting pod of the ${plugin} plugin`, { skip: SKIP_WITHOUT_CNI }, () => {
+    let lab: CniLab;
+    let dataplane: KernelDataplane;
+    let server: DatagramSocket;
+    const sandboxes = new Map<string, MatchedSandbox>();
+    const endpoints = [cniPod("neighbor", 2, "open")];
+    const sandboxUpdate = (): ToDataplane => ({ msg: "SandboxesUpdate", sandboxes: [...sandboxes.values()] });
+
+    /** Attaches a pod. Returns its socket, and a function that tells the dataplane who the pod is. */
+    async function startPod(name: string, host: number) {
+      const veth = lab.attach(plugin, name, host);
+      const sandbox = {
+        workload: `default/${name}`,
+        uid: name,
+        interface: veth,
+        mac: lab.macOf(name),
+        addresses: podAddresses(host),
+      };
+      const identify = (profile: "open" | "isolated", isPublished: boolean): Promise<void> => {
+        sandboxes.set(name, { ...sandbox, isMirrorPodDue: false, endpoint: "datastore", isPublished });
+        endpoints.push(cniPod(name, host, profile));
+        return dataplane.send(cniPod(name, host, profile), sandboxUpdate());
+      };
+      return { identify, socket: await lab.openUdpSocket(name, "0.0.0.0", 5000) };
+    }
+    const untilHeld = (count: number) => waitFor(`${count} packets are held`, () => heldPackets() === count);
+    /** Asserts that the server has received nothing, by sending it a datagram that must arrive first. */
+    async function assertNothingArrived(): Promise<void> {
+      (await lab.openUdpSocket("neighbor", "0.0.0.0", 0)).send(OUTSIDE, 53, "control");
+      assert.equal(await server.receive(), "control");
+    }
+
+    before(async () => {
+      lab = new CniLab();
+      lab.attach(plugin, "neighbor", 2);
+      lab.run(`ip -n ext addr add ${REMOTE_POD}/32 dev lo`);
+      lab.nft(
+        `table ip proxy { chain pre { type nat hook prerouting priority dstnat; ip daddr ${SERVICE} dnat to ${REMOTE_POD}; }; }`,
+      );
+      await Promise.all([lab.serve("ext", 80), lab.serve("neighbor", 80)]);
+      server = await lab.openUdpSocket("ext", "0.0.0.0", 53);
+      dataplane = await startCniDataplane(OTHER_NODE, ...endpoints);
+    });
+    after(async () => {
+      lab.close();
+      await dataplane.stop();
+    });
+
+    void test("has its first datagram delivered once its rules are in", async () => {
+      const { identify, socket } = await startPod("allowed", 3);
+      socket.send(SERVICE, 53, "first");
+      await untilHeld(1);
+      const received = server.receive();
+      await identify("open", true);
+      assert.equal(await received, "first");
+    });
+
+    void test("has its first datagram dropped if its policy denies it", async () => {
+      const { identify, socket } = await startPod("denied", 4);
+      socket.send(OUTSIDE, 53, "denied");
+      await untilHeld(1);
+      await identify("isolated", true);
+      await untilHeld(0);
+      await assertNothingArrived();
+    });
+
+    void test("has its datagram dropped if the pod stays unknown, and is reported as blocked", async () => {
+      const { socket } = await startPod("unknown", 5);
+      socket.send(OUTSIDE, 53, "unknown");
+      await untilHeld(1);
+      await untilHeld(0);
+      await assertNothingArrived();
+      await waitFor("the notice", () => dataplane.status()?.notices?.some(({ kind }) => kind === "BlockedPod"));
+    });
+
+    void test("cannot have a datagram released as that of the pod that starts next", async () => {
+      lab.run("ip -n unknown addr add 10.65.0.6/32 dev lo");
+      lab.run("ip netns exec unknown sysctl -qw net.ipv4.conf.all.arp_ignore=8 net.ipv4.conf.all.arp_announce=2");
+      const [victim, forger] = await Promise.all([
+        startPod("victim", 6),
+        lab.openUdpSocket("unknown", "10.65.0.6", 5001),
+      ]);
+      forger.send(OUTSIDE, 53, "forged");
+      await untilHeld(1);
+      await victim.identify("open", true);
+      await untilHeld(0);
+      await assertNothingArrived();
+    });
+
+    void test("reaches other nodes only once they can know its address, and everything else at once", async () => {
+      const { identify, socket } = await startPod("early", 7);
+      await identify("open", false);
+      await assertPaths(lab, {
+        open: [
+          ["early", 2],
+          ["early", [OUTSIDE]],
+        ],
+        closed: [["early", [REMOTE_POD, SERVICE]]],
+      });
+      await untilHeld(0);
+      socket.send(SERVICE, 53, "early");
+      await untilHeld(1);
+      const received = server.receive();
+      await identify("open", true);
+      assert.equal(await received, "early");
+    });
+
+    void test("is identified although its interface has no address, as under gVisor", async () => {
+      const { identify } = await startPod("sandboxed", 8);
+      lab.run("ip -n sandboxed -4 addr flush dev eth0");
+      lab.run("ip -n sandboxed route add local 10.65.0.8 dev lo");
+      lab.run("ip -n sandboxed link set lo up");
+      lab.run("ip -n sandboxed route replace default via 10.65.0.1 dev eth0 onlink src 10.65.0.8");
+      await identify("open", true);
+      await assertPaths(lab, { open: [["sandboxed", [OUTSIDE]]] });
+      assert.deepEqual(dataplane.status()?.protection.problems, []);
+    });
+
+    void test("cannot keep the queue from other pods with a flood", async () => {
+      lab.flood("unknown", OUTSIDE, 9);
+      const set = plugin === "ptp" ? "inet calico-hold open-interfaces" : "bridge calico-bridge cali-flooding-ports";
+      const [{ link_index: index }] = JSON.parse(lab.run("ip -j -n unknown link show eth0")) as [
+        { link_index: number },
+      ];
+      const veth = dataplane.kernel.routes.links().find((link) => link.index === index)?.name ?? assert.fail("no veth");
+      await waitFor("the kernel drops the flood", () => lab.run(`nft list set ${set}`).includes(veth));
+      await untilHeld(0);
+      const { identify, socket } = await startPod("patient", 9);
+      socket.send(OUTSIDE, 53, "patient");
+      await untilHeld(1);
+      const received = server.receive();
+      await identify("open", true);
+      assert.equal(await received, "patient");
+      lab.killProcesses("unknown");
+    });
+
+    void test("passes nothing unjudged while the agent is down, and keeps its state across a restart", async () => {
+      await (await startPod("unpublished", 10)).identify("open", false);
+      await dataplane.stop();
+      lab.attach(plugin, "late", 11);
+      await assertPaths(lab, {
+        open: [
+          ["allowed", [REMOTE_POD]],
+          ["unpublished", [OUTSIDE]],
+        ],
+        closed: [
+          ["unpublished", [REMOTE_POD]],
+          ["late", [OUTSIDE]],
+          ["late", 2],
+        ],
+      });
+      const echo = await lab.openConnection("sandboxed", OUTSIDE, 80);
+      dataplane = await startCniDataplane(OTHER_NODE, ...endpoints, sandboxUpdate());
+      assert.equal(await echo("alive"), "alive");
+    });
+  });
+}
