@@ -11,6 +11,7 @@ export { PROTECTION_PROBLEM_KINDS, type Protection, type ProtectionProblem } fro
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
 export { findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
+export { enforcementRecord } from "./features/flow-recheck/first-install.ts";
 export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";
 export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";

@@ -5,6 +5,7 @@ import {
   type CleanupReporter,
   cleanKernel,
   dataplaneConfig,
+  enforcementRecord,
   findHandOverTables,
   statusDirectory,
   takeoverRecord,
@@ -164,7 +165,12 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
 /** Lists the agent's existing files in its state directory. */
 async function savedFiles(directory: string): Promise<string[]> {
   if (!existsSync(directory)) return [];
-  const paths = [...(await listStateFiles(directory)), ...lastGoodPaths(directory), takeoverRecord(directory)];
+  const paths = [
+    ...(await listStateFiles(directory)),
+    ...lastGoodPaths(directory),
+    takeoverRecord(directory),
+    enforcementRecord(directory),
+  ];
   return paths.filter((path) => existsSync(path));
 }
 

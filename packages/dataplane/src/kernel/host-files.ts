@@ -1,4 +1,15 @@
-import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, join } from "node:path";
 
 /**
@@ -9,8 +20,11 @@ export interface HostFiles {
   read(path: string): string | undefined;
   /** Returns the names in a directory, or an empty list if the directory does not exist. */
   list(directory: string): string[];
-  /** Replaces a file atomically, with mode 0644. Creates missing directories with mode 0755. */
-  write(path: string, text: string): void;
+  /**
+   * Replaces a file atomically, with mode 0644. Creates missing directories with mode 0755. With `isDurable`, waits
+   * until the file is on disk.
+   */
+  write(path: string, text: string, options?: { readonly isDurable?: boolean }): void;
   /** Removes a file if it exists. */
   remove(path: string): void;
 }
@@ -34,17 +48,27 @@ export function hostFiles(): HostFiles {
         return fallbackIfMissing(error, []);
       }
     },
-    write(path, text) {
+    write(path, text, { isDurable = false } = {}) {
       const directory = dirname(path);
       mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
       const tempPath = join(directory, `.${basename(path)}.new`.slice(0, 255));
-      writeFileSync(tempPath, text);
+      writeFileSync(tempPath, text, { flush: isDurable });
       // Set the mode explicitly, so that the umask does not affect it.
       chmodSync(tempPath, FILE_MODE);
       renameSync(tempPath, path);
+      if (isDurable) syncDirectory(directory);
     },
     remove: (path) => rmSync(path, { force: true }),
   };
+}
+
+function syncDirectory(directory: string): void {
+  const descriptor = openSync(directory, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function fallbackIfMissing<T>(error: unknown, fallback: T): T {

@@ -4,6 +4,7 @@ import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
+import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
@@ -62,6 +63,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const policy: PolicyReconciler = new PolicyReconciler(host, {
     onGap: () => recheck.noteEnforcementGap(),
     hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
+    recordFirstInstall: () => recordFirstInstall(host),
   });
   const domainNames = new DomainNames(host, policy);
   const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, set) =>

@@ -6,11 +6,11 @@ import { CniLab, POD_CIDRS, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts"
 import { type KernelDataplane, startKernelDataplane } from "./kernel-dataplane.ts";
 import { IN_SYNC, profile, rule, workload, workloadRemove } from "./messages.ts";
 
-const SETTINGS = { FelixHostname: "node", DefaultEndpointToHostAction: "ACCEPT" };
+export const SETTINGS = { FelixHostname: "node", DefaultEndpointToHostAction: "ACCEPT" };
 const ALLOW = [rule("allow")];
 
 /** The Node and the profiles that {@link cniPod} refers to. */
-const BASE: readonly ToDataplane[] = [
+export const BASE: readonly ToDataplane[] = [
   {
     msg: "HostMetadataUpdate",
     hostname: "node",

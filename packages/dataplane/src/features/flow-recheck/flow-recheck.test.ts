@@ -15,6 +15,7 @@ import {
   workload,
   workloadRemove,
 } from "../../testing/messages.ts";
+import { enforcementRecord } from "./first-install.ts";
 
 const CALICO = { family: "ip", name: "calico" } as const;
 const A = "10.65.0.2";
@@ -291,6 +292,22 @@ describe("flow recheck after an enforcement gap", () => {
     await host.advance(200);
     assert.deepEqual(seen, ["ip calico-blocklist, ip calico false", "ip calico-blocklist true"]);
     assert.equal(host.nft.readTable("ip", "calico-blocklist"), undefined);
+  });
+
+  it("records a first install before its first rules, so that a crash cannot hide a later gap", async () => {
+    const settings = { StateDir: "/state" };
+    await dataplane.stop();
+    host.nft.edit((transaction) => transaction.deleteTable(CALICO));
+    const isRecorded: boolean[] = [];
+    const run = host.nft.run.bind(host.nft);
+    host.nft.run = (transaction) => {
+      isRecorded.push(host.files.read(enforcementRecord(settings.StateDir)) !== undefined);
+      run(transaction);
+    };
+    host.flows.tracked = [flow(REMOTE, A, 81)];
+    await host.send(host.start(settings), ...INITIAL_MESSAGES);
+    await host.advance(1000);
+    assert.deepEqual([isRecorded[0], remainingPorts()], [true, [81]]);
   });
 
   it("runs at startup if the table is missing, but not if it is intact", async () => {

@@ -15,7 +15,10 @@ export class PolicyReconciler implements Reconciler {
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
 
-  constructor(host: Host, gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer">>) {
+  constructor(
+    host: Host,
+    gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer" | "recordFirstInstall">>,
+  ) {
     this.#host = host;
     this.managers = new RulesetManagers(host);
     const tables = this.managers.allTables;

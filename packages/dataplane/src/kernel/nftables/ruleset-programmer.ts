@@ -71,6 +71,11 @@ export interface ProgrammerOptions {
   readonly enforcesPolicy?: (table: DesiredTable) => boolean;
   /** Returns true if another program's rules enforce the same policy. Then a table missing at startup is not a gap. */
   readonly hasOtherEnforcer?: () => boolean;
+  /**
+   * Called once, before the first write. Returns true if this host has never enforced policy. Then a table that does
+   * not exist at startup is not a gap.
+   */
+  readonly recordFirstInstall?: () => boolean;
   readonly log: Log;
 }
 
@@ -99,6 +104,8 @@ export class RulesetProgrammer {
   #tables: readonly DesiredTable[];
   #inSync = false;
   #hasApplied = false;
+  /** Undefined until the first `apply()`. */
+  #isFirstInstall: boolean | undefined;
   #refreshDue = false;
   /** True if packets may be bypassing policy and the write that restores the rules has not succeeded yet. */
   #hasGap = false;
@@ -135,6 +142,7 @@ export class RulesetProgrammer {
    * @throws DataplaneError DATAPLANE_PROGRAM if every attempt fails.
    */
   async apply(): Promise<void> {
+    this.#isFirstInstall ??= this.#options.recordFirstInstall?.() === true;
     if (this.#inSync) {
       await this.#program();
       if (this.#refreshDue) await this.#refresh();
@@ -304,7 +312,7 @@ export class RulesetProgrammer {
       this.#options.counters.nftReads++;
       const desired = table.state();
       if (!this.#hasApplied && this.#options.enforcesPolicy?.(table) === true && isUnfiltered(desired, actual))
-        this.#detectStartupGap(table);
+        this.#detectStartupGap(table, actual);
       planTable(desired, actual, transaction);
     }
     this.#planStandbyCleanup(transaction);
@@ -358,7 +366,9 @@ export class RulesetProgrammer {
     if (!transaction.isEmpty) this.#runOne(transaction);
   }
 
-  #detectStartupGap(table: DesiredTable): void {
+  #detectStartupGap(table: DesiredTable, actual: TableReadback | undefined): void {
+    // `inspect()` can run before the first `apply()`, which reads the tables again.
+    if (this.#isFirstInstall === undefined || (this.#isFirstInstall && actual === undefined)) return;
     const standby = this.#options.nft.readTable(table.family, standbyName(table.name));
     const isEnforced = (standby !== undefined && isLive(standby)) || this.#options.hasOtherEnforcer?.() === true;
     if (!isEnforced) this.#hasGap = true;

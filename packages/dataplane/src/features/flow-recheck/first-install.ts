@@ -1,0 +1,29 @@
+import { join } from "node:path";
+import { messageOf } from "@bulrush/base";
+import type { Host } from "../../core/reconciler.ts";
+
+/** Returns the path of the file that records, across reboots, that an agent has enforced policy on this host. */
+export function enforcementRecord(stateDirectory: string): string {
+  return join(stateDirectory, "enforced");
+}
+
+/**
+ * Records that this host enforces policy, and returns true if it had no such record. Call it before the first ruleset
+ * is written, so that no crash leaves rules without the record. Returns false if no record can be kept, because a later
+ * loss of the rules would look like another first install.
+ */
+export function recordFirstInstall({ config, kernel, log }: Host): boolean {
+  if (config.StateDir === "") return false;
+  const path = enforcementRecord(config.StateDir);
+  try {
+    if (kernel.files.read(path) !== undefined) return false;
+    kernel.files.write(path, "", { isDurable: true });
+    return true;
+  } catch (error) {
+    log("warn", "Failed to record that this host enforces policy; missing rules count as an enforcement gap", {
+      path,
+      error: messageOf(error),
+    });
+    return false;
+  }
+}
