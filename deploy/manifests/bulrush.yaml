@@ -557,6 +557,8 @@ spec:
               value: /host/proc/sys
             - name: FELIX_CNICONFDIR
               value: /host/etc/cni/net.d
+            - name: FELIX_CNIRESULTDIR
+              value: /host/var/lib/cni/results
             - name: FELIX_TYPHAK8SNAMESPACE
               value: kube-system
             - name: FELIX_TYPHAK8SSERVICENAME
@@ -604,6 +606,7 @@ spec:
             - {name: var-lib-calico, mountPath: /var/lib/calico}
             - {name: proc-sys-net, mountPath: /host/proc/sys/net}
             - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+            - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tls
@@ -634,5 +637,7 @@ spec:
           hostPath: {path: /proc/sys/net, type: Directory}
         - name: cni-conf
           hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
+        - name: cni-results
+          hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
         - name: tmp
           emptyDir: {}

@@ -132,12 +132,15 @@ data:
                   value: /host/proc/sys
                 - name: FELIX_CNICONFDIR
                   value: /host/etc/cni/net.d
+                - name: FELIX_CNIRESULTDIR
+                  value: /host/var/lib/cni/results
               volumeMounts:
                 - {name: state, mountPath: /var/lib/bulrush}
                 - {name: var-run-calico, mountPath: /var/run/calico}
                 - {name: var-lib-calico, mountPath: /var/lib/calico}
                 - {name: proc-sys-net, mountPath: /host/proc/sys/net}
                 - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+                - {name: cni-results, mountPath: /host/var/lib/cni/results, readOnly: true}
                 - {name: tmp, mountPath: /tmp}
           # The pod becomes ready once the node is clean.
           containers:
@@ -174,6 +177,8 @@ data:
               hostPath: {path: /proc/sys/net, type: Directory}
             - name: cni-conf
               hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
+            - name: cni-results
+              hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
             - name: tmp
               emptyDir: {}
 ---
@@ -240,10 +245,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
-  # Helm does not delete the pods and Jobs that other hooks leave behind.
-  - apiGroups: ["", batch]
-    resources: [pods, jobs]
-    resourceNames: [bulrush-test, bulrush-initialize]
+  # Helm does not delete the objects that other hooks leave behind.
+  - apiGroups: ["", apps, batch, networking.k8s.io, rbac.authorization.k8s.io]
+    resources: [pods, serviceaccounts, replicasets, jobs, networkpolicies, roles, rolebindings]
+    resourceNames: [bulrush-test, bulrush-probe, bulrush-probe-control, bulrush-initialize]
     verbs: [delete]
 ---
 # Source: bulrush/templates/hooks/cleanup.yaml

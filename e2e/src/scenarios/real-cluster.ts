@@ -8,6 +8,7 @@ import {
   expectQuietLogs,
   startPrometheus,
 } from "../harness/real-cluster/health.ts";
+import { expectHelmTestToObserve } from "../harness/real-cluster/helm-test.ts";
 import {
   addNodes,
   install,
@@ -73,6 +74,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   await expectQuietLogs(cluster);
   // Typha logs a warning for the client that this check gets rejected, so it must follow the check of the logs.
   await expectAuthentication(cluster);
+  await expectHelmTestToObserve(cluster);
 
   await drainTyphaNode(cluster);
   const rebootConnections = await rebootUnderTraffic(cluster, 3);

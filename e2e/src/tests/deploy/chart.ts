@@ -41,7 +41,9 @@ export async function template(args: readonly string[], helm: () => Promise<stri
 
 /** Returns the chart's rendered objects, including hooks and the DaemonSet that the cleanup hook creates. */
 export async function render(args: readonly string[] = [], helm?: () => Promise<string>): Promise<KubeObject[]> {
-  const objects = parseObjects(await template(args, helm));
+  const objects = parseObjects(await template(args, helm)).flatMap((object) =>
+    object.kind === "List" ? (object["items"] as KubeObject[]) : object,
+  );
   return [...objects, ...objects.flatMap((object) => parseObjects(dataOf(object)["daemonset.yaml"] ?? ""))];
 }
 
@@ -67,7 +69,9 @@ export function dataOf(object: KubeObject): Readonly<Record<string, string>> {
 
 /** Returns the pod spec of every workload and Pod, by object name. */
 export function podsOf(objects: readonly KubeObject[]): ReadonlyMap<string, V1PodSpec> {
-  const workloads = objects.filter(({ kind }) => ["Deployment", "DaemonSet", "Job", "Pod"].includes(kind));
+  const workloads = objects.filter(({ kind }) =>
+    ["Deployment", "DaemonSet", "ReplicaSet", "Job", "Pod"].includes(kind),
+  );
   return new Map(
     workloads.map((object) => {
       const spec = object["spec"] as V1PodSpec & { template?: { spec: V1PodSpec } };

@@ -67,6 +67,12 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     await kube.admin.patch(pod, { status }, "status");
   }
 
+  /** Lists the objects of `helm test`, except its pods. */
+  async function testObjects(): Promise<string[]> {
+    const names = await kubectl("get", "replicasets,networkpolicies,serviceaccounts,roles,rolebindings", "-o=name");
+    return names.match(/.*bulrush-(test|probe).*/g) ?? [];
+  }
+
   async function cleanUpNodes(...args: string[]): ReturnType<typeof runHook> {
     const objects = await render();
     const file = join(kube.directory, "daemonset.yaml");
@@ -155,7 +161,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(await kube.admin.list("policy/v1", "PodDisruptionBudget"), []);
   });
 
-  test("the test hook reports a node whose agent is not ready, and passes once it is", async () => {
+  test("the test hook reports a node whose agent is not ready, and does not pass on pod status alone", async () => {
     for (const node of ["a", "b"]) await addNode(node);
     await deploy();
     const objects = await render();
@@ -164,7 +170,43 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     const { code, output } = await runHook(kube, objects, "bulrush-test", ["--timeout=0"]);
     assert.deepEqual([code, output.match(/node \w+:/g)], [1, ["node b:"]], output);
     await markReady(agents.get("b"));
-    assert.equal((await runHook(kube, objects, "bulrush-test")).code, 0);
+    await kubectl("rollout", "status", "deployment/calico-typha", "--timeout=120s");
+    const unconfirmed = await runHook(kube, objects, "bulrush-test", ["--timeout=0"]);
+    assert.equal(unconfirmed.code, 1);
+    assert.match(unconfirmed.output, /2 of 2 agents. Typha does not respond/);
+    await kubectl("delete", "serviceaccount,role,rolebinding", "bulrush-test");
+  });
+
+  test("the probe pods meet the restricted Pod Security level and run on different tainted nodes", async () => {
+    await kubectl("create", "namespace", "restricted");
+    await kubectl("label", "namespace", "restricted", "pod-security.kubernetes.io/enforce=restricted");
+    await kube.admin.apply({
+      apiVersion: "v1",
+      kind: "ServiceAccount",
+      metadata: { name: "default", namespace: "restricted" },
+    });
+    for (const node of ["a", "b"]) await addNode(node, { taints: [{ key: "gpu", effect: "NoSchedule" }] });
+    await kube.admin.create(find(await render(["--namespace=restricted"]), "ReplicaSet", "bulrush-probe"));
+    assert.equal((await scheduled("bulrush-probe", 2)).size, 2);
+    await kubectl("delete", "replicasets,pods", "--all", "--force", "--namespace=restricted");
+  });
+
+  for (const [version, binary] of HELM_VERSIONS)
+    test(`${version} deletes the test's RBAC, policies and probes after a failed test`, async () => {
+      await run(binary, "install", "bulrush", CHART, "--no-hooks");
+      const failure = assert.rejects(run(binary, "test", "bulrush"), /bulrush-test/);
+      await waitFor("the test pod exists", async () => (await pods("bulrush-test")).length === 1);
+      assert.equal((await testObjects()).length, 6);
+      await kubectl("patch", "pod/bulrush-test", "--subresource=status", '--patch={"status":{"phase":"Failed"}}');
+      await failure;
+      assert.deepEqual(await testObjects(), []);
+    });
+
+  test("cleanup deletes what an interrupted test left behind", async () => {
+    for (const object of await render())
+      if (/^bulrush-(test|probe)/.test(object.metadata.name ?? "")) await kube.admin.apply(object);
+    await cleanUpNodes("--timeout=0");
+    assert.deepEqual([await testObjects(), await pods("bulrush-test")], [[], []]);
   });
 
   test("cleanup waits for the agent to exit, and reports an unreachable node without waiting for it", async () => {

@@ -90,7 +90,7 @@ for (const [version, helm] of HELM_VERSIONS) {
       const values = "image.repository=example.com:5000/x,imagePullSecrets[0].name=pull";
       const selectors = "typha.nodeSelector.pool=a,agent.nodeSelector.pool=a";
       const pods = podsOf(await render([`--set=${values},${selectors}`, "--set-json=image.tag=20270101"], helm));
-      assert.equal(pods.size, 6);
+      assert.equal(pods.size, 7);
       for (const [name, { imagePullSecrets, nodeSelector, containers, initContainers = [] }] of pods) {
         assert.deepEqual([imagePullSecrets, nodeSelector?.["pool"]], [[{ name: "pull" }], "a"], name);
         for (const { image = "" } of [...initContainers, ...containers])
@@ -124,15 +124,16 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       }
     });
 
-    test("runs every pod unprivileged and without a pod network or cluster DNS", () => {
+    test("runs every pod unprivileged and without cluster DNS, and only the probes on the pod network", () => {
       for (const [name, { hostNetwork, dnsPolicy }] of podsOf(objects)) {
-        assert.deepEqual([hostNetwork, dnsPolicy], [true, "Default"], name);
+        const isProbe = name === "bulrush-probe";
+        assert.deepEqual([hostNetwork === true, dnsPolicy], [!isProbe, "Default"], name);
         const container = containerOf(objects, name);
         const add = "FELIX_CNIBINDIR" in envOf(container) ? ["NET_ADMIN", "DAC_OVERRIDE"] : ["NET_ADMIN"];
         assert.deepEqual(container.securityContext, {
           allowPrivilegeEscalation: false,
           readOnlyRootFilesystem: true,
-          capabilities: { drop: ["ALL"], ...(container.image?.startsWith("bulrush-agent") && { add }) },
+          capabilities: { drop: ["ALL"], ...(container.image?.startsWith("bulrush-agent") && !isProbe && { add }) },
         });
       }
     });
@@ -223,7 +224,7 @@ test("a migration uses none of Calico's host ports, and gives each node either t
     for (const [key, port] of ports) assert.ok(!["5473", "9091", "9093", "9098", "9099"].includes(port), key);
     assert.notEqual(env["FELIX_PROMETHEUSMETRICSENABLED"], "true");
   }
-  for (const name of ["bulrush-agent", "bulrush-node-cleanup"])
+  for (const name of ["bulrush-agent", "bulrush-node-cleanup", "bulrush-probe"])
     assert.equal(pods.get(name)?.nodeSelector?.["bulrush.io/agent"], "enabled", name);
   assert.deepEqual(pods.get("bulrush-shadow")?.affinity, {
     nodeAffinity: required(pool, { key: "bulrush.io/agent", operator: "NotIn", values: ["enabled"] }),

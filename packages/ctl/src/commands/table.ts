@@ -137,8 +137,13 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
     },
     {
       name: "check-install",
-      summary: "Check that Typha and the agent on every node are ready",
+      summary: "Check that Typha and the agent on every node are ready and connected",
       load: async () => (await import("../install/check-install.ts")).checkInstall,
+    },
+    {
+      name: "serve-probe",
+      summary: "Run a probe pod for check-install",
+      load: async () => (await import("../install/serve-probe.ts")).serveProbe,
     },
     {
       name: "initialize",

@@ -19,6 +19,12 @@ import { ForwardingAgent } from "./forwarding-agent.ts";
 
 export type { AdminClient };
 
+export const TOKEN_FILE_OPTION: OptionSpec = {
+  name: "token-file",
+  value: "FILE",
+  doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
+};
+
 /** Command-line options for connecting to Typha's admin API. */
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   {
@@ -26,11 +32,7 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
     value: "URL",
     doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: the Typha pods in your kubeconfig's cluster, or else http://localhost:9097.",
   },
-  {
-    name: "token-file",
-    value: "FILE",
-    doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
-  },
+  TOKEN_FILE_OPTION,
   ...TLS_OPTIONS,
   INSTALLATION_OPTION,
 ];
@@ -162,7 +164,11 @@ function localTypha(url: string, tokenFile: string | undefined): Typhas {
 }
 
 async function typhasInCluster(args: Arguments, io: CommandIo): Promise<Typhas> {
-  const installation = await findInstallation(args, io);
+  return typhasOf(await findInstallation(args, io), args, io);
+}
+
+/** Finds the Typha pods of an installation without contacting them. @throws CtlError CTL_INPUT. */
+export async function typhasOf(installation: Installation, args: Arguments, io: CommandIo): Promise<Typhas> {
   const rank = (pod: V1Pod): number =>
     !isRunning(pod) ? 3 : !isReady(pod) ? 2 : pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
   const pods = (await listPods(installation, TYPHA_PODS)).toSorted((a, b) => rank(a) - rank(b));

@@ -6,6 +6,8 @@ import {
   BatchV1Api,
   CoreV1Api,
   loadYaml,
+  NetworkingV1Api,
+  RbacAuthorizationV1Api,
   type V1DaemonSet,
   type V1OwnerReference,
 } from "@kubernetes/client-node";
@@ -15,6 +17,7 @@ import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { connect, type Progress, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
+import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
 
@@ -50,6 +53,8 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
 
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
+  // This comes first, because the runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
+  await deleteOtherHooks(kube, namespace).catch((error: unknown) => io.err.write(`warning: ${messageOf(error)}\n`));
   // Delete any cleanup DaemonSet left by an interrupted run, because its ready pods do not prove that the nodes are
   // still clean.
   await deleteDaemonSet();
@@ -64,7 +69,6 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
     return 1;
   } finally {
     await deleteDaemonSet();
-    await deleteOtherHooks(kube, namespace);
   }
 }
 
@@ -102,10 +106,23 @@ async function isReachable(kube: KubeClient, name: string): Promise<boolean> {
   return node.status?.conditions?.find(({ type }) => type === "Ready")?.status !== "Unknown";
 }
 
-/** Deletes the `helm test` pod and the Job of a failed install, which Helm leaves behind. */
+/** Deletes what Helm leaves behind: the test pod, the objects of an interrupted test, and the Job of a failed install. */
 async function deleteOtherHooks(kube: KubeClient, namespace: string): Promise<void> {
-  const pod = { namespace, name: "bulrush-test" };
-  await requestIfFound(`delete Pod ${pod.name}`, kube.makeApiClient(CoreV1Api).deleteNamespacedPod(pod));
-  const job = { namespace, name: "bulrush-initialize", propagationPolicy: "Background" };
-  await requestIfFound(`delete Job ${job.name}`, kube.makeApiClient(BatchV1Api).deleteNamespacedJob(job));
+  const [core, rbac] = [kube.makeApiClient(CoreV1Api), kube.makeApiClient(RbacAuthorizationV1Api)];
+  const networking = kube.makeApiClient(NetworkingV1Api);
+  const named = (name: string) => ({ namespace, name, propagationPolicy: "Background" });
+  const test = named("bulrush-test");
+  const deletions = {
+    "Pod bulrush-test": core.deleteNamespacedPod(test),
+    "ServiceAccount bulrush-test": core.deleteNamespacedServiceAccount(test),
+    "Role bulrush-test": rbac.deleteNamespacedRole(test),
+    "RoleBinding bulrush-test": rbac.deleteNamespacedRoleBinding(test),
+    [`ReplicaSet ${PROBE}`]: kube.makeApiClient(AppsV1Api).deleteNamespacedReplicaSet(named(PROBE)),
+    [`NetworkPolicy ${PROBE}`]: networking.deleteNamespacedNetworkPolicy(named(PROBE)),
+    [`NetworkPolicy ${CONTROL_POLICY}`]: networking.deleteNamespacedNetworkPolicy(named(CONTROL_POLICY)),
+    "Job bulrush-initialize": kube.makeApiClient(BatchV1Api).deleteNamespacedJob(named("bulrush-initialize")),
+  };
+  await Promise.all(
+    Object.entries(deletions).map(([object, deletion]) => requestIfFound<unknown>(`delete ${object}`, deletion)),
+  );
 }

@@ -18,10 +18,10 @@ DaemonSet hooks and would leave one behind if interrupted.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list]
-# Helm does not delete the pods and Jobs that other hooks leave behind.
-- apiGroups: ["", batch]
-  resources: [pods, jobs]
-  resourceNames: [bulrush-test, bulrush-initialize]
+# Helm does not delete the objects that other hooks leave behind.
+- apiGroups: ["", apps, batch, networking.k8s.io, rbac.authorization.k8s.io]
+  resources: [pods, serviceaccounts, replicasets, jobs, networkpolicies, roles, rolebindings]
+  resourceNames: [bulrush-test, bulrush-probe, bulrush-probe-control, bulrush-initialize]
   verbs: [delete]
 {{- end }}
 {{- define "bulrush.cleanup.clusterRules" -}}
