@@ -11,7 +11,9 @@ import { helm3Binary, helmBinary } from "./tools.ts";
 
 const BROKEN_CNI = { cniVersion: "0.4.0", name: "broken", plugins: [{ type: "no-such-plugin" }] };
 const BROKEN_CNI_FILE = "/etc/cni/net.d/00-broken.conflist";
-const REJECT_TYPHA = "OUTPUT -p tcp --dport 5473 -j REJECT --reject-with tcp-reset";
+/** Affects only the agents, which run as root. Typha still reaches its own sync port to assess the fleet. */
+const REJECT_AGENTS =
+  "table inet cut { chain c { type filter hook output priority -1; meta skuid 0 tcp dport 5473 reject with tcp reset; }; }";
 
 /** Breaks enforcement, the connection to Typha and the CNI configuration in turn. Logs warnings, and repairs all. */
 export async function expectHelmTestToObserve(cluster: Cluster): Promise<void> {
@@ -43,13 +45,13 @@ export async function expectHelmTestToObserve(cluster: Cluster): Promise<void> {
   await cluster.kubectl("delete", "--namespace=kube-system", "networkpolicy/allow-all");
 
   progress("Checking helm test: the agents cannot reach Typha");
-  await onNodes(`iptables -I ${REJECT_TYPHA}`);
+  await onNodes(`nft ${quote(REJECT_AGENTS)}`);
   // Typha may still list the connections, in which case the probe must fail.
   await expectResult(helm4, 1, /A connection that NetworkPolicy allows failed|Agent(Lagging|Missing)/);
   await cluster.kubectl("delete", "pods", "--namespace=kube-system", "--selector=k8s-app=calico-typha", "--now");
   await waitForRollout(cluster);
   await expectResult(helm3, 1, /No agent is connected from node node-1/);
-  await onNodes(`iptables -D ${REJECT_TYPHA}`);
+  await onNodes("nft delete table inet cut");
 
   progress("Checking helm test: pods cannot start");
   await onNodes(`echo ${quote(JSON.stringify(BROKEN_CNI))} >${BROKEN_CNI_FILE}`);
