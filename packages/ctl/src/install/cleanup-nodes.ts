@@ -16,10 +16,12 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
+import { podName } from "../cluster/pods.ts";
 import { connect, type Progress, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
+const MAX_PROBE_EXIT_MS = 20_000;
 
 export const cleanupNodes: Command = {
   usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout SECS]"],
@@ -53,8 +55,13 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
 
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
-  // This comes first, because the runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
   await deleteOtherHooks(kube, namespace).catch((error: unknown) => io.err.write(`warning: ${messageOf(error)}\n`));
+  // The runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
+  await waitFor(io, Math.min(timeoutMs, MAX_PROBE_EXIT_MS), async () => {
+    const listing = kube.makeApiClient(CoreV1Api).listNamespacedPod({ namespace, labelSelector: `k8s-app=${PROBE}` });
+    const pending = (await request("list the probe pods", listing)).items.map(podName);
+    return { summary: `${pending.length} probe pods of helm test remain`, pending };
+  });
   // Delete any cleanup DaemonSet left by an interrupted run, because its ready pods do not prove that the nodes are
   // still clean.
   await deleteDaemonSet();
