@@ -17,6 +17,7 @@ export {
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
 export { findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
+export { enforcementRecord } from "./features/flow-recheck/first-install.ts";
 export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";
 export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";

@@ -178,7 +178,7 @@ export class DesiredTable {
   /** Replaces the elements of a set that has a single key field, creating the set if necessary. */
   replaceSet(name: string, key: KeyField, interval: boolean, elements: Iterable<string>): void {
     this.set(name, [key], interval).replace(elements);
-    this.markSetDirty(name);
+    if (this.#isLive(setKey(name))) this.markSetDirty(name);
   }
 
   /** Returns true if the last successful write left the named set in the kernel. */
