@@ -112,8 +112,8 @@ export class PodNetworkManager implements Manager {
     for (const chain of chains) {
       removed.delete(chain.name);
       const pod = owners.get(chain);
-      if (pod !== undefined) table.registerChain(chain.name, () => chain, dropOnFailure(describeWorkload(pod)));
-      else table.registerBaseChain(chain);
+      if (chain.base !== undefined) table.registerBaseChain(chain);
+      else table.registerChain(chain.name, () => chain, pod && dropOnFailure(describeWorkload(pod)));
     }
     for (const { base, name } of removed.values())
       if (base === undefined) table.unregisterChain(name);

@@ -93,7 +93,7 @@ const ROUTER_MESSAGE = commented("Router message from a pod", IPV6, ...icmpv6Typ
 export interface BridgeRuleset {
   /** The bridge table's base chains and the chains of each pod's bridge port. */
   readonly chains: readonly ChainState[];
-  /** Maps each bridge port's chains to the pod on that port. Base chains have no entry. */
+  /** Maps each bridge port's chains to the pod on that port. Other chains have no entry. */
   readonly owners: ReadonlyMap<ChainState, BridgedWorkload>;
   readonly maps: readonly VerdictMapState[];
 }
