@@ -111,6 +111,10 @@ envFrom:
 - name: USE_POD_CIDR
   value: "true"
 {{- end }}
+{{- if not (include "bulrush.admission.enabled" .) }}
+- name: BULRUSH_IGNORE_EARLY_ADDRESSES
+  value: "true"
+{{- end }}
 {{- if ne .Values.agent.interfacePrefix "cali" }}
 - name: FELIX_INTERFACEPREFIX
   value: {{ .Values.agent.interfacePrefix | quote }}

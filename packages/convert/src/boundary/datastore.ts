@@ -27,16 +27,14 @@ import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
-import { convertPod, isVisiblePod, podEndpointName } from "../kubernetes/pod.ts";
+import { convertPod, isVisiblePod, type PodConversionOptions, podEndpointName } from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
 import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
 import { isUnscoped } from "../v1/config.ts";
 
-export interface ConversionOptions {
+export interface ConversionOptions extends PodConversionOptions {
   /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
   readonly usePodCIDR?: boolean;
-  /** The workload interface name prefix (FELIX_INTERFACEPREFIX). Defaults to "cali". */
-  readonly interfacePrefix?: string;
   /** Limits on the cost of namespaced objects. Defaults to {@link DEFAULT_BUDGETS}. */
   readonly budgets?: Budgets | undefined;
 }

@@ -86,9 +86,25 @@ const ADDRESSES: readonly (readonly [what: string, parts: PodParts, want: readon
 for (const [description, parts, want] of ADDRESSES) {
   test(`convertPod() ${description}`, () => {
     assert.deepEqual(specOf(parts).ipNetworks, want);
-    assert.equal(v1Of(parts) === undefined, want.length === 0);
+    assert.equal(v1Of(parts) === undefined, isFinishedPod(pod(parts)));
   });
 }
+
+test("convertPod() uses an early address only until the status has one, and only if it is trusted", () => {
+  const annotations = { "bulrush.io/pod-ips": "10.0.0.5,fd00::5" };
+  const outcome = (parts: Parameters<typeof pod>[0], ignoreEarlyAddresses = false) => {
+    const { metadata, spec } = convertPod(pod(parts), { ignoreEarlyAddresses }).resource ?? assert.fail("no endpoint");
+    return [spec?.ipNetworks, metadata.annotations?.["bulrush.io/unconfirmed-addresses"]];
+  };
+  assert.deepEqual(outcome({ annotations }), [["10.0.0.5/32", "fd00::5/128"], "early"]);
+  assert.deepEqual(outcome({ annotations, status: { podIP: "10.0.0.2" } }), [["10.0.0.2/32"], undefined]);
+  assert.deepEqual(outcome({ annotations }, true), [[], "true"]);
+});
+
+test("convertPod() gives a mirror pod the UID under which the kubelet runs it", () => {
+  const annotations = { "kubernetes.io/config.mirror": "static" };
+  assert.equal(convertPod(pod({ annotations, metadata: { uid: "mirror" } })).resource?.metadata.uid, "static");
+});
 
 test("isVisiblePod() accepts scheduled pods without hostNetwork, in any phase", () => {
   assert.ok(isVisiblePod(pod({ status: { phase: "Failed" } })));

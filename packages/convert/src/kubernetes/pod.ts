@@ -47,6 +47,8 @@ const MAX_SERVICE_ACCOUNT_LABEL = 62;
 export interface PodConversionOptions {
   /** Comma-separated interface prefixes (FELIX_INTERFACEPREFIX), of which the first is used. Defaults to "cali". */
   readonly interfacePrefix?: string;
+  /** Ignores {@link EARLY_ADDRESSES_ANNOTATION}, for a cluster in which no admission policy protects it. */
+  readonly ignoreEarlyAddresses?: boolean;
 }
 
 /** The result of converting a pod. If conversion fails, `resource` is undefined and `issues` contains the error. */
@@ -113,7 +115,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   const namespace = metadata.namespace ?? "";
   const annotations = metadata.annotations ?? {};
   const account = spec.serviceAccountName ?? "";
-  const { networks, unconfirmed } = isFinishedPod(pod) ? FINISHED : addressesOf(pod);
+  const { networks, unconfirmed } = isFinishedPod(pod) ? FINISHED : addressesOf(pod, options);
   const nats = natsOf(annotations[ANNOTATIONS.floatingIPs], networks);
   const prefixes = prefixesOf(annotations[ANNOTATIONS.allowedSourcePrefixes]);
   const ports = portsOf(pod);
@@ -204,10 +206,14 @@ const PENDING = { networks: [], unconfirmed: "true" } as const;
  * Returns the pod's IP addresses. Falls back to annotations, which the CNI plugin or the agent sets before the kubelet
  * updates the status.
  */
-function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; readonly unconfirmed: Unconfirmed } {
+function addressesOf(
+  pod: PodResource,
+  { ignoreEarlyAddresses }: PodConversionOptions,
+): { readonly networks: readonly Cidr[]; readonly unconfirmed: Unconfirmed } {
   for (const [field, read] of ADDRESS_SOURCES) {
     const addresses = read(pod);
-    if (addresses.length === 0) continue;
+    const isEarly = field[2] === EARLY_ADDRESSES_ANNOTATION;
+    if (addresses.length === 0 || (isEarly && ignoreEarlyAddresses)) continue;
     const networks = addresses.map((text) => {
       const cidr = parseCidr(text);
       // Accepting a subnet would let the pod claim the addresses of other pods.
@@ -216,7 +222,7 @@ function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; re
       return cidr;
     });
     if (field[0] === "status") return { networks, unconfirmed: undefined };
-    return { networks, unconfirmed: field[2] === EARLY_ADDRESSES_ANNOTATION ? "early" : "true" };
+    return { networks, unconfirmed: isEarly ? "early" : "true" };
   }
   return PENDING;
 }

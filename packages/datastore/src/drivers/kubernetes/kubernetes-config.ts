@@ -15,6 +15,8 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
+  /** Whether to ignore the addresses that agents publish in a pod annotation. Defaults to false. */
+  readonly ignoreEarlyAddresses?: boolean;
   /** Overrides the default limits on the estimated processing cost of resources. */
   readonly budgets?: Budgets;
   /** Idle time after which a watch is restarted. Defaults to 90,000 ms, because bookmarks arrive every minute. */
@@ -53,6 +55,7 @@ export function kubernetesConfigFromEnvironment(env: Env): KubernetesDatastoreCo
       qps: parseNumber("K8S_CLIENT_QPS", read("K8S_CLIENT_QPS")) || undefined,
       burst: parseNumber("K8S_CLIENT_BURST", read("K8S_CLIENT_BURST")) || undefined,
       apiGroup: parseApiGroup(env["CALICO_API_GROUP"]),
+      ignoreEarlyAddresses: isTrue(env["BULRUSH_IGNORE_EARLY_ADDRESSES"]) || undefined,
       interfacePrefix: env["FELIX_INTERFACEPREFIX"] || undefined,
     }),
   };

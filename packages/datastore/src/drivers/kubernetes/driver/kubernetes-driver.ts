@@ -68,7 +68,7 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #skipped: SkippedObjects;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
-    const { interfacePrefix, budgets } = config;
+    const { budgets, ignoreEarlyAddresses = false, interfacePrefix } = config;
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
@@ -76,6 +76,7 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#random = context.random ?? Math.random;
     this.#conversion = {
       budgets,
+      ignoreEarlyAddresses,
       usePodCIDR: this.usePodCIDR,
       ...(interfacePrefix !== undefined && { interfacePrefix }),
     };
