@@ -60,8 +60,7 @@ export const conformance: Scenario = {
       progress(`Network: ${network}`);
       await withCluster(async (cluster) => {
         await addNodes(cluster, network, 2);
-        for (const node of cluster.nodes)
-          await node.sandbox.run(["ctr", "--namespace=k8s.io", "images", "import", agnhost]);
+        await cluster.importImage(agnhost);
         await installUpstreamCrd(cluster);
         await install(cluster, network);
         if (tools !== undefined) {

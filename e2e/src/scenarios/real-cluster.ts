@@ -8,14 +8,7 @@ import {
   expectQuietLogs,
   startPrometheus,
 } from "../harness/real-cluster/health.ts";
-import {
-  addNodes,
-  install,
-  NETWORKS,
-  type Network,
-  skipWithoutRoot,
-  waitForRollout,
-} from "../harness/real-cluster/install.ts";
+import { addNodes, install, type Network, skipWithoutRoot, waitForRollout } from "../harness/real-cluster/install.ts";
 import {
   drainTyphaNode,
   enforce,
@@ -88,7 +81,8 @@ export const realCluster: Scenario = {
   skip: skipWithoutRoot,
   async run({ quick, network: selected = quick ? "bulrush" : undefined }) {
     const figures: Record<string, number> = {};
-    for (const network of selected === undefined ? NETWORKS : [selected]) {
+    const networks: Network[] = selected === undefined ? ["ptp", "bridge", "bulrush"] : [selected];
+    for (const network of networks) {
       progress(`Network: ${network}`);
       const counts = await withCluster((cluster) => (quick ? shortInstall : fullLifecycle)(cluster, network));
       for (const [name, count] of Object.entries(counts)) figures[`${network}.${name}`] = count;

@@ -3,6 +3,8 @@ export type DualStack = readonly [string, string];
 
 export const POD_CIDRS: DualStack = ["10.244.0.0/16", "fd00:244::/56"];
 export const SERVICE_CIDRS: DualStack = ["10.96.0.0/16", "fd00:96::/112"];
+/** The ClusterIP of the Service `kube-system/kube-dns`. */
+export const CLUSTER_DNS = "10.96.0.10";
 
 /** Returns the addresses of the host with this number on the network that connects the nodes. */
 export function hostAddresses(host: number): DualStack {

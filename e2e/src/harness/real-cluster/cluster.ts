@@ -6,14 +6,13 @@ import { basename, delimiter, join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { CACHE, progress } from "./cache.ts";
 import { Cgroup } from "./cgroups.ts";
+import { type CniNetwork, type Member, POD_NETWORKS, type PodNetwork } from "./cni.ts";
 import { startControlPlane } from "./control-plane.ts";
+import { DNS_OBJECTS, DNS_REPLICAS } from "./coredns.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { ClusterNode } from "./node.ts";
 import { quote, Sandbox } from "./sandbox.ts";
 import { runtimePackages } from "./tools.ts";
-
-/** A standard CNI plugin that the harness can configure as the cluster's existing network. */
-export type CniPlugin = "ptp" | "bridge";
 
 /**
  * Removes the state directory ($0) and the cgroups ($@) once standard input closes. It is a separate process so that it
@@ -30,8 +29,8 @@ const JANITOR = `
   rm -rf --one-file-system "$0"`;
 
 /**
- * A dual-stack Kubernetes cluster that runs in Linux namespaces on the local machine. It starts with no nodes, no CNI
- * and no DNS.
+ * A dual-stack Kubernetes cluster that runs in Linux namespaces on the local machine. It starts with no nodes and no
+ * CNI. CoreDNS starts as soon as a node has a pod network.
  */
 export class Cluster {
   readonly directory: string = mkdtempSync(join(CACHE, "cluster-"));
@@ -44,8 +43,8 @@ export class Cluster {
   });
   readonly #environment: Record<string, string>;
   readonly #imageStore: string;
-  /** For each node, the shell commands that add routes to its pod CIDRs. Empty until `installCni()` has run. */
-  readonly #routes = new Map<ClusterNode, string>();
+  /** Each node's third-party pod network. Empty until `installCni()` has run. */
+  readonly #cni = new Map<ClusterNode, { readonly network: PodNetwork; readonly member: Member }>();
 
   constructor(toolDirectories: readonly string[], imageStore: string) {
     this.#imageStore = imageStore;
@@ -64,6 +63,7 @@ export class Cluster {
     this.#cgroup.setCpuWeight(10);
     await this.controlPlane.start(this.#cgroup.child("control-plane"));
     await startControlPlane(this.controlPlane);
+    await this.apply(...DNS_OBJECTS);
   }
 
   /** Ends all processes and removes all cgroups and files. */
@@ -95,44 +95,46 @@ export class Cluster {
     return this.nodes.find((node) => node.name === name) ?? assert.fail(`The cluster has no node ${name}`);
   }
 
+  /** Loads an image archive on every node. */
+  async importImage(archive: string): Promise<void> {
+    for (const { sandbox } of this.nodes) await sandbox.run(["ctr", "--namespace=k8s.io", "images", "import", archive]);
+  }
+
   /** Cuts a node's power and boots it again. Does not wait for its pods. */
   async reboot(node: ClusterNode): Promise<void> {
     await node.powerOff();
-    await node.boot(this.#cgroup, this.#routesFrom(node));
+    const cni = this.#cni.get(node);
+    await node.boot(this.#cgroup, `${cni?.network.setUp(cni.member) ?? ""}\n${this.#routesFrom(node)}`);
   }
 
-  /**
-   * Configures Debian's build of `plugin` on the nodes that lack it, with static routes between nodes, as kind does.
-   */
-  async installCni(plugin: CniPlugin): Promise<void> {
+  /** Sets up a third-party pod network on the nodes that lack one. */
+  async installCni(name: CniNetwork): Promise<void> {
+    const network = POD_NETWORKS[name];
     const binaries = quote(join(await runtimePackages(), "usr/lib/cni"));
-    for (const node of this.nodes.filter((candidate) => !this.#routes.has(candidate))) {
-      const cidrs = await this.#podCidrs(node);
-      this.#routes.set(
-        node,
-        cidrs.map((cidr, family) => `ip route replace ${cidr} via ${node.addresses[family]}`).join("\n"),
-      );
-      const ipam = {
-        type: "host-local",
-        ranges: cidrs.map((subnet) => [{ subnet }]),
-        routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
-      };
-      const plugins = [
-        { type: plugin, ipam, ...(plugin === "bridge" && { isGateway: true, hairpinMode: true }) },
-        { type: "portmap", capabilities: { portMappings: true } },
-      ];
-      node.sandbox.write("10-lab.conflist", { cniVersion: "0.4.0", name: "lab", plugins });
+    for (const node of this.nodes.filter((candidate) => !this.#cni.has(candidate))) {
+      const member = { addresses: node.addresses, podCidrs: await this.#podCidrs(node) };
+      this.#cni.set(node, { network, member });
+      node.sandbox.write("10-lab.conflist", network.configuration(member));
       await node.sandbox.shell(`
-        install -D -t /opt/cni/bin ${binaries}/{${plugin},host-local,portmap,loopback}
+        ${network.setUp(member)}
+        install -D -t /opt/cni/bin ${binaries}/{ptp,bridge,host-local,portmap,loopback}
         install -D -m644 -t /etc/cni/net.d 10-lab.conflist`);
     }
     for (const node of this.nodes) await node.sandbox.shell(this.#routesFrom(node));
-    await this.controlPlane.shell(this.#routesFrom(undefined));
+    if (network.routable) await this.controlPlane.shell(this.#routesFrom(undefined));
     await this.wait("condition=Ready", "nodes", "--all");
   }
 
   #routesFrom(source: ClusterNode | undefined): string {
-    return [...this.#routes].flatMap(([node, routes]) => (node === source ? [] : [routes])).join("\n");
+    return [...this.#cni]
+      .flatMap(([node, { network, member }]) => (node === source ? [] : [network.routesTo(member)]))
+      .join("\n");
+  }
+
+  /** Waits until every CoreDNS replica that has a node to run on is ready. Needs a pod network. */
+  async waitForDns(): Promise<void> {
+    const replicas = Math.min(DNS_REPLICAS, this.nodes.length);
+    await this.wait(`jsonpath={.status.readyReplicas}=${replicas}`, "--namespace=kube-system", "deployment/coredns");
   }
 
   #podCidrs({ name }: ClusterNode): Promise<string[]> {

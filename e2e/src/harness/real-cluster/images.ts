@@ -18,7 +18,7 @@ import { dirname, join, matchesGlob } from "node:path";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { CACHE, cached, progress, withLock } from "./cache.ts";
-import { runtimePackages } from "./tools.ts";
+import { corednsBinary, runtimePackages } from "./tools.ts";
 import { REPOSITORY } from "../paths.ts";
 
 /** Value for the Helm chart's `image.repository`. The images are preloaded on the nodes and never pulled. */
@@ -27,6 +27,7 @@ export const REGISTRY = "registry.example.com/bulrush";
 export const UPGRADE_TAG = "upgraded";
 /** An image of Debian's static BusyBox, named as in the user guide. Also serves as the pause image. */
 export const BUSYBOX_IMAGE = "docker.io/library/busybox:1.37";
+export const COREDNS_IMAGE = "registry.example.com/coredns:1";
 /** The image name that the Kubernetes NetworkPolicy suite uses. */
 export const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
@@ -173,21 +174,25 @@ async function pruneCaches(builder: string): Promise<void> {
 }
 
 /**
- * Returns a containerd data directory with BusyBox and both Bulrush images, cached by the hash of the build context.
+ * Returns a containerd data directory with BusyBox, CoreDNS and both Bulrush images, cached by the hash of the build
+ * context.
  */
 export async function buildImageStore(): Promise<string> {
   const builder = await builderDirectory();
   const chart = readFileSync(join(REPOSITORY, "deploy/helm/bulrush/Chart.yaml"), "utf8");
   const tags = [(parse(chart) as { appVersion: string }).appVersion, UPGRADE_TAG];
   const files = readBuildContext();
-  const store = await cached("images", [builder, REGISTRY, BUSYBOX_IMAGE, ...tags, ...[...files].flat()], (directory) =>
+  const coredns = await corednsBinary();
+  const inputs = [builder, coredns, REGISTRY, BUSYBOX_IMAGE, COREDNS_IMAGE, ...tags, ...[...files].flat()];
+  const store = await cached("images", inputs, (directory) =>
     withLock("buildah", async () => {
       const context = join(directory, "context");
       for (const [path, contents] of files) {
         mkdirSync(dirname(join(context, path)), { recursive: true });
         writeFileSync(join(context, path), contents);
       }
-      const images: Record<string, string[]> = { busybox: [BUSYBOX_IMAGE] };
+      await assemble(builder, "coredns", "scratch", { "/coredns": coredns }, ['--entrypoint=["/coredns"]']);
+      const images: Record<string, string[]> = { busybox: [BUSYBOX_IMAGE], coredns: [COREDNS_IMAGE] };
       for (const target of ["typha", "agent"]) {
         await buildTarget(builder, context, target);
         images[target] = tags.map((tag) => `${REGISTRY}/bulrush-${target}:${tag}`);
@@ -206,17 +211,27 @@ export async function cloneImageStore(store: string, destination: string): Promi
   await run({ cwd: store })`cp --remove-destination --parents ${globSync("*/*.db", { cwd: store })} ${destination}`;
 }
 
-/** Packages a static `agnhost` binary as an image, and returns the path of an archive for `ctr images import`. */
-export async function buildAgnhostArchive(binary: string): Promise<string> {
+/**
+ * Builds the image `image` from BusyBox and static programs, and returns the path of an archive for
+ * `Cluster.importImage()`. `files` maps destination paths to source paths, which must change with their contents.
+ */
+export async function buildArchive(
+  name: string,
+  image: string,
+  files: Record<string, string>,
+  config: string[],
+): Promise<string> {
   const builder = await builderDirectory();
-  const directory = await cached("agnhost", [binary, AGNHOST_IMAGE], (target) =>
+  const directory = await cached(name, [image, ...Object.entries(files).flat(), ...config], (target) =>
     withLock("buildah", async () => {
-      await assemble(builder, "agnhost", "localhost/busybox", { "/agnhost": binary }, [
-        '--entrypoint=["/agnhost"]',
-        "--cmd=pause",
-      ]);
-      await buildah(builder, "push", "localhost/agnhost", `docker-archive:${target}/image.tar:${AGNHOST_IMAGE}`);
+      await assemble(builder, name, "localhost/busybox", files, config);
+      await buildah(builder, "push", `localhost/${name}`, `docker-archive:${target}/image.tar:${image}`);
     }),
   );
   return join(directory, "image.tar");
+}
+
+/** Packages a static `agnhost` binary as an image, and returns the path of its archive. */
+export function buildAgnhostArchive(binary: string): Promise<string> {
+  return buildArchive("agnhost", AGNHOST_IMAGE, { "/agnhost": binary }, ['--entrypoint=["/agnhost"]', "--cmd=pause"]);
 }

@@ -1,11 +1,12 @@
-import type { Cluster, CniPlugin } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
+import { CNI_NETWORKS, type CniNetwork } from "./cni.ts";
 import { DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
 
 /** The pod network provider: an existing CNI plugin, or Bulrush with `networking.enabled`. */
-export type Network = CniPlugin | "bulrush";
+export type Network = CniNetwork | "bulrush";
 
-export const NETWORKS: readonly Network[] = ["ptp", "bridge", "bulrush"];
+export const NETWORKS: readonly Network[] = [...CNI_NETWORKS, "bulrush"];
 
 /** kubectl arguments that select Typha's and the agents' pods. */
 export const BULRUSH_PODS: readonly string[] = [
@@ -24,11 +25,12 @@ export async function addNodes(cluster: Cluster, network: Network, count: number
   if (network !== "bulrush") await cluster.installCni(network);
 }
 
-/** Installs Bulrush and runs `helm test`, as the install guide describes. */
+/** Installs Bulrush and runs `helm test`, as the install guide describes. Then waits for the cluster's DNS. */
 export async function install(cluster: Cluster, network: Network): Promise<void> {
   await followGuide(cluster, network === "bulrush" ? "install-networking" : "install");
   await followGuide(cluster, "verify");
   await cluster.wait("condition=Ready", "nodes", "--all");
+  await cluster.waitForDns();
 }
 
 /** Waits until every Typha and agent pod is up to date and available. */

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
+import { DNS_PODS } from "./coredns.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
 import { UPGRADE_TAG } from "./images.ts";
@@ -160,6 +161,13 @@ export async function uninstall(cluster: Cluster, network: Network): Promise<voi
   if (network === "bulrush") await cluster.installCni("ptp");
   else await expectTraffic(cluster, "none");
   await cluster.kubectl("delete", "pods", "--all");
+  // After a change of network, the old CoreDNS pods have addresses that the new network considers free.
+  await cluster.kubectl("delete", "pods", ...DNS_PODS);
   await createPods(cluster);
   await expectTraffic(cluster, "none");
+  await waitFor(
+    "a new pod to resolve a Service",
+    () => cluster.kubectl("exec", "friend-1", "--", "nslookup", "server.default.svc.cluster.local"),
+    CLUSTER_WAIT,
+  );
 }

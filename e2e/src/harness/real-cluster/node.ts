@@ -2,7 +2,14 @@ import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
-import { CONTROL_PLANE, configureDeviceScript, type DualStack, hostAddresses, POD_CIDRS } from "./addresses.ts";
+import {
+  CLUSTER_DNS,
+  CONTROL_PLANE,
+  configureDeviceScript,
+  type DualStack,
+  hostAddresses,
+  POD_CIDRS,
+} from "./addresses.ts";
 import type { Cgroup } from "./cgroups.ts";
 import { issueKubeconfig } from "./control-plane.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
@@ -48,7 +55,7 @@ const KUBELET_CONFIG = {
   nodeStatusReportFrequency: "5m",
   resolvConf: "",
   clusterDomain: "cluster.local",
-  clusterDNS: ["10.96.0.10"],
+  clusterDNS: [CLUSTER_DNS],
 };
 
 /** A Kubernetes node: containerd, kubelet and kube-proxy in a sandbox. Its `disk` directory survives reboots. */
@@ -56,6 +63,8 @@ export class ClusterNode {
   readonly name: string;
   readonly addresses: DualStack;
   readonly sandbox: Sandbox;
+  /** The kubelet runs the manifests in this directory as static pods. */
+  readonly staticPodPath: string;
   readonly #host: number;
   readonly #controlPlane: Sandbox;
   #proxyMode: ProxyMode = "iptables";
@@ -66,6 +75,7 @@ export class ClusterNode {
     this.name = basename(sandbox.directory);
     this.addresses = hostAddresses(host);
     this.sandbox = sandbox;
+    this.staticPodPath = join(sandbox.directory, "manifests");
     this.#host = host;
     this.#controlPlane = controlPlane;
   }
@@ -82,19 +92,21 @@ export class ClusterNode {
     sandbox.write("kube-proxy.conf", await issueKubeconfig(this.#controlPlane, "system:kube-proxy"));
     sandbox.write("containerd.toml", CONTAINERD_CONFIG);
     const clientCAFile = join(this.#controlPlane.directory, "pki/ca.crt");
-    sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, authentication: { x509: { clientCAFile } } });
+    const { staticPodPath } = this;
+    mkdirSync(staticPodPath);
+    sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, staticPodPath, authentication: { x509: { clientCAFile } } });
   }
 
   /**
-   * Boots the node with an empty network namespace and /run. The shell commands in `routes` run before services start.
+   * Boots the node with an empty network namespace and /run. The shell commands in `network` run before services start.
    */
-  async boot(parent: Cgroup, routes: string): Promise<void> {
+  async boot(parent: Cgroup, network: string): Promise<void> {
     // The kubelet would stall on the previous boot's cgroups, so each boot has its own.
     const cgroup = parent.child(`${this.name}-boot-${++this.#boots}`);
     await this.sandbox.start(cgroup);
     await this.#mountFileSystems(cgroup);
     await this.#connect();
-    await this.sandbox.shell(routes);
+    await this.sandbox.shell(network);
     this.sandbox.daemon("containerd", ["--config=containerd.toml"]);
     await waitFor(`containerd on ${this.name}`, () => this.sandbox.shell("ctr version"), CLUSTER_WAIT);
     this.sandbox.daemon("kubelet", [
