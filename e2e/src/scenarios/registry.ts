@@ -14,6 +14,7 @@ import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
 import { migration } from "./migration/scenario.ts";
+import { noHarm } from "./no-harm/scenario.ts";
 import { operations } from "./operations.ts";
 import { oracleKernel } from "./oracle-kernel.ts";
 import { oracleVxlan } from "./oracle-vxlan.ts";
@@ -63,6 +64,7 @@ export const SCENARIOS: readonly Scenario[] = [
   operations,
   soak,
   realCluster,
+  noHarm,
   fleet,
   conformance,
   migration,

@@ -74,8 +74,9 @@ const SYSTEM_PROGRAMS = {
   nft: "nftables",
 };
 
-async function installSystemPrograms(): Promise<void> {
-  const missing = Object.entries(SYSTEM_PROGRAMS).flatMap(([program, name]) => (isOnPath(program) ? [] : [name]));
+/** Installs the Debian packages of the programs that are not on PATH. Several packages are separated by spaces. */
+async function installSystemPrograms(programs: Readonly<Record<string, string>>): Promise<void> {
+  const missing = Object.entries(programs).flatMap(([program, names]) => (isOnPath(program) ? [] : names.split(" ")));
   if (missing.length === 0) return;
   progress(`Installing Debian packages: ${missing.join(" ")}`);
   const apt = install({ env: { DEBIAN_FRONTEND: "noninteractive" } });
@@ -120,7 +121,7 @@ export async function installClusterTools(): Promise<string[]> {
     throw new Error("Cannot set up the real cluster: it needs root on Debian or a derivative.");
   const clients = [await helmBinary(), await kubectlBinary(), (await prometheusBinaries()).prometheus];
   const kubernetes = await kubernetesDirectory();
-  await installSystemPrograms();
+  await installSystemPrograms(SYSTEM_PROGRAMS);
   const runtime = await runtimePackages();
   await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
   return [
@@ -154,4 +155,17 @@ export function conformanceTools(): Promise<string> {
 export async function agnhostBinary(): Promise<string> {
   const build = (directory: string) => [["build", "-o", `${directory}/`, "k8s.io/kubernetes/test/images/agnhost"]];
   return join(await buildConformanceTools("agnhost-binary", build), "agnhost");
+}
+
+/** Builds e2e/tools/first-packet as the static programs `glibc`, `musl` and `go`, and returns their directory. */
+export function firstPacketPrograms(): Promise<string> {
+  const cwd = join(TOOLS_DIRECTORY, "first-packet");
+  const sources = ["client.c", "main.go"].map((file) => readFileSync(join(cwd, file)));
+  return cached("first-packet-programs", sources, async (directory) => {
+    await installSystemPrograms({ gcc: "gcc libc6-dev", "musl-gcc": "musl-tools" });
+    // Since version 2.34, glibc's DNS resolver is part of the library and works in a static program.
+    await install({ cwd })`gcc -static -O -o ${directory}/glibc client.c`;
+    await install({ cwd })`musl-gcc -static -O -o ${directory}/musl client.c`;
+    await install({ cwd, env: goEnvironment() })`go build -trimpath ${"-ldflags=-s -w"} -o ${directory}/go main.go`;
+  });
 }
