@@ -108,12 +108,19 @@ export function describeClient(kind: Kind, id: number, server: readonly string[]
     packets.push(`datagram ${version} ${port} ${id}`);
     if (kind === "one-datagram") continue;
     packets.push(`syn ${version} ${port} ${id}`);
-    if (kind === "denied")
-      commands.push(
-        `glibc denied connect ${address} ${port} ${id} ${DENIED_TIMEOUT_MS}`,
-        act(`IPv${version} public port`, `glibc connect ${address} ${PUBLIC_PORT} ${id} ${TIMEOUT_MS}`),
-      );
-    else commands.push(act(`IPv${version} connect`, `glibc connect ${address} ${tail}`));
+    if (kind !== "denied") {
+      commands.push(act(`IPv${version} connect`, `glibc connect ${address} ${tail}`));
+      continue;
+    }
+    // Keep sending until the network is known to work, to catch a gap between its opening and the server's rules.
+    const repeated = `glibc repeated send ${address} ${port} ${id}-repeated 0 >/dev/null`;
+    const control = act(`IPv${version} public port`, `glibc connect ${address} ${PUBLIC_PORT} ${id} ${TIMEOUT_MS}`);
+    packets.push(`datagram ${version} ${port} ${id}-repeated`);
+    commands.push(
+      `glibc denied connect ${address} ${port} ${id} ${DENIED_TIMEOUT_MS}`,
+      `while ${repeated}; [ ! -e /tmp/${version} ]; do usleep 20000; done`,
+      `{ ${control}; touch /tmp/${version}; }`,
+    );
   }
   if (kind !== "denied" && kind !== "one-datagram") {
     required.push("Go request");

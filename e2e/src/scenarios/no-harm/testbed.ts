@@ -96,10 +96,8 @@ export class Testbed {
     const kindAt = (index: number, period: number): Kind => (index % period === period - 1 ? "denied" : "allowed");
 
     progress(`${size.singly} pods one by one`);
-    for (let index = 0; index < size.singly; index++) {
-      await start("singly", [kindAt(index, size.singly)]);
-      await released();
-    }
+    for (let index = 0; index < size.singly; index++) await start("singly", [kindAt(index, size.singly)]);
+    await released();
 
     progress(`${size.reused} pods with the same address`);
     const rewind = this.#lastReserved();
