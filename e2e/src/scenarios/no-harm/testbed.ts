@@ -87,7 +87,7 @@ export class Testbed {
   async run(mode: Mode, size: Size): Promise<Observation[]> {
     await this.#setMode(mode);
     const idle = this.#allocated();
-    const released = (): Promise<void> =>
+    const released = (): Promise<unknown> =>
       waitFor("the clients' addresses to be released", () => assert.deepEqual(this.#allocated(), idle), FILE_WAIT);
     const observations: Omit<Observation, "delivered">[] = [];
     const start = async (stage: Stage, kinds: readonly Kind[]): Promise<void> => {
