@@ -35,6 +35,8 @@ export class RulesetManagers implements Manager {
   readonly pods: PodNetworkManager;
   /** The table that queues DNS packets. The `domain-names` feature fills it while a rule needs it. */
   readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
+  /** The table that queues the packets of starting pods. Pod discovery fills it. */
+  readonly holdTable: DesiredTable = new DesiredTable("inet", "calico-hold", { onDemand: true });
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
@@ -80,9 +82,9 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** All desired nftables tables: one per IP family, and the ARP, bridge and DNS tables. */
+  /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS and hold tables. */
   get allTables(): readonly DesiredTable[] {
-    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable];
+    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable, this.holdTable];
   }
 
   onUpdate(message: ToDataplane): void {
