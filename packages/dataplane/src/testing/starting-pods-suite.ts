@@ -104,7 +104,10 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       await untilHeld(1);
       await untilHeld(0);
       await assertNothingArrived();
-      await waitFor("the notice", () => dataplane.status()?.notices?.some(({ kind }) => kind === "BlockedPod"));
+      await waitFor(
+        "the notice",
+        () => dataplane.status()?.notices?.some(({ kind }) => kind === "BlockedPod") === true,
+      );
     });
 
     void test("cannot have a datagram released as that of the pod that starts next", async () => {
