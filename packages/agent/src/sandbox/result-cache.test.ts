@@ -51,7 +51,12 @@ const LINKS = [
 const ROUTES: Route[] = [{ destination: "10.244.0.5/32", device: 5 }];
 
 /** Starts a cache on a new directory. Files get modification times in the order in which they are listed. */
-function start(context: TestContext, files: Readonly<Record<string, string>>, prepare = (_directory: string) => {}) {
+function start(
+  context: TestContext,
+  files: Readonly<Record<string, string>>,
+  prepare = (_directory: string) => {},
+  links = () => LINKS,
+) {
   const directory = join(tempDirectory(), "results");
   mkdirSync(directory);
   for (const [i, [name, text]] of Object.entries(files).entries()) {
@@ -66,7 +71,7 @@ function start(context: TestContext, files: Readonly<Record<string, string>>, pr
     clock,
     logger: recordingLogger(),
     bootTimeMs: () => BOOT_SECONDS * 1000,
-    kernel: () => ({ links: () => LINKS, routes: () => ROUTES }),
+    kernel: () => ({ links, routes: () => ROUTES }),
     onResults: (live) => (results = live),
   });
   cache.start();
@@ -151,5 +156,13 @@ test("finds a directory that the runtime creates later", async (context) => {
   mkdirSync(directory);
   writeFileSync(join(directory, "a"), cacheFile(BRIDGED));
   await clock.advance(1000);
+  assert.deepEqual(pods(), [WEB]);
+});
+
+test("reads again soon if the links cannot be listed", async (context) => {
+  let attempts = 0;
+  const links = (): Link[] => (attempts++ === 0 ? assert.fail("interrupted") : LINKS);
+  const { clock, pods } = start(context, { a: cacheFile(BRIDGED) }, undefined, links);
+  await clock.advance(100);
   assert.deepEqual(pods(), [WEB]);
 });

@@ -7,6 +7,7 @@ import { type CniResult, parseCniResult } from "./cni-result.ts";
 
 /** Interval between reads of the directory: for interfaces that vanish, and instead of inotify while that fails. */
 const INTERVAL_MS = { watched: 10_000, polled: 1000 } as const;
+const RETRY_MS = 50;
 /** A file has the CNI configuration and the pod's annotations, which Kubernetes limits to 256 KiB. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
 
@@ -75,7 +76,11 @@ export class ResultCache {
 
   #onChange(name: string | null): void {
     if (name !== null) this.#files.delete(name);
-    this.#cancelRead ??= this.#options.clock.after(0, () => {
+    this.#readAfter(0);
+  }
+
+  #readAfter(delayMs: number): void {
+    this.#cancelRead ??= this.#options.clock.after(delayMs, () => {
       this.#cancelRead = undefined;
       this.#read();
     });
@@ -93,6 +98,8 @@ export class ResultCache {
     } catch (error) {
       // Keep the previous results: a failed read is not an empty one.
       if (messageOf(error) !== this.#failure) logger.warn("Failed to read the CNI result cache", { directory, error });
+      // A burst of new pods can interrupt the listing of links, and their packets are waiting.
+      this.#readAfter(this.#failure === "" ? RETRY_MS : INTERVAL_MS.polled);
       this.#failure = messageOf(error);
       return;
     }
