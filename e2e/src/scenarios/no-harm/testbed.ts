@@ -87,8 +87,9 @@ export class Testbed {
   async run(mode: Mode, size: Size): Promise<Observation[]> {
     await this.#setMode(mode);
     const idle = this.#allocated();
-    const released = (): Promise<unknown> =>
-      waitFor("the clients' addresses to be released", () => assert.deepEqual(this.#allocated(), idle), FILE_WAIT);
+    // Other pods, such as those of `helm test`, may still be terminating.
+    const isIdle = (): boolean => this.#allocated().every((address) => idle.includes(address));
+    const released = (): Promise<unknown> => waitFor("the clients' addresses to be released", isIdle, FILE_WAIT);
     const observations: Omit<Observation, "delivered">[] = [];
     const start = async (stage: Stage, kinds: readonly Kind[]): Promise<void> => {
       observations.push(...(await this.#start(stage, kinds)));
