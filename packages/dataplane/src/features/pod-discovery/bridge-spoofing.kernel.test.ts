@@ -13,6 +13,7 @@ import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 const PADDING = "00".repeat(504);
 const UDP = `1388003502000000${PADDING}`;
 const BROADCAST = "ff:ff:ff:ff:ff:ff";
+const LLDP = "01:80:c2:00:00:0e";
 
 const hex = (ip: string): string => Buffer.from(addressBytes(must(parseAddress(ip), ip))).toString("hex");
 const u16 = (value: number): string => value.toString(16).padStart(4, "0");
@@ -107,7 +108,7 @@ kernelTests(import.meta.filename, () => {
     const deliveredToNode = (pod: string, self: number): string[] => {
       const [{ address: gateway }] = JSON.parse(lab.run("ip -j link show cni0")) as [{ address: string }];
       const frames: ReturnType<typeof attacks> = {
-        "an unclaimed source": [udp4(`10.65.0.${self}`, "10.65.0.1")],
+        "its own source": [udp4(`10.65.0.${self}`, "10.65.0.1")],
         "a foreign source": [udp4("10.66.0.9", "10.65.0.1")],
         "a tagged neighbor's source": [`81000000${udp4("10.65.0.2", "10.65.0.1")}`],
         "a neighbor's source under two tags": [`88a8000081000000${udp4("10.65.0.2", "10.65.0.1")}`],
@@ -115,6 +116,8 @@ kernelTests(import.meta.filename, () => {
         "a tagged ARP broadcast": [`81000000${arp("10.65.0.2")}`, BROADCAST],
         "an ARP claim": [arp("10.65.0.2")],
         "another protocol": [`88b5${PADDING}`],
+        "IPv4 to a reserved MAC address": [udp4("0.0.0.0", "255.255.255.255"), LLDP],
+        "IPv6 to a reserved MAC address": [ipv6("fe80::3", "ff02::1", "11", UDP), "01:80:c2:00:00:02"],
         "its own ARP": [arp(`10.65.0.${self}`)],
         "a DHCP request": [udp4("0.0.0.0", "255.255.255.255", `0044004302000000${PADDING}`), BROADCAST],
       };
@@ -146,6 +149,10 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(toVictim, []);
     });
 
+    void test("cannot send the node forged frames once it has an endpoint", () => {
+      assert.deepEqual(deliveredToNode("attacker", 3), ["its own source", "its own ARP"]);
+    });
+
     void test("does not affect tagged frames on an uplink of its bridge or on another bridge", async () => {
       for (const command of [
         "link add docker0 up type bridge",
@@ -171,7 +178,7 @@ kernelTests(import.meta.filename, () => {
     void test("cannot move a neighbor's MAC address to its own port", () => {
       const mac = lab.macOf("friend");
       for (const pod of ["attacker", "unknown"])
-        for (const to of [BROADCAST, "01:80:c2:00:00:0e"]) {
+        for (const to of [BROADCAST, LLDP]) {
           send(pod, to, mac, udp4("10.65.0.3", "10.65.0.4"));
           assert.match(lab.run(`bridge fdb get ${mac} br cni0`), new RegExp(friendPort), `${pod} to ${to}`);
         }

@@ -14,7 +14,9 @@ import {
   inNet,
   jump,
   marked,
+  match,
   meta,
+  payload,
   RETURN,
   setMark,
   unmarked,
@@ -27,6 +29,11 @@ import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workl
 
 const LAYER = "raw";
 const RPF_FAILED = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);
+/** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
+const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
+  kind: "anonymous",
+  elements: Array.from({ length: 16 }, (_, i) => `01:80:c2:00:00:0${i.toString(16)}`),
+});
 
 /**
  * Renders the raw prerouting chain, which runs before conntrack. It drops workload packets that fail the reverse path
@@ -38,7 +45,7 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     rule(clearMark(accept + pass + drop + scratch0 + scratch1)),
     ...(marksUnencryptedPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
     ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
-    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, setMark(scratch0))),
+    ...workloadMatches("in", config, topology, family).map((from) => rule(...from, setMark(scratch0))),
   ];
   // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
   // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
@@ -70,6 +77,9 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     rules.push(
       commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, RPF_FAILED, ...deny(LAYER, config)),
     );
+  // These frames skip the bridge table, and arrive here from the port instead of the bridge, so no policy would apply.
+  if (topology.podBridges)
+    rules.push(commented("Reserved MAC address", ...FROM_UNCLASSIFIED_VETH, TO_RESERVED_MAC, ...deny(LAYER, config)));
   if (topology.hostEndpoints)
     rules.push(
       rule(unmarked(scratch0), jump(layered(LAYER, CHAIN.fromHost))),
