@@ -147,6 +147,29 @@ describe("a local pod", () => {
   });
 });
 
+describe("a container that is not a pod of the datastore", () => {
+  const podman = sandbox("web", { workload: "web/web", uid: "" });
+
+  test("keeps the endpoint that is declared for its address", () => {
+    const key = {
+      type: "WorkloadEndpoint",
+      hostname: HOST,
+      orchestrator: "cni",
+      workload: "shop/web",
+      endpoint: "eth0",
+    };
+    const declared = { ...pod("web"), key } as KV;
+    assert.deepEqual(outcome([declared], [podman]), { ...WEB, sandboxes: [] });
+    assert.deepEqual(outcome([declared], [sandbox("web")]), { ...WEB, sandboxes: [] });
+    assert.deepEqual(outcome([pod("web")], [podman]), { ...WEB, sandboxes: [] });
+  });
+
+  test("does not take the endpoint of a pod with the same name", () => {
+    const namesake = sandbox("web", { uid: "", interface: "veth9", addresses: ["10.88.0.2"] });
+    assert.deepEqual(outcome([pod("web")], [namesake, sandbox("web")]), { ...WEB, sandboxes: [["datastore", true]] });
+  });
+});
+
 describe("the early address of a remote pod", () => {
   const web = pod("web", EARLY, "oak");
 

@@ -22,6 +22,7 @@ interface Endpoint {
   readonly value: WorkloadEndpoint;
   readonly nets: readonly string[];
   readonly isPending: boolean;
+  readonly isPod: boolean;
 }
 
 /** Returns whether a sandbox belongs to the pod of this endpoint, given that their names are equal. */
@@ -36,6 +37,7 @@ export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boole
  * - A pod that has a sandbox gets the sandbox's addresses, whatever its endpoint says.
  * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
  * - A static pod without a mirror pod gets a synthetic endpoint.
+ * - The sandbox of a container that is not a Kubernetes pod is ignored.
  * - Any other endpoint without addresses, local or remote, is removed.
  *
  * Invariant: `#forwarded` has the value that the next stage holds for each local workload.
@@ -62,8 +64,9 @@ export class LocalSandboxes {
     const value = update.value as WorkloadEndpoint | undefined;
     const usable = isPendingEndpoint(update) ? undefined : value;
     if (key.hostname === this.#hostname) {
+      const isPod = key.orchestrator === "k8s";
       if (value === undefined) this.#endpoints.delete(path);
-      else this.#endpoints.set(path, { value, nets: workloadNets(value), isPending: usable === undefined });
+      else this.#endpoints.set(path, { value, nets: workloadNets(value), isPending: usable === undefined, isPod });
       this.#isDirty ||= this.#sandboxes.length > 0;
       if (this.#isDirty) return;
       this.#record(path, usable);
@@ -80,8 +83,9 @@ export class LocalSandboxes {
   flush(): readonly MatchedSandbox[] | undefined {
     if (!this.#isDirty) return undefined;
     this.#isDirty = false;
-    const takenNets = new Set(this.#sandboxes.flatMap(({ addresses }) => hostNets(addresses)));
-    const takenInterfaces = new Set(this.#sandboxes.map((sandbox) => sandbox.interface));
+    const sandboxes = this.#podSandboxes();
+    const takenNets = new Set(sandboxes.flatMap(({ addresses }) => hostNets(addresses)));
+    const takenInterfaces = new Set(sandboxes.map((sandbox) => sandbox.interface));
     const desired = new Map<string, WorkloadEndpoint>();
     const holders = new Map<string, number>();
     for (const [path, { isPending, nets, value }] of this.#endpoints) {
@@ -91,7 +95,7 @@ export class LocalSandboxes {
     }
 
     const bound = new Set<string>();
-    const matched = this.#sandboxes.map((sandbox): MatchedSandbox => {
+    const matched = sandboxes.map((sandbox): MatchedSandbox => {
       const path = this.#pathOf(sandbox);
       const known = this.#endpoints.get(path);
       const own = known !== undefined && isPodOf(sandbox, known.value) ? known : undefined;
@@ -120,6 +124,20 @@ export class LocalSandboxes {
   *withDatastoreAddresses(endpoints: AddressesByPath): AddressesByPath {
     for (const entry of endpoints) if (!this.#forwarded.has(entry[0])) yield entry;
     for (const [path, { nets }] of this.#endpoints) yield [path, nets];
+  }
+
+  /**
+   * Returns the sandboxes, except those of other containers, whose endpoints the dataplane finds by address. Removing
+   * such an endpoint would leave its container without policy. Podman records a container as a pod without a UID.
+   */
+  #podSandboxes(): Sandbox[] {
+    const declaredNets = new Set(this.#endpoints.values().flatMap(({ isPod, nets }) => (isPod ? [] : nets)));
+    const withUid = new Set(this.#sandboxes.flatMap(({ uid, workload }) => (uid === "" ? [] : workload)));
+    return this.#sandboxes.filter((sandbox) => {
+      const hasEndpoint = this.#endpoints.has(this.#pathOf(sandbox));
+      if (sandbox.uid === "") return hasEndpoint && !withUid.has(sandbox.workload);
+      return hasEndpoint || !hostNets(sandbox.addresses).some((net) => declaredNets.has(net));
+    });
   }
 
   #send(desired: ReadonlyMap<string, WorkloadEndpoint>): void {
