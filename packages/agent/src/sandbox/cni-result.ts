@@ -57,7 +57,10 @@ export function parseCniResult(text: string): CniResult | undefined {
     namespace: cniArgs.K8S_POD_NAMESPACE,
     name: cniArgs.K8S_POD_NAME,
     uid: cniArgs.K8S_POD_UID,
-    hostInterfaces: result.interfaces.filter(({ sandbox }) => sandbox === "").map(({ name }) => name),
+    // A plugin may list the pod's interface without its sandbox. The host's interface of that name is an uplink.
+    hostInterfaces: result.interfaces.flatMap(({ name, sandbox }) =>
+      sandbox || name === PRIMARY_INTERFACE ? [] : name,
+    ),
     mac: /^(?:[0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(mac) ? mac : "",
     addresses,
   };

@@ -43,7 +43,8 @@ const link = (index: number, name: string, fields: Partial<Link>): Link => ({
   ...fields,
 });
 const LINKS = [
-  link(2, "eth0", {}),
+  // The uplink of a node that is a container, as in kind.
+  link(2, "eth0", { kind: "veth", parentNamespaceId: 0 }),
   link(3, "cni0", { kind: "bridge" }),
   link(4, "veth1", { kind: "veth", parentNamespaceId: 1, master: 3 }),
   link(5, "veth2", { kind: "veth", parentNamespaceId: 2 }),
@@ -88,6 +89,11 @@ test("identifies a bridged pod's UID, veth, MAC address and addresses", (context
 test("finds the veth by route if the plugin names no interface", (context) => {
   const { pods } = start(context, { a: cacheFile({ ips: [{ address: "10.244.0.5/32" }] }) });
   assert.deepEqual(pods(), [{ ...WEB, veth: "veth2", mac: "", addresses: ["10.244.0.5"] }]);
+});
+
+test("does not take the node's eth0 for the veth if the plugin omits the sandbox of the pod's eth0", (context) => {
+  const result = { interfaces: [{ name: "eth0" }], ips: [{ address: "10.244.0.5/32" }] };
+  assert.equal(start(context, { a: cacheFile(result) }).pods()[0]?.veth, "veth2");
 });
 
 const withHostSide = (...names: string[]): object => ({
