@@ -8,6 +8,7 @@ import { CniLab, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
 import { assertPaths, cniPod, startCniDataplane } from "./cni-suite.ts";
 import type { KernelDataplane } from "./kernel-dataplane.ts";
 import type { DatagramSocket } from "./kernel-lab.ts";
+import { workloadRemove } from "./messages.ts";
 
 const OUTSIDE = "192.168.7.2";
 /** A pod of another node, and a Service that leads to it. The external host plays both the node and the pod. */
@@ -151,6 +152,15 @@ export function startingPodsSuite(plugin: "ptp" | "bridge"): void {
       await identify("open", true);
       await assertPaths(lab, { open: [["sandboxed", [OUTSIDE]]] });
       assert.deepEqual(dataplane.status()?.protection.problems, []);
+    });
+
+    void test("does not become the previous owner of its address if the runtime's record disappears", async () => {
+      await (await startPod("successor", 12)).identify("isolated", true);
+      sandboxes.delete("successor");
+      await dataplane.send(workloadRemove("successor"), cniPod("predecessor", 12, "open"), sandboxUpdate());
+      await assertPaths(lab, { closed: [["successor", [OUTSIDE]]] });
+      await dataplane.send(workloadRemove("predecessor"), cniPod("successor", 12, "open"));
+      await assertPaths(lab, { open: [["successor", [OUTSIDE]]] });
     });
 
     void test("cannot keep the queue from other pods with a flood", async () => {

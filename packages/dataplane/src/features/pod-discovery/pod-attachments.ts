@@ -95,6 +95,8 @@ export class PodAttachments implements Reconciler {
   readonly #cniBridges = new Set<number>();
   /** Indexes of the interfaces that have had an endpoint. One that has lost it belongs to a pod that is terminating. */
   readonly #owned = new Set<number>();
+  /** The pod that the runtime named for each veth, by interface index. It outlasts the runtime's record. */
+  readonly #recordedPods = new Map<number, string>();
   readonly #notices = new notice.LastingNotices();
   readonly #flows = new FlowCleanup();
   /** Addresses that lost their interface or endpoint since the last apply. */
@@ -289,7 +291,10 @@ export class PodAttachments implements Reconciler {
     if (unbound.length === 0) return;
     const veths = this.#vethsByAddress(links, context);
     const requests = unbound.flatMap((pod) => {
-      const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))];
+      const { workload } = pod.workload.id;
+      const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))].filter(
+        ({ index }) => (this.#recordedPods.get(index) ?? workload) === workload,
+      );
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
@@ -308,7 +313,7 @@ export class PodAttachments implements Reconciler {
       this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
   }
 
-  #bindSandbox(pod: Pod, { interface: name, mac }: MatchedSandbox, links: HostLinks): void {
+  #bindSandbox(pod: Pod, { interface: name, mac, workload }: MatchedSandbox, links: HostLinks): void {
     const link = links.byName.get(name);
     let binding: Binding = { state: link === undefined ? "detached" : "missing" };
     const bridge = link && links.bridgeOf(link)?.name;
@@ -317,6 +322,7 @@ export class PodAttachments implements Reconciler {
       const attachment: Attachment = bridge === undefined ? { kind: "routed" } : { kind: "bridged", bridge, mac };
       binding = { state: "bound", veth: { index: link.index, name, attachment } };
       pod.seenOnVeth = true;
+      this.#recordedPods.set(link.index, workload);
     }
     if (!isDeepStrictEqual(binding, pod.binding)) this.#setBinding(pod, binding, links);
   }
@@ -425,8 +431,8 @@ export class PodAttachments implements Reconciler {
 
   /** Classifies the node's links and passes the result to the policy managers. */
   #classify(links: HostLinks, kernel: Kernel): PodNetwork {
-    for (const indexes of [this.#used, this.#cniBridges, this.#owned])
-      for (const index of indexes) if (!links.byIndex.has(index)) indexes.delete(index);
+    for (const indexes of [this.#used, this.#cniBridges, this.#owned, this.#recordedPods])
+      for (const index of indexes.keys()) if (!links.byIndex.has(index)) indexes.delete(index);
     const sandboxes = [...this.#sandboxes.values()].flatMap((sandbox) => {
       const link = links.byName.get(sandbox.interface);
       return link !== undefined && this.#isClusterPod(sandbox) ? { link, addresses: sandbox.addresses } : [];
