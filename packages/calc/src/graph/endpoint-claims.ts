@@ -58,7 +58,7 @@ interface Claimant {
  *   whether the CNI plugin uses that name.
  *
  * Invariant: `#holders` counts the entries of `#assigned` per address. Both include endpoints only once
- * `#tracksEndpoints` is set, so a cluster without such annotations does not pay for the index.
+ * `#tracksEndpoints` is set by the first such claim. A cluster without early addresses or floating IPs has no index.
  */
 export class EndpointClaims {
   readonly #options: ClaimsOptions;

@@ -459,8 +459,8 @@ export class PodAttachments implements Reconciler {
   }
 
   /**
-   * Returns whether a sandbox must be blocked if it has no endpoint. Podman records its containers as pods too, but
-   * without a UID, and a standalone agent may share its host with a kubelet.
+   * Returns whether a sandbox must be blocked if it has no endpoint. One without a UID may be a Podman container, and a
+   * standalone agent may share its host with a kubelet.
    */
   #isClusterPod({ uid }: MatchedSandbox): boolean {
     return uid !== "" && this.#host.config.kubernetesDatastore;

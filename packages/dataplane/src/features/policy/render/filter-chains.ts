@@ -68,8 +68,8 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
 }
 
 /**
- * Renders the workload-to-host chain. It allows neighbor discovery and DHCP, then applies the packet rate limit, the workload's
- * egress policy and `DefaultEndpointToHostAction`.
+ * Renders the workload-to-host chain. It allows neighbor discovery and DHCP, then applies the packet rate limit,
+ * the workload's egress policy and `DefaultEndpointToHostAction`.
  */
 export function workloadToHostChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const rules: RuleState[] = [];
