@@ -138,3 +138,11 @@ test("seldom asks again without the permission, and logs that once", async () =>
     ["info"],
   );
 });
+
+test("writes other pods while one is refused", async () => {
+  const rig = new Rig();
+  rig.failure = "DATASTORE_UNAUTHORIZED";
+  await rig.sandboxes(SANDBOX);
+  const other = { ...SANDBOX, workload: "shop/db", uid: "u2", addresses: ["10.0.0.6"] };
+  assert.deepEqual(await rig.sandboxes(SANDBOX, other), ["db u2 10.0.0.6"]);
+});

@@ -8,7 +8,7 @@ import type { Logger } from "@bulrush/service";
 import { isStaticUid } from "./cni-result.ts";
 
 const RETRY = { initialMs: 200, maxMs: 10_000 } as const;
-/** How long to stop writing after the API server has refused a write. The permission may be granted later. */
+/** How long a pod waits after the API server has refused its write. The permission may be granted later. */
 export const FORBIDDEN_RETRY_MS = 30_000;
 const MAX_CONCURRENT_WRITES = 16;
 
@@ -37,7 +37,6 @@ interface Annotation {
  */
 export class AddressPublisher {
   readonly #options: AddressPublisherOptions;
-  readonly #backoff: Backoff;
   /** The local endpoints as the datastore has them, by `namespace/name`. */
   readonly #endpoints = new Map<string, WorkloadEndpoint>();
   /**
@@ -46,16 +45,16 @@ export class AddressPublisher {
    */
   readonly #written = new Map<string, Annotation & { readonly isMissing?: true }>();
   readonly #writing = new Set<string>();
+  /** The pods whose last write failed. One that is waiting has a timer, and does not delay the others. */
+  readonly #retries = new Map<string, { readonly backoff: Backoff; cancel?: CancelTimer | undefined }>();
   #podCidrs: readonly string[] = [];
   #sandboxes: readonly Sandbox[] | undefined;
-  #cancelPause: CancelTimer | undefined;
   #isInSync = false;
   #isForbidden = false;
   #isStopped = false;
 
   constructor(options: AddressPublisherOptions) {
     this.#options = options;
-    this.#backoff = new Backoff(RETRY, options.random);
   }
 
   onUpdates(updates: readonly Update[]): void {
@@ -84,7 +83,7 @@ export class AddressPublisher {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancelPause?.();
+    for (const { cancel } of this.#retries.values()) cancel?.();
   }
 
   #setEndpoint(workload: string, endpoint: WorkloadEndpoint | undefined): void {
@@ -96,16 +95,20 @@ export class AddressPublisher {
   }
 
   #reconcile(): void {
-    if (!this.#isInSync || this.#sandboxes === undefined || this.#isStopped || this.#cancelPause !== undefined) return;
+    if (!this.#isInSync || this.#sandboxes === undefined || this.#isStopped) return;
     const sandboxes = Map.groupBy(this.#sandboxes, ({ workload }) => workload);
-    for (const workload of new Set([...sandboxes.keys(), ...this.#endpoints.keys(), ...this.#written.keys()])) {
+    const known = [sandboxes, this.#endpoints, this.#written, this.#retries].flatMap((map) => [...map.keys()]);
+    for (const workload of new Set(known)) {
       if (this.#writing.size >= MAX_CONCURRENT_WRITES) return;
-      if (this.#writing.has(workload)) continue;
+      if (this.#writing.has(workload) || this.#retries.get(workload)?.cancel !== undefined) continue;
       const endpoint = this.#endpoints.get(workload);
       const sandbox = sandboxes.get(workload)?.find((other) => endpoint === undefined || isPodOf(other, endpoint));
       const next = this.#nextWrite(sandbox, endpoint, this.#written.get(workload));
       if (next !== undefined) void this.#write(workload, next, sandbox);
-      else if (endpoint === undefined && sandbox === undefined) this.#written.delete(workload);
+      else {
+        this.#retries.delete(workload);
+        if (endpoint === undefined && sandbox === undefined) this.#written.delete(workload);
+      }
     }
   }
 
@@ -134,7 +137,6 @@ export class AddressPublisher {
     try {
       await write({ namespace, name, uid, isStatic: isStaticUid(uid) }, addresses);
       this.#written.set(workload, annotation);
-      this.#backoff.reset();
       this.#isForbidden = false;
     } catch (error) {
       if (this.#isStopped) return;
@@ -146,13 +148,11 @@ export class AddressPublisher {
           logger.info("Cannot publish pod addresses early; waiting for the status of each pod", {
             reason: messageOf(error),
           });
-        // One refusal may concern only one pod, such as one that was recreated on another node.
-        this.#pause(this.#isForbidden ? FORBIDDEN_RETRY_MS : RETRY.initialMs);
         this.#isForbidden = true;
+        this.#retry(workload, FORBIDDEN_RETRY_MS);
       } else {
-        if (this.#cancelPause === undefined)
-          logger.warn("Failed to publish a pod's addresses; retrying", { workload, error });
-        this.#pause(this.#backoff.nextMs());
+        if (this.#retries.size === 0) logger.warn("Failed to publish a pod's addresses; retrying", { workload, error });
+        this.#retry(workload);
       }
     } finally {
       this.#writing.delete(workload);
@@ -160,10 +160,14 @@ export class AddressPublisher {
     this.#reconcile();
   }
 
-  #pause(delayMs: number): void {
-    this.#cancelPause ??= this.#options.clock.after(delayMs, () => {
-      this.#cancelPause = undefined;
+  /** Tries a pod again after `delayMs`, or by default with backoff. */
+  #retry(workload: string, delayMs?: number): void {
+    const { clock, random } = this.#options;
+    const retry = this.#retries.get(workload) ?? { backoff: new Backoff(RETRY, random) };
+    retry.cancel = clock.after(delayMs ?? retry.backoff.nextMs(), () => {
+      retry.cancel = undefined;
       this.#reconcile();
     });
+    this.#retries.set(workload, retry);
   }
 }

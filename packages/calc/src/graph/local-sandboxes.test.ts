@@ -135,6 +135,18 @@ describe("a local pod", () => {
     assert.deepEqual(outcome([pod("web")], [due]), { ...WEB, sandboxes: [["datastore", true]] });
   });
 
+  test("keeps its labels, but is not published, while its mirror pod is deleted", () => {
+    const harness = new GraphHarness();
+    harness.inSync();
+    harness.graph.setSandboxes([sandbox("web", { isMirrorPodDue: true })]);
+    for (const mirror of [[pod("web")], []]) {
+      harness.setState([...BASE, ...mirror]);
+      harness.flush();
+      assert.equal(harness.state.ipSets.get(setId.selector("app == 'web'"))?.members.size, 1);
+      assert.equal(harness.state.sandboxes?.sandboxes[0]?.isPublished, mirror.length > 0);
+    }
+  });
+
   test("loses its sandbox's address with the sandbox", () => {
     const harness = new GraphHarness();
     harness.inSync();

@@ -31,12 +31,12 @@ export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boole
 }
 
 /**
- * Gives local pods the addresses that the container runtime recorded, which it does before the datastore has them. The
- * result depends only on the current endpoints and sandboxes.
+ * Gives local pods the addresses that the container runtime recorded, which it does before the datastore has them.
  *
  * - A pod that has a sandbox gets the sandbox's addresses, whatever its endpoint says.
  * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
- * - A static pod without a mirror pod gets a synthetic endpoint.
+ * - A static pod without a mirror pod gets a synthetic endpoint. If its mirror pod was deleted, it keeps that pod's
+ *   endpoint instead, so that policies still select it. This is the only dependence on earlier updates.
  * - The sandbox of a container that is not a Kubernetes pod is ignored.
  * - Any other endpoint without addresses, local or remote, is removed.
  *
@@ -48,6 +48,8 @@ export class LocalSandboxes {
   /** The local endpoints as the datastore has them, by key path. */
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #forwarded = new Map<string, WorkloadEndpoint>();
+  /** The endpoint that each sandbox had at the last flush, by UID. */
+  #lastEndpoints = new Map<string, WorkloadEndpoint>();
   #sandboxes: readonly Sandbox[] = [];
   #matched: readonly MatchedSandbox[] = [];
   #isDirty = false;
@@ -95,6 +97,8 @@ export class LocalSandboxes {
     }
 
     const bound = new Set<string>();
+    const lastEndpoints = this.#lastEndpoints;
+    this.#lastEndpoints = new Map();
     const matched = sandboxes.map((sandbox): MatchedSandbox => {
       const path = this.#pathOf(sandbox);
       const known = this.#endpoints.get(path);
@@ -103,7 +107,10 @@ export class LocalSandboxes {
         return { ...sandbox, endpoint: "none", isPublished: false };
       bound.add(path);
       const nets = hostNets(sandbox.addresses);
-      desired.set(path, withNets(own?.value ?? syntheticEndpoint(sandbox), nets));
+      const value = own?.value ?? lastEndpoints.get(sandbox.uid);
+      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), nets));
+      if (value !== undefined) this.#lastEndpoints.set(sandbox.uid, value);
+      if (own === undefined && value !== undefined) return { ...sandbox, endpoint: "datastore", isPublished: false };
       // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
       if (own === undefined)
         return { ...sandbox, endpoint: "synthetic", isPublished: !nets.some((net) => holders.has(net)) };

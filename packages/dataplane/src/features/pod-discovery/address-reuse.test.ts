@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { UNCONFIRMED_ADDRESSES_ANNOTATION } from "@bulrush/model";
+import type { ToDataplane } from "@bulrush/proto";
 import { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, workload } from "../../testing/messages.ts";
+import { IN_SYNC, workload, workloadRemove } from "../../testing/messages.ts";
 import { REUSE_DELAY_MS } from "./bindings.ts";
 
 const POD = workload("a", { ipv4_nets: ["10.65.0.2/32"] });
@@ -79,4 +80,24 @@ it("neither binds nor reports a pod until its status confirms its annotated addr
   assert.deepEqual(host.status?.protection.problems, []);
   await host.send(dataplane, POD);
   assert.ok(hasPolicy(host, "veth5"));
+});
+
+it("reports a running pod as blocked only long after it has left the datastore", async (context) => {
+  const host = new FakeHost();
+  const dataplane = host.start({ DatastoreType: "kubernetes" });
+  context.after(() => dataplane.stop());
+  const sandbox = { workload: "default/a", uid: "a", interface: "veth5", mac: "", addresses: ["10.65.0.2"] };
+  const update = (endpoint: "datastore" | "none"): ToDataplane => ({
+    msg: "SandboxesUpdate",
+    sandboxes: [{ ...sandbox, isMirrorPodDue: false, endpoint, isPublished: true }],
+  });
+  const blocked = () => host.status?.notices?.map(({ kind, subject }) => `${kind} ${subject}`);
+  await host.send(dataplane, IN_SYNC);
+  addVeth(host, 5);
+  await host.send(dataplane, POD, update("datastore"));
+  await host.send(dataplane, workloadRemove("a"), update("none"));
+  await host.advance(30_000);
+  assert.deepEqual(blocked(), []);
+  await host.advance(31_000);
+  assert.deepEqual(blocked(), ["BlockedPod default/a"]);
 });

@@ -153,6 +153,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
   return {
     cidrs: withoutOverlaps([...podCidrs, ...endpointAddresses]),
+    allocation: endpointAddresses.every(inPodCidr) ? podCidrs : [],
     interfaces: names([...podVeths, ...dedicatedBridges]),
     external: names(external),
     bridges: names(bridges),

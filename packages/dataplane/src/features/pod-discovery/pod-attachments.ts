@@ -4,7 +4,6 @@ import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { Link } from "@bulrush/netlink";
 import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
-import type { PodNotice } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf, type Attachment, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
@@ -93,7 +92,7 @@ export class PodAttachments implements Reconciler {
   /** Indexes of the veths and bridges to which an endpoint has been attached. Deleted links are removed. */
   readonly #used = new Set<number>();
   readonly #cniBridges = new Set<number>();
-  /** Indexes of the interfaces that have had an endpoint. One that has lost it belongs to a pod that is terminating. */
+  /** Indexes of the interfaces that have had an endpoint. One that has lost it usually belongs to a deleted pod. */
   readonly #owned = new Set<number>();
   /** The pod that the runtime named for each veth, by interface index. It outlasts the runtime's record. */
   readonly #recordedPods = new Map<number, string>();
@@ -478,9 +477,9 @@ export class PodAttachments implements Reconciler {
     return { links, network, pods };
   }
 
-  #listNotices({ links, network }: Discovery): PodNotice[] {
+  #listNotices({ links, network }: Discovery): notice.DelayedNotice[] {
     const { CNIResultDir } = this.#host.config;
-    const notices: PodNotice[] = [];
+    const notices: notice.DelayedNotice[] = [];
     const explained = new Set<string>();
     for (const [key, { addresses, binding, workload }] of this.#pods) {
       const { orchestrator, workload: name } = workload.id;
@@ -496,8 +495,9 @@ export class PodAttachments implements Reconciler {
     const podLinks = new Set([...network.interfaces, ...network.podPorts]);
     for (const link of links.all) {
       const { index, kind, name } = link;
-      if (kind === "bridge" || this.#owned.has(index) || explained.has(name)) continue;
       const sandbox = this.#sandboxes.get(name);
+      if (sandbox?.endpoint === "none" && this.#owned.has(index)) notices.push(notice.departedPod(sandbox));
+      if (kind === "bridge" || this.#owned.has(index) || explained.has(name)) continue;
       if (sandbox === undefined && podLinks.has(name)) notices.push(notice.unknownInterface(name, CNIResultDir));
       if (sandbox?.endpoint === "none" && (podLinks.has(name) || links.isNamedWorkload(link)))
         notices.push(notice.unknownPod(sandbox));

@@ -3,7 +3,22 @@ import type { PodNotice } from "../../api/protection.ts";
 import type { ApplyContext } from "../../core/reconciler.ts";
 
 /** How long a condition must last before it is reported. Every pod is blocked for a moment when it starts. */
-export const NOTICE_DELAY_MS = 5000;
+const NOTICE_DELAY_MS = 5000;
+/** The delay for a running pod that has left the datastore. A pod that was deleted stops within this time. */
+const DEPARTED_DELAY_MS = 60_000;
+
+/** A notice, and how long its condition must last. Default: {@link NOTICE_DELAY_MS}. */
+export type DelayedNotice = PodNotice & { readonly delayMs?: number };
+
+export function departedPod({ addresses, workload }: MatchedSandbox): DelayedNotice {
+  return {
+    kind: "BlockedPod",
+    subject: workload,
+    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because it still runs but its Pod was deleted or became invalid`,
+    remedy: "Correct the Pod if it is among the rejected objects. Otherwise check why the kubelet does not stop it",
+    delayMs: DEPARTED_DELAY_MS,
+  };
+}
 
 /** The sandbox's pod is not among this node's endpoints. */
 export function unknownPod({ addresses, workload }: MatchedSandbox): PodNotice {
@@ -23,8 +38,8 @@ export function unpublishedPod({ addresses, workload }: MatchedSandbox): PodNoti
       `Pod ${workload} (${addresses.join(", ")}) cannot reach other nodes, because they do not know its address: ` +
       "the pod's status lacks it, or another pod's status still has it",
     remedy:
-      "If the pod waits in a postStart hook, enable admissionPolicies so that the agent can publish the address, or " +
-      "give the pod an init container. On EKS, set ANNOTATE_POD_IP=true",
+      "If the pod waits in a postStart hook, give it an init container. Agents publish addresses early only with " +
+      "admissionPolicies enabled; on EKS, set ANNOTATE_POD_IP=true",
   };
 }
 
@@ -68,14 +83,18 @@ function checkResults(directory: string): string {
   return `Check that the container runtime writes its CNI results to CNIResultDir (${directory}; chart value cni.resultDir)`;
 }
 
-/** Reports the notices that have lasted {@link NOTICE_DELAY_MS}. */
+/** Reports the notices whose condition has lasted long enough. */
 export class LastingNotices {
   /** The current notices and the monotonic time at which each is due, by message. */
   #current = new Map<string, { readonly notice: PodNotice; readonly dueMs: number }>();
 
-  set(notices: readonly PodNotice[], nowMs: number): void {
-    const dueMs = ({ message }: PodNotice): number => this.#current.get(message)?.dueMs ?? nowMs + NOTICE_DELAY_MS;
-    this.#current = new Map(notices.map((notice) => [notice.message, { notice, dueMs: dueMs(notice) }]));
+  set(notices: readonly DelayedNotice[], nowMs: number): void {
+    this.#current = new Map(
+      notices.map(({ delayMs = NOTICE_DELAY_MS, ...notice }) => {
+        const dueMs = this.#current.get(notice.message)?.dueMs ?? nowMs + delayMs;
+        return [notice.message, { notice, dueMs }];
+      }),
+    );
   }
 
   report(context: ApplyContext): void {

@@ -15,6 +15,8 @@ import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload
 export interface PodNetwork {
   /** Local pod addresses as canonical, non-overlapping CIDRs of both families. */
   readonly cidrs: readonly string[];
+  /** The Node's pod CIDRs if every known pod's addresses come from them, and otherwise empty. */
+  readonly allocation: readonly string[];
   /** Veths and bridges that carry only pod traffic. */
   readonly interfaces: readonly string[];
   /** Interfaces that carry no local pods, such as uplinks and tunnels. */
@@ -33,6 +35,7 @@ export interface PodNetwork {
 
 const NO_POD_NETWORK: PodNetwork = {
   cidrs: [],
+  allocation: [],
   interfaces: [],
   external: [],
   bridges: [],

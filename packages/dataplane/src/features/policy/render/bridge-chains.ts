@@ -35,6 +35,7 @@ import {
   jump,
   match,
   meta,
+  notInNet,
   notInSet,
   payload,
   verdict,
@@ -103,12 +104,13 @@ interface PodBridges {
   readonly bridges: readonly string[];
   readonly gateways: readonly string[];
   readonly gatewayMacs: readonly string[];
+  readonly allocation: readonly string[];
 }
 
 /** Renders the bridge-family nftables table, except for the sets in {@link PORT_SETS}. */
 export function renderBridgeTable(
   pods: readonly BridgedWorkload[],
-  { bridges, gatewayMacs, gateways }: PodBridges,
+  { allocation, bridges, gatewayMacs, gateways }: PodBridges,
 ): BridgeRuleset {
   if (pods.length + bridges.length === 0) return { chains: [], owners: new Map(), maps: [] };
   const addresses = pods.flatMap(({ endpoint }) => addressesOf(endpoint));
@@ -150,7 +152,7 @@ export function renderBridgeTable(
         ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), DENY),
         ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), DENY),
       ]),
-      ...unknownPortChains(gatewayMacs),
+      ...unknownPortChains(gatewayMacs, allocation),
       ...owners.keys(),
     ],
     owners,
@@ -159,13 +161,14 @@ export function renderBridgeTable(
 }
 
 /** Renders the chains of the ports whose pod is not known. Claims of other pods' addresses are already dropped. */
-function unknownPortChains(gatewayMacs: readonly string[]): ChainState[] {
+function unknownPortChains(gatewayMacs: readonly string[], allocation: readonly string[]): ChainState[] {
   const discovery = [rule(ARP, ...ALLOW), rule(...NEIGHBOR_DISCOVERY, ...ALLOW)];
   const deny = commented("Unknown pod", ...DENY);
   return [
     chain(LAYER, FROM_UNKNOWN, [
       ...whenOneOf([], "ether saddr", gatewayMacs, DENY),
       ROUTER_MESSAGE,
+      ...denyClaimsOutside(allocation),
       ...discovery,
       rule(IPV4, ...DHCP_REQUEST, ...ALLOW),
       rule(inSet(meta("iifname"), PORT_SETS.flooding), ...DENY),
@@ -174,6 +177,21 @@ function unknownPortChains(gatewayMacs: readonly string[]): ChainState[] {
       deny,
     ]),
     chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP[4].server, DHCP[4].client), ...ALLOW), deny]),
+  ];
+}
+
+/**
+ * Drops ARP and neighbor discovery that claims an address outside the given CIDRs, such as that of a router behind an
+ * uplink. Renders nothing for an empty list. A host may always probe without an address.
+ */
+function denyClaimsOutside(cidrs: readonly string[]): RuleState[] {
+  if (cidrs.length === 0) return [];
+  const outside = (field: PayloadField, nets: readonly string[]): Statement[] =>
+    nets.map((net) => notInNet(payload(field), net));
+  return [
+    rule(ARP, ...outside("arp saddr ip", [...ipv4(cidrs), "0.0.0.0/32"]), ...DENY),
+    rule(...NEIGHBOR_DISCOVERY, ...outside("ip6 saddr", [...ipv6(cidrs), LINK_LOCAL, "::/128"]), ...DENY),
+    rule(...ADVERTISEMENT, ...outside("icmpv6 taddr", ipv6(cidrs)), ...DENY),
   ];
 }
 
