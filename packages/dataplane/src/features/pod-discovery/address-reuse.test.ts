@@ -95,6 +95,8 @@ it("reports a running pod as blocked only long after it has left the datastore",
   await host.send(dataplane, IN_SYNC);
   addVeth(host, 5);
   await host.send(dataplane, POD, update("datastore"));
+  await host.advance(200);
+  assert.ok(hasPolicy(host, "veth5"));
   await host.send(dataplane, workloadRemove("a"), update("none"));
   await host.advance(30_000);
   assert.deepEqual(blocked(), []);
