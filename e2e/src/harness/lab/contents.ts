@@ -14,10 +14,10 @@ export function contentsOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(contentsOf);
   if (!isObject(value)) return value;
   return Object.fromEntries(
-    Object.entries(value).map(([key, entry]) => [
-      key,
-      key === "metadata" ? withoutStoreFields(entry) : contentsOf(entry),
-    ]),
+    Object.entries(value)
+      // A workload endpoint carries a hash of its pod's UID.
+      .filter(([key]) => key !== "uid_hash")
+      .map(([key, entry]) => [key, key === "metadata" ? withoutStoreFields(entry) : contentsOf(entry)]),
   );
 }
 
