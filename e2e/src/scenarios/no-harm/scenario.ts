@@ -7,7 +7,7 @@ import { MODES, type Mode } from "./policies.ts";
 import { failuresOf, formatTimings, type Target, targetsOf } from "./report.ts";
 import { type Observation, type Size, Testbed } from "./testbed.ts";
 
-export const FULL: Size = { singly: 5, reused: 4, burst: 60 };
+export const FULL: Size = { singly: 11, reused: 4, burst: 60 };
 const QUICK: Size = { singly: 3, reused: 3, burst: 8 };
 
 function assertNone(failures: readonly string[], condition: string): void {

@@ -18,6 +18,13 @@ spec:
         operations: [CREATE, UPDATE]
         # The API server copies the annotations of a Binding to its pod. The other subresources discard metadata.
         resources: [pods, pods/status, pods/binding, bindings]
+  # Every write to a pod in the cluster gets this far, and almost none needs the validations.
+  matchConditions:
+    - name: agent-or-annotation
+      expression: >-
+        request.userInfo.username.endsWith(':bulrush-agent') ||
+        object.metadata.?annotations[?'bulrush.io/pod-ips'] !=
+        (oldObject == null ? optional.none() : oldObject.metadata.?annotations[?'bulrush.io/pod-ips'])
   variables:
     - name: key
       expression: "'bulrush.io/pod-ips'"
