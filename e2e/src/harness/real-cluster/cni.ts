@@ -60,7 +60,7 @@ function tunnels({ addresses, podCidrs }: Member) {
   }));
 }
 
-/** What flannel's VXLAN backend and its CNI plugin configure, with `--ip-masq` and IPv6 enabled. */
+/** The network that flannel's VXLAN backend and CNI plugin configure, with `--ip-masq` and IPv6 enabled. */
 const FLANNEL_LIKE: PodNetwork = {
   configuration: (node) => ({
     cniVersion: "0.3.1",

@@ -32,7 +32,7 @@ export interface Size {
 
 export type Stage = keyof Size | "special";
 
-/** What one client did. */
+/** The timings and results of one client. */
 export interface Observation {
   readonly client: Client;
   readonly stage: Stage;

@@ -25,7 +25,7 @@ const cacheFile = v.object({
   }),
 });
 
-/** What the container runtime recorded when it attached a pod to the network. */
+/** The container runtime's record of a pod's attachment to the network. */
 export interface CniResult {
   readonly namespace: string;
   readonly name: string;
