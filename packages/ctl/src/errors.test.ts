@@ -13,7 +13,8 @@ test("the README lists exactly the error codes", () => {
 });
 
 test("the README lists exactly the commands", () => {
-  const listed = [...README.matchAll(/^\| `([a-z-]+) /gm)].map((match) => match[1]);
+  const [, section = ""] = /^## Commands$(.*?)^## /ms.exec(README) ?? [];
+  const listed = [...section.matchAll(/^\| `([a-z-]+)/gm)].map((match) => match[1]);
   assert.deepEqual(
     listed,
     COMMANDS.map(({ name }) => name),
