@@ -4,13 +4,13 @@ import {
   hasUnconfirmedAddresses,
   type HostEndpoint,
   type NatMapping,
+  nodeAddresses,
   type NodeResource,
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import { addToBag, type Bag, bagSize, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { podCidrsOf } from "../passthrough/node-metadata.ts";
-import { nodeAddresses } from "../routes/node-addresses.ts";
 import { hostNets, NO_NETS, workloadNets } from "../sets/nets.ts";
 import { DuplicateAddresses } from "./duplicate-addresses.ts";
 

@@ -1,9 +1,15 @@
 import { type Cidr, CidrTrie, containsAddress, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import { type Block, type IPPool, type NodeResource, sameValue } from "@bulrush/model";
+import {
+  type Block,
+  type IPPool,
+  type NodeAddresses,
+  nodeAddresses,
+  type NodeResource,
+  sameValue,
+} from "@bulrush/model";
 import type { RouteType, RouteUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { type BlockRoute, blockRoutes } from "./block-routes.ts";
-import { type NodeAddresses, nodeAddresses } from "./node-addresses.ts";
 import { poolInfo, RouteInfo, type RefKind } from "./route-info.ts";
 
 /** An association of a CIDR with a node, contributed by an IPAM block, Node or workload. */

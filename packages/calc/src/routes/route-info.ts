@@ -1,7 +1,6 @@
 import type { Cidr } from "@bulrush/ip";
-import type { IPPool } from "@bulrush/model";
+import { type IPPool, TUNNEL_KINDS, type TunnelKind } from "@bulrush/model";
 import type { RouteUpdate } from "@bulrush/proto";
-import { TUNNEL_KINDS, type TunnelKind } from "./node-addresses.ts";
 
 /** The kind of object that uses an address: a workload or a tunnel endpoint. */
 export type RefKind = "workload" | TunnelKind;

@@ -1,8 +1,7 @@
 import { sha1 } from "@bulrush/base";
-import { type NodeResource, sameValue } from "@bulrush/model";
+import { nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import { nodeAddresses } from "./node-addresses.ts";
 
 /** The per-host settings that define a node's VXLAN tunnel endpoint. */
 const SETTINGS = ["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"] as const;

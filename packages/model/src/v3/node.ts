@@ -9,7 +9,7 @@ import {
   required,
   string,
 } from "../schema/builders.ts";
-import { addressOf, macAddress, net, netOf, nonEmpty, orEmpty, wireguardKey } from "../schema/formats.ts";
+import { address, addressOf, macAddress, net, netOf, nonEmpty, orEmpty, wireguardKey } from "../schema/formats.ts";
 import { parseAsNumber } from "../v1/node-fields.ts";
 import { isPresent } from "./json-object.ts";
 import type { ResourceOf } from "./resource.ts";
@@ -57,6 +57,8 @@ export const nodeStatus = object({
   wireguardPublicKey: string(orEmpty(wireguardKey)),
   wireguardPublicKeyV6: string(orEmpty(wireguardKey)),
   podCIDRs: list(string(net)),
+  /** The gateway and overlay addresses that the node has inside its pod CIDRs. */
+  podNetworkAddresses: list(string(address)),
 });
 
 /** Calico's Node. A Kubernetes Node is converted to this form. */

@@ -8,7 +8,7 @@ import {
   parseAddress,
   parseCidr,
 } from "@bulrush/ip";
-import type { NodeResource } from "@bulrush/model";
+import type { NodeResource } from "./node.ts";
 
 /** Tunnel types, in order of precedence when they share an address. */
 export const TUNNEL_KINDS = ["wireguard", "ipip", "vxlan"] as const;
