@@ -45,6 +45,7 @@ export type {
   WorkloadEndpointRemove,
   WorkloadEndpointUpdate,
 } from "./dataplane/message.ts";
+export { isNodeSet, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, NODE_SET_PREFIX } from "./dataplane/node-set.ts";
 export type {
   DataplaneRule,
   IcmpMatch,

@@ -119,7 +119,14 @@ export type {
   KubernetesPolicyPort,
   LabelSelector,
 } from "./v3/kubernetes-policy.ts";
-export { type NodeAddresses, nodeAddresses, TUNNEL_KINDS, type TunnelKind } from "./v3/node-addresses.ts";
+export {
+  allNodeAddresses,
+  type NodeAddresses,
+  nodeAddresses,
+  podNetworkAddresses,
+  TUNNEL_KINDS,
+  type TunnelKind,
+} from "./v3/node-addresses.ts";
 export type { NodeAddressSpec, NodeBgpSpec, NodeResource, NodeSpec } from "./v3/node.ts";
 export { BUILT_IN_TIERS, calicoPolicyTypes, kubernetesPolicyTypes } from "./v3/policy-defaults.ts";
 export type {

@@ -286,6 +286,8 @@ export interface HostMetadataUpdate {
   /** The node's IPv4 address in CIDR notation, or "" if it has none. */
   readonly ipv4_addr: string;
   readonly ipv6_addr: string;
+  /** The rest of `allNodeAddresses`, such as tunnel and gateway addresses, without prefix lengths. Absent if empty. */
+  readonly other_addrs?: readonly string[];
   /** The node's BGP AS number, or "" to use the cluster default. */
   readonly asnumber: string;
   readonly labels: ReadonlyMap<string, string>;

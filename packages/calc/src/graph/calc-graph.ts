@@ -402,11 +402,11 @@ export class CalcGraph {
     this.#endpointData.onEndpointsChanged();
   }
 
-  #indexNode(path: string, node: NodeResource | undefined): void {
+  #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
       const labels = this.#keys.makeSet(new Map(Object.entries(node.metadata.labels ?? {})));
-      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node), NO_PORTS);
+      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node, name === this.#hostname), NO_PORTS);
     }
   }
 
@@ -430,7 +430,7 @@ export class CalcGraph {
         this.#passthrough.setService(namespace, name, value as ServiceResource | undefined);
         return;
       case "Node":
-        this.#indexNode(path, value as NodeResource | undefined);
+        this.#indexNode(path, name, value as NodeResource | undefined);
         this.#passthrough.setNode(name, value as NodeResource | undefined);
         this.#stats.setNode(name, value !== undefined);
         this.#pools.setNode(name, value as NodeResource | undefined);

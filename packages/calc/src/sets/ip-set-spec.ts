@@ -1,5 +1,5 @@
 import { base64Url, sha224 } from "@bulrush/base";
-import type { IPSetType } from "@bulrush/proto";
+import { type IPSetType, NODE_SET_PREFIX } from "@bulrush/proto";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
 /** The protocol of a named port match. "any" matches the port name for all protocols. */
@@ -68,7 +68,7 @@ export function serviceSet(service: string, withPorts: boolean): ServiceSetSpec 
 }
 
 export function nodeSet(selector: Selector): NodeSetSpec {
-  return { kind: "node", id: setId("node", selector.id), selector };
+  return { kind: "node", id: setId(NODE_SET_PREFIX, selector.id), selector };
 }
 
 export function ipSetType(spec: IpSetSpec): IPSetType {

@@ -1,5 +1,6 @@
 import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import type { NodeResource, WorkloadEndpoint } from "@bulrush/model";
+import { allNodeAddresses, type NodeResource, type WorkloadEndpoint } from "@bulrush/model";
+import { LOCAL_NODE_MEMBER } from "@bulrush/proto";
 
 /**
  * The two /1 CIDRs that replace a /0 member of an IP set, as in Calico. Calico splits a /0 because a `hash:net` ipset
@@ -50,9 +51,10 @@ export function maskedNets(list: readonly string[]): readonly string[] {
 }
 
 /**
- * Returns the addresses by which a `nodes` peer matches a Node: those of Kubernetes' `status.addresses`. It omits the
- * addresses that come from Calico's annotations.
+ * Returns the members that a Node adds to the IP set of a `nodes` peer. Only the local node adds
+ * {@link LOCAL_NODE_MEMBER}, whatever addresses another Node reports.
  */
-export function nodeNets({ spec }: NodeResource): readonly string[] {
-  return hostNets((spec?.addresses ?? []).filter(({ type }) => type !== "CalicoNodeIP").map(({ address }) => address));
+export function nodeNets(node: NodeResource, isLocal = false): readonly string[] {
+  const nets = hostNets(allNodeAddresses(node)).filter((net) => net !== LOCAL_NODE_MEMBER);
+  return isLocal ? [...nets, LOCAL_NODE_MEMBER] : nets;
 }

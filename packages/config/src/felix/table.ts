@@ -183,7 +183,7 @@ const ENFORCEMENT = settings(
     InterfaceExclude: {
       type: felix.interfaceMatchers,
       default: "kube-ipvs0",
-      doc: "Interfaces whose addresses are ignored when host endpoints are matched.",
+      doc: "Interfaces whose addresses are ignored when host endpoints and `nodes` peers are matched.",
     },
     TerminateDeniedConnections: {
       type: bool(),

@@ -54,7 +54,26 @@ test("convertKubernetesNode() reads the annotations", () => {
       { address: "1.2.3.4", type: "InternalIP" },
     ],
   });
-  assert.deepEqual(resource.status, { wireguardPublicKey: KEY, podCIDRs: ["10.1.2.0/24"] });
+  assert.deepEqual(resource.status, {
+    wireguardPublicKey: KEY,
+    podCIDRs: ["10.1.2.0/24"],
+    podNetworkAddresses: ["10.1.2.0", "10.1.2.1"],
+  });
+});
+
+test("convertKubernetesNode() lists the network address and the first host address of each pod CIDR", () => {
+  for (const [podCIDRs, expected] of [
+    [
+      ["fd00:1::/64", "200.1.2.64/26"],
+      ["fd00:1::", "fd00:1::1", "200.1.2.64", "200.1.2.65"],
+    ],
+    [["10.1.2.77/24"], ["10.1.2.0", "10.1.2.1"]],
+    [["10.1.2.3/32"], ["10.1.2.3"]],
+    [[], undefined],
+  ]) {
+    const { resource } = convertKubernetesNode(node({}, { spec: { podCIDRs } }), {});
+    assert.deepEqual(resource.status?.podNetworkAddresses, expected);
+  }
 });
 
 test("convertKubernetesNode() derives tunnel addresses from the pod CIDR if usePodCIDR is set", () => {

@@ -1,4 +1,4 @@
-import { containsAddress, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { formatAddress, isHostCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
   isObject,
@@ -33,7 +33,8 @@ export function convertKubernetesNode(
   const { metadata } = node;
   const read = annotationReader(metadata.annotations ?? {}, issues);
   const podCIDRs = podCidrsOf(node);
-  const podAddress = usePodCIDR ? firstPodAddress(podCIDRs) : undefined;
+  const reserved = podCIDRs.map(reservedAddresses);
+  const podAddress = usePodCIDR ? reserved.find(([network]) => network?.includes("."))?.[1] : undefined;
   const ipv4Address = read("IPv4Address", familyCidr(4));
   const ipv6Address = read("IPv6Address", familyCidr(6));
   const publicKey = read("WireguardPublicKey", wireguardKey);
@@ -67,6 +68,7 @@ export function convertKubernetesNode(
     wireguardPublicKey: publicKey,
     wireguardPublicKeyV6: publicKeyV6,
     podCIDRs: podCIDRs.length > 0 ? podCIDRs : undefined,
+    podNetworkAddresses: podCIDRs.length > 0 ? reserved.flat().filter((address) => address !== undefined) : undefined,
   });
   const resource: NodeResource = {
     apiVersion: CALICO_V3,
@@ -129,17 +131,16 @@ function podCidrsOf({ spec }: KubernetesNodeResource): readonly string[] {
 }
 
 /**
- * Returns the address that follows the network address in a node's first IPv4 pod CIDR, such as 10.0.1.1 for
- * 10.0.1.0/24.
+ * Returns the addresses that a node takes from a pod CIDR. VXLAN devices get the network address, such as 10.0.1.0 for
+ * 10.0.1.0/24. The bridge and ptp plugins use the next address as the pods' gateway. A CIDR of one address has no gateway.
  */
-function firstPodAddress(cidrs: readonly string[]): string | undefined {
-  for (const text of cidrs) {
-    const cidr = parseCidr(text);
-    if (cidr?.family !== 4) continue;
-    const first = { family: 4 as const, words: [((cidr.words[0] ?? 0) + 1) >>> 0] };
-    return containsAddress(cidr, first) ? formatAddress(first) : undefined;
-  }
-  return undefined;
+function reservedAddresses(text: string): readonly [network?: string, gateway?: string] {
+  const parsed = parseCidr(text);
+  if (parsed === undefined) return [];
+  const cidr = maskCidr(parsed);
+  if (isHostCidr(cidr)) return [formatAddress(cidr)];
+  const gateway = { family: cidr.family, words: cidr.words.with(-1, (cidr.words.at(-1) ?? 0) + 1) };
+  return [formatAddress(cidr), formatAddress(gateway)];
 }
 
 function addressesOf(node: KubernetesNodeResource, bgp: readonly (string | undefined)[]): readonly NodeAddressSpec[] {

@@ -63,6 +63,23 @@ export function nodeAddresses(node: NodeResource): NodeAddresses {
   };
 }
 
+/**
+ * Returns every address that the datastore knows a node to have, in canonical form and without duplicates: its own
+ * addresses, its tunnel addresses, and its gateway and overlay addresses on the pod network.
+ */
+export function allNodeAddresses(node: NodeResource): string[] {
+  const { hosts, tunnels } = nodeAddresses(node);
+  const addresses = [...hosts, ...tunnels.map(({ cidr }) => cidr), ...podNetworkAddresses(node)];
+  return [...new Set(addresses.map(formatAddress))];
+}
+
+/** Returns the valid entries of `status.podNetworkAddresses`. A resource's status is not validated on the wire. */
+export function podNetworkAddresses({ status }: NodeResource): Address[] {
+  const texts: unknown = status?.podNetworkAddresses;
+  if (!Array.isArray(texts)) return [];
+  return texts.flatMap((text: unknown) => (typeof text === "string" ? (parseAddress(text) ?? []) : []));
+}
+
 function tunnelsOf(node: NodeResource): TunnelAddress[] {
   const spec = node.spec ?? {};
   const out: TunnelAddress[] = [];

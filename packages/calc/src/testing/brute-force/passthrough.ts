@@ -1,6 +1,7 @@
 import type { NodeResource, Resource, ServiceResource } from "@bulrush/model";
 import { type Contents, entriesOf, resourcesOf, type View } from "./contents.ts";
 import { naiveMatch } from "./naive-selector.ts";
+import { addressesOfNode } from "./sets.ts";
 
 type Sections = Record<string, unknown>;
 
@@ -40,7 +41,8 @@ export function expectedPassthrough(view: View): Sections {
   };
 }
 
-function hostMetadata({ spec, metadata }: NodeResource): object | undefined {
+function hostMetadata(node: NodeResource): object | undefined {
+  const { spec, metadata } = node;
   const bgp = spec?.bgp;
   const isEmpty = bgp !== undefined && Object.values(bgp).every((value) => value === "" || value === 0);
   if (isEmpty) return undefined;
@@ -50,9 +52,12 @@ function hostMetadata({ spec, metadata }: NodeResource): object | undefined {
     const address = ofType("InternalIP") ?? ofType("ExternalIP");
     return address === undefined ? "" : `${address}/${family === 4 ? 32 : 128}`;
   };
+  const primary = [bgp?.ipv4Address ?? fallback(4), bgp?.ipv6Address ?? fallback(6)];
+  const others = addressesOfNode(node).filter((address) => !primary.some((cidr) => cidr.startsWith(`${address}/`)));
   return {
-    ipv4_addr: bgp?.ipv4Address ?? fallback(4),
-    ipv6_addr: bgp?.ipv6Address ?? fallback(6),
+    ipv4_addr: primary[0],
+    ipv6_addr: primary[1],
+    ...(others.length > 0 && { other_addrs: others }),
     asnumber: bgp?.asNumber === undefined ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(metadata.labels ?? {})),
   };

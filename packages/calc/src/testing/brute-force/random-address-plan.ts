@@ -73,9 +73,10 @@ export function randomNode(d: Choices): KV {
     }),
   };
   const metadata = { name, labels: Object.fromEntries(randomLabels(d)) };
+  const status = d.chance(0.3) ? { podNetworkAddresses: [d.pick(V4), d.pick(V6)] } : {};
   return {
     key: { type: "Resource", kind: "Node", namespace: "", name },
-    value: { apiVersion: "projectcalico.org/v3", kind: "Node", metadata, spec },
+    value: { apiVersion: "projectcalico.org/v3", kind: "Node", metadata, spec, status },
   };
 }
 

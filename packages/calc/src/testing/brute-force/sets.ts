@@ -53,7 +53,7 @@ export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
         ? { type: "IP_AND_PORT", members: sortedUnique(servicePorts(view.contents, spec.service)) }
         : { type: "NET", members: sortedUnique(serviceNets(view.contents, spec.service)) };
     case "node":
-      return { type: "NET", members: sortedUnique(nodeMembers(view.contents, spec.selector)) };
+      return { type: "NET", members: sortedUnique(nodeMembers(view.contents, spec.selector, view.hostname)) };
     case "ambient":
       return { type: "IP", members: netMembers(view, netsOf(view.contents, AMBIENT_SELECTOR)) };
   }
@@ -73,14 +73,29 @@ export function netsOf(contents: Contents, selector: string): Cidr[] {
     .flatMap((item) => item.nets);
 }
 
-/** Returns the Kubernetes addresses, as CIDRs, of the Nodes whose own labels match a selector. */
-export function nodeMembers(contents: Contents, selector: string): string[] {
+/** Returns the addresses, as CIDRs, of the Nodes whose own labels match a selector. `hostname` also has 127.0.0.1. */
+export function nodeMembers(contents: Contents, selector: string, hostname = ""): string[] {
   return resourcesOf(contents, "Node")
     .map(([, value]) => value as NodeResource)
     .filter(({ metadata }) => naiveMatch(selector, new Map(Object.entries(metadata.labels ?? {}))))
-    .flatMap(({ spec }) => spec?.addresses ?? [])
-    .flatMap(({ type, address }) => (type === "CalicoNodeIP" ? [] : (parseAddress(address) ?? [])))
-    .map((address) => formatCidr(cidrOf(address)));
+    .flatMap((node) => [...addressesOfNode(node), ...(node.metadata.name === hostname ? ["127.0.0.1"] : [])])
+    .map((address) => `${address}/${address.includes(":") ? 128 : 32}`);
+}
+
+/** Returns the distinct addresses in all fields of a Node, which must be in canonical form. */
+export function addressesOfNode({ spec, status }: NodeResource): string[] {
+  const fields = [
+    spec?.bgp?.ipv4Address,
+    spec?.bgp?.ipv6Address,
+    ...(spec?.addresses ?? []).map(({ address }) => address),
+    spec?.wireguard?.interfaceIPv4Address,
+    spec?.wireguard?.interfaceIPv6Address,
+    spec?.bgp?.ipv4IPIPTunnelAddr,
+    spec?.ipv4VXLANTunnelAddr,
+    spec?.ipv6VXLANTunnelAddr,
+    ...(status?.podNetworkAddresses ?? []),
+  ];
+  return [...new Set(fields.flatMap((text) => (text ? text.replace(/\/.*/, "") : [])))];
 }
 
 function netMembers(view: View, nets: readonly Cidr[]): readonly string[] {

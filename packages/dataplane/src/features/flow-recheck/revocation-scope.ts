@@ -1,7 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { CidrTrie, formatAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
-import type { DataplaneHostEndpoint, DataplaneWorkloadEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
+import {
+  type DataplaneHostEndpoint,
+  type DataplaneWorkloadEndpoint,
+  LOCAL_NODE_MEMBER,
+  type TierInfo,
+  type ToDataplane,
+} from "@bulrush/proto";
 import { addressesOf, workloadKey } from "../../core/workload-endpoints.ts";
 import { shortPolicyId } from "../policy/render/names.ts";
 
@@ -15,6 +21,7 @@ const MAX_CHANGES = 50_000;
  *     policy or profile ────────────────> flows of the workloads that use it; all flows if a host endpoint does
  *     IP set members ───────────────────> flows from or to those members
  *     host endpoint, replaced IP set ───> all flows
+ *     this node in a `nodes` peer ──────> all flows, because it stands for every local address
  *
  * All flows are in scope at first, because policy may have changed while the agent was down.
  *
@@ -76,7 +83,9 @@ export class RevocationScope {
       case "IPSetDeltaUpdate":
         // Additions count too, because a rule can deny a set or negate it. A member may end in ",PROTOCOL:PORT".
         for (const members of [message.added_members, message.removed_members])
-          for (const member of members) this.#record(this.#nets, member.split(",", 1)[0] ?? "");
+          for (const member of members)
+            if (member === LOCAL_NODE_MEMBER) this.#includeEverything();
+            else this.#record(this.#nets, member.split(",", 1)[0] ?? "");
         return;
       case "IPSetRemove":
         this.#ipSets.delete(message.id);

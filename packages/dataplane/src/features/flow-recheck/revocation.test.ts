@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { Flow } from "@bulrush/netlink";
-import type { ToDataplane } from "@bulrush/proto";
+import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
@@ -92,6 +92,23 @@ describe("revocation", () => {
       await change(message);
       assert.deepEqual(host.flows.tracked, []);
     });
+
+  it("terminates flows to any local address but DNS when a denied nodes peer starts to select this node", async () => {
+    const local = "172.17.0.1";
+    await dataplane.stop();
+    host.routes.setLink(7, "docker0");
+    host.routes.addAddress(7, `${local}/16`);
+    host.routes.putRoute({ destination: `${local}/32`, device: 7, type: "local", table: 255, metric: 0 });
+    dataplane = host.start({ ...ENABLED, DefaultEndpointToHostAction: "ACCEPT" });
+    await change(...INITIAL_MESSAGES, ipSet("node:x", "NET"));
+    await change(profile("open", [], [rule("deny", { dst_ip_set_ids: ["node:x"] }), rule("allow")]));
+    const { original, reply } = flow(A, local);
+    const dns = { original: { ...original, destinationPort: 53 }, reply: { ...reply, sourcePort: 53 } };
+    const kept = [flow(A, local, 40_000, dns), flow(A, FRIEND)];
+    host.flows.tracked = [flow(A, local), ...kept];
+    await change(ipSetDelta("node:x", [LOCAL_NODE_MEMBER], []));
+    assert.deepEqual(host.flows.tracked, kept);
+  });
 
   it("distinguishes flows that differ only in their source port", async () => {
     host.flows.tracked = [flow(FRIEND, A, 40_000), flow(FRIEND, A, 40_001), flow(FRIEND, A, 40_002)];

@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
 import { CidrTrie, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
-import type { IPSetType, ToDataplane } from "@bulrush/proto";
+import { type IPSetType, isNodeSet, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredSet } from "../../../kernel/nftables/desired-set.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
@@ -12,6 +12,11 @@ import { addressKey } from "../render/statements.ts";
 import { DeferredRemovals } from "./deferred-removals.ts";
 import { parseIpv4Host, parseMember } from "./ip-set-member.ts";
 import type { Manager } from "./manager.ts";
+
+/** ID of the IP set that holds the addresses of this host's interfaces. */
+export const LOCAL_ADDRESS_SET = "local-addresses";
+
+const LOCAL_NODE_ELEMENT = must(parseIpv4Host(LOCAL_NODE_MEMBER), "an IPv4 address");
 
 /** The kernel sets that store one IP set in one IP family. */
 interface KernelSets {
@@ -138,7 +143,9 @@ export class IpSetsManager implements Manager {
   /** Returns a function that resolves an IP set ID to its kernel sets in the family, and throws for an unknown ID. */
   lookup(family: Family): SetLookup {
     return (id) => {
-      const { main, net } = must(this.#sets.get(id)?.kernelSets.get(family), `IP set ${id} (IPv${family})`);
+      const set = this.#sets.get(id);
+      const { main, net } = must(set?.kernelSets.get(family), `IP set ${id} (IPv${family})`);
+      if (selectsLocalNode(id, set)) return { names: [main.name], localName: setName(family, LOCAL_ADDRESS_SET) };
       if (net === undefined || net.size === 0) return { names: [main.name] };
       return { names: main.size === 0 ? [net.name] : [main.name, net.name] };
     };
@@ -220,18 +227,18 @@ export class IpSetsManager implements Manager {
 
   /** Runs a membership change, marks the kernel sets dirty, and fires `onShapeChange` if necessary. */
   #mutate(id: string, set: IpSet, change: () => void): void {
-    const before = this.#shape(set);
+    const before = this.#shape(id, set);
     change();
     for (const [family, { main, net }] of set.kernelSets) {
       this.#tables.get(family)?.markSetDirty(main.name);
       if (net !== undefined) this.#tables.get(family)?.markSetDirty(net.name);
     }
-    if (this.#shape(set) !== before) this.onShapeChange.notify(id);
+    if (this.#shape(id, set) !== before) this.onShapeChange.notify(id);
   }
 
   /** Returns a comparison key that encodes which kernel sets of the IP set are in use. */
-  #shape(set: IpSet): string {
-    let text = "";
+  #shape(id: string, set: IpSet): string {
+    let text = selectsLocalNode(id, set) ? "l" : "";
     for (const { main, net } of set.kernelSets.values())
       text += net === undefined || net.size === 0 ? "m" : main.size === 0 ? "n" : "b";
     return text;
@@ -245,6 +252,10 @@ function createKernelSets(table: DesiredTable, family: Family, id: string, type:
     main: table.set(setName(family, id), key, false),
     net: type === "NET" ? table.set(netSetName(family, id), key, true) : undefined,
   };
+}
+
+function selectsLocalNode(id: string, set: IpSet | undefined): boolean {
+  return isNodeSet(id) && set?.kernelSets.get(4)?.main.has(LOCAL_NODE_ELEMENT) === true;
 }
 
 function isEmpty({ kernelSets }: IpSet): boolean {

@@ -8,6 +8,7 @@ import { FixedChainsManager } from "./fixed-chains-manager.ts";
 import { FloatingIpsManager } from "./floating-ips-manager.ts";
 import { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import { IpSetsManager } from "./ip-sets-manager.ts";
+import { LocalAddressesManager } from "./local-addresses-manager.ts";
 import type { Manager } from "./manager.ts";
 import { OffloadExceptions } from "./offload-exceptions.ts";
 import { PacketRatesManager } from "./packet-rates-manager.ts";
@@ -68,6 +69,7 @@ export class RulesetManagers implements Manager {
     });
     this.#managers = [
       this.ipSets,
+      new LocalAddressesManager(this.ipSets, interfaces),
       this.pods,
       this.hostEndpoints,
       workloads,

@@ -6,9 +6,11 @@
  * in both sets. An empty set is omitted unless it is the only one. Apart from deferred removals, the shape depends only
  * on the current members, so a restarted agent renders the same ruleset.
  */
-interface SetShape {
+export interface SetShape {
   /** Names of the one or two nftables sets that hold the IP set's members. */
   readonly names: readonly string[];
+  /** Name of the set of this host's addresses. Present if the IP set is that of a `nodes` peer which selects this node. */
+  readonly localName?: string;
 }
 
 /** Resolves an IP set ID to its kernel sets. The calculation graph sends each IP set before any rule that uses it. */

@@ -95,7 +95,7 @@ function add({ groups, statements }: Draft, field: FieldMatch): boolean {
  */
 function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefined, sets: SetLookup): boolean {
   if (ids === undefined) return true;
-  for (const id of ids) if (!add(draft, matchSet(operand, sets(id).names))) return false;
+  for (const id of ids) if (!add(draft, matchSet(operand, sets(id)))) return false;
   return true;
 }
 
