@@ -76,7 +76,7 @@ export type FleetClientsView = Infer<typeof fleetClients>;
 const flowEnd = v.object({
   address: v.string(),
   namespace: v.nullable(v.string()),
-  name: doc(v.nullable(v.string()), "The pod or host endpoint. Null for an unknown address."),
+  name: doc(v.nullable(v.string()), "The pod, the host endpoint, or node:NAME. Null for an unknown address."),
 });
 
 const deniedFlow = v.object({

@@ -17,11 +17,11 @@ export const FILTER_OPTIONS: readonly OptionSpec[] = [
     value: "NAMESPACE",
     doc: "Select flows from or to this namespace. Default: that of the kubeconfig's context.",
   },
-  { name: "all-namespaces", short: "A", doc: "Select flows of all namespaces, and of host endpoints." },
+  { name: "all-namespaces", short: "A", doc: "Select flows of all namespaces, and of nodes." },
   {
     name: "pod",
     value: "PEER",
-    doc: "Select flows from or to PEER: [NAMESPACE/]NAME, an IP address or a CIDR. NAME also selects the pods whose names start with NAME-.",
+    doc: "Select flows from or to PEER: [NAMESPACE/]NAME, node:NAME, an IP address or a CIDR. NAME also selects the pods whose names start with NAME-.",
   },
   { name: "from", value: "PEER", doc: "Select flows from PEER." },
   { name: "to", value: "PEER", doc: "Select flows to PEER." },

@@ -1,5 +1,12 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { type HostEndpoint, hasUnconfirmedAddresses, parseKey, type WorkloadEndpoint } from "@bulrush/model";
+import {
+  allNodeAddresses,
+  type HostEndpoint,
+  hasUnconfirmedAddresses,
+  type NodeResource,
+  parseKey,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -8,9 +15,9 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 const CHUNK_SIZE = 2000;
 
 /**
- * Finds the pod or host endpoint that has an address. It costs nothing until `start`.
+ * Finds the pod, host endpoint or node that has an address. It costs nothing until `start`.
  *
- * Invariant: once the initial indexing is done, `#paths` lists exactly the endpoints in the cache's head.
+ * Invariant: once the initial indexing is done, `#paths` lists exactly the endpoints and Nodes in the cache's head.
  */
 export class AddressIndex {
   readonly #cache: SnapshotCache;
@@ -43,14 +50,21 @@ export class AddressIndex {
     }
   }
 
-  /** Names an address, considering only the endpoints on `node` if it is given. An ambiguous address gets no name. */
+  /**
+   * Names an address after its endpoint, or else as `node:NAME`. If `node` is given, only that node and its endpoints
+   * count. An ambiguous address gets no name.
+   */
   describe(address: string, node?: string): DeniedFlowView["source"] {
-    const owners = (this.#paths.get(address) ?? []).flatMap((path) => {
-      const key = parseKey(path);
+    const keys = (this.#paths.get(address) ?? []).map((path) => parseKey(path));
+    const nodes = keys.flatMap((key) =>
+      key?.type === "Resource" && (node ?? key.name) === key.name ? `node:${key.name}` : [],
+    );
+    const endpoints = keys.flatMap((key) => {
       if (key?.type !== "WorkloadEndpoint" && key?.type !== "HostEndpoint") return [];
       if (node !== undefined && key.hostname !== node) return [];
       return key.type === "HostEndpoint" ? key.endpoint : key.workload;
     });
+    const owners = endpoints.length > 0 ? endpoints : nodes;
     const [owner] = owners;
     if (owner === undefined || owners.some((other) => other !== owner)) return { address, namespace: null, name: null };
     const slash = owner.indexOf("/");
@@ -76,7 +90,9 @@ export class AddressIndex {
 }
 
 function addressesOf({ path, value }: KV): readonly string[] {
-  const type = parseKey(path)?.type;
+  const key = parseKey(path);
+  if (key?.type === "Resource" && key.kind === "Node") return allNodeAddresses(value as NodeResource);
+  const type = key?.type;
   if (type === "HostEndpoint") {
     const { expected_ipv4_addrs, expected_ipv6_addrs } = value as HostEndpoint;
     return [...expected_ipv4_addrs, ...expected_ipv6_addrs];
