@@ -14,6 +14,7 @@ export type {
   Outcome,
   SideVerdict,
 } from "./flow/flow.ts";
+export { nodeEndsText } from "./flow/node-ends-text.ts";
 export { podsOfFlow } from "./flow/packet.ts";
 export { AddressTraits } from "./classes/address-traits.ts";
 export { classifyEndpoints, type Endpoint, type EndpointVersions } from "./classes/endpoint-classes.ts";

@@ -9,7 +9,7 @@ import type { HostPlan, PodPlan } from "./plan.ts";
 const GATEWAY4 = "169.254.1.1";
 const GATEWAY6 = "fe80::ecee:eeff:feee:eeee";
 const HOST_SIDE_MAC = "ee:ee:ee:ee:ee:ee";
-const FABRIC_MAC = "02:fa:b0:00:00:01";
+export const FABRIC_MAC = "02:fa:b0:00:00:01";
 /** The address that Typha listens on, in the network namespace that routes between the simulated hosts. */
 export const FABRIC_ADDRESS = "198.18.255.1";
 

@@ -3,11 +3,13 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { kernelTests, waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import { buildCniPlugins, skipWithoutCniPlugins } from "../../harness/cni-plugins.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";
 import { mountTmpfs } from "../../harness/lab/posix.ts";
+import { CTL } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./test-node.ts";
 
@@ -163,6 +165,24 @@ kernelTests(import.meta.filename, () => {
     await assertReachable(remotePod);
     for (const address of remotePod.addresses) assert.match(routeTo(address), /dev vxlan/);
   });
+
+  test(
+    "connects from a node to local and remote pods with the source address that explain shows",
+    options,
+    async () => {
+      const targets = [...client.addresses, ...remotePod.addresses];
+      const input = targets.map((to) => JSON.stringify({ from: `node:${first.name}`, to, protocol: "tcp", port: 80 }));
+      const { stdout } = await execa(
+        process.execPath,
+        ["--conditions=bulrush-source", CTL, "explain", "--live", "--flows", "-"],
+        { env: store.typhaEnv, input: input.join("\n") },
+      );
+      assert.deepEqual(
+        stdout.split("\n").map((line) => JSON.parse(line).sourceNode.address),
+        await Promise.all(targets.map((address) => sourceSeenBy(address, first.namespace))),
+      );
+    },
+  );
 
   for (const [id, cidr] of [
     [13, "10.244.3.0/24"],

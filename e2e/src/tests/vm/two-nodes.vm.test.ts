@@ -7,7 +7,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
+import { convertResources } from "@bulrush/convert";
+import { loadManifests } from "@bulrush/datastore/manifests";
+import { Explainer } from "@bulrush/explain";
 import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { calico } from "../../harness/resources.ts";
@@ -134,6 +138,17 @@ function defineTests(): void {
   const stream = (family: 4 | 6, protocol: "TCP" | "SCTP socket" = "TCP") =>
     lab.connect({ from: A.client, address: B.server.addresses[family], port: STREAM, server: B.server, protocol });
 
+  async function assertSources(): Promise<void> {
+    const { resources } = await loadManifests(lab.directory);
+    const explainer = new Explainer();
+    explainer.update(convertResources(resources.map(({ resource }) => resource)).updates);
+    for (const address of Object.values(B.server.addresses)) {
+      const flow = { source: { host: A.name }, destination: { address }, protocol: "tcp", port: ALLOWED };
+      const [, source] = / src (\S+)/.exec(lab.shell(A, `ip route get ${address}`)) ?? [];
+      assert.equal(explainer.explain(flow).sourceNode?.address, source);
+    }
+  }
+
   /** Waits until the routes use `devices`. Then asserts the verdicts, large transfers, and the kinds of packets. */
   async function assertTraffic(devices: Record<4 | 6, string>, kinds: readonly (keyof typeof KINDS)[]): Promise<void> {
     for (const [from, to] of [
@@ -145,6 +160,7 @@ function defineTests(): void {
           lab.shell(from, `ip route get ${to.server.addresses[family]}`).includes(`dev ${devices[family]} `),
         );
     await lab.waitForVerdicts("the pods connect", probes());
+    await waitFor("explain shows the source addresses that the kernel chooses", assertSources);
     const seen = await kindsDuring(async () => {
       assert.deepEqual(await mismatches(lab.prober, probes()), []);
       for (const family of FAMILIES)

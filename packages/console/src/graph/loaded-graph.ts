@@ -1,5 +1,13 @@
 import { compareStrings } from "@bulrush/base";
-import { Explainer, type FlowText, type KnownEnds, knownEnds, parseFlow, targetsOf } from "@bulrush/explain";
+import {
+  Explainer,
+  type FlowText,
+  type KnownEnds,
+  knownEnds,
+  nodeEndsText,
+  parseFlow,
+  targetsOf,
+} from "@bulrush/explain";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import { ConnectivityMap } from "./connectivity-map.ts";
@@ -63,7 +71,9 @@ export class LoadedGraph {
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
         const flow = { ...input, to: String(target.to), port: String(target.port) };
-        explanations.push({ flow, verdict: this.#explainer.explain(parsed.flow, true) });
+        const verdict = this.#explainer.explain(parsed.flow, true);
+        const notes = [...nodeEndsText(verdict), ...(verdict.notes ?? [])];
+        explanations.push({ flow, verdict: { ...verdict, ...(notes.length > 0 && { notes }) } });
       } catch (error) {
         return { ok: false, problem: (error as Error).message };
       }

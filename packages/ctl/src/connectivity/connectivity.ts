@@ -30,7 +30,7 @@ export const connectivity: Command = {
   description: [
     "Show who may open connections to whom, and on which ports, with the verdicts of explain. Traffic that is not listed is denied; replies are always allowed.",
     "Pods are grouped by workload. If policy treats the pods of a workload differently, each group is named after its first pod, as in shop/db[db-0]. A CIDR stands for its addresses that belong to no pod or host endpoint. A domain name is listed for the workloads whose rules mention it.",
-    "Pod policy does not apply to a pod that uses the host network. With -f, such a pod is listed with the verdicts of its node's address. With --live, it is not listed.",
+    "Pod policy does not apply to a pod that uses the host network. With -f, such a pod is listed with the verdicts of its node, which reaches pods on an overlay from its tunnel address. With --live, it is not listed.",
     "PEER is a namespace, namespace/workload, namespace/pod, hostendpoint:NODE/NAME, an address, a CIDR or, for --to, a domain name.",
     "Exits with 1 if there are no workloads. It also exits with 1, after printing the result, if a manifest is invalid or a limit made the result incomplete.",
   ],

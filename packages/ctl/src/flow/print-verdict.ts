@@ -1,5 +1,5 @@
 import { printable, pushAll } from "@bulrush/base";
-import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
+import { type ExplainStep, type HostVerdict, nodeEndsText, type Outcome, type SideVerdict } from "@bulrush/explain";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
@@ -18,6 +18,8 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
       : { verdict: verdict.verdict }),
     ...(blockedPods(verdict).length > 0 && { blocked: blockedPods(verdict) }),
     ...(verdict.problems !== undefined && { problems: verdict.problems }),
+    ...(verdict.sourceNode !== undefined && { sourceNode: verdict.sourceNode }),
+    ...(verdict.destinationNode !== undefined && { destinationNode: verdict.destinationNode }),
     ...(verdict.egress !== undefined && { egress: side(verdict.egress) }),
     ...(verdict.ingress !== undefined && { ingress: side(verdict.ingress) }),
     ...(verdict.hosts !== undefined && { hosts: verdict.hosts.map(side) }),
@@ -58,6 +60,7 @@ export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Outp
       : blocked !== "" && verdict.verdict === "allow"
         ? `${out.style("red", "blocked")}  ${flow}  (policy would ${policy}, but the agent blocks traffic of ${blocked})`
         : `${policy}  ${flow}`,
+    ...nodeEndsText(verdict),
   ];
   for (const problem of verdict.problems ?? [])
     lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);

@@ -1,5 +1,5 @@
 import { pluralize, printable, pushAll } from "@bulrush/base";
-import type { FlowText } from "@bulrush/explain";
+import { type FlowText, nodeEndsText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
 import type { FlowResult, TestResult } from "./run-tests.ts";
@@ -97,6 +97,9 @@ function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<
     lines.push(
       `  ${host.direction} at host endpoint ${host.endpoint}: ${styleVerdict(host.verdict, out)}: ${host.why}`,
     );
+  if (verdict !== undefined)
+    for (const line of [...nodeEndsText(verdict), ...(verdict.notes ?? []).map((note) => `note: ${note}`)])
+      lines.push(`  ${line}`);
   return lines;
 }
 

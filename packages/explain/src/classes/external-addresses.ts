@@ -73,7 +73,7 @@ function* endpointAddresses(state: DataplaneState): Generator<string> {
   for (const [id, endpoint] of state.hostEndpoints) {
     const node = state.hostMetadata.get(hostEndpointNode(id));
     yield* [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs];
-    if (node !== undefined) yield* [node.ipv4_addr, node.ipv6_addr].map(bare);
+    if (node !== undefined) yield* [node.ipv4_addr, node.ipv6_addr, ...(node.other_addrs ?? [])].map(bare);
   }
 }
 

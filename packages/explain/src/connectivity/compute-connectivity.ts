@@ -46,7 +46,7 @@ export function computeConnectivity(explainer: Explainer, options: ConnectivityO
   let steps = 0;
   for (const family of [4, 6] as const) {
     const groups = groupsOf(family, traits, classes, shares, external);
-    const reachability = new Reachability(explainer, family);
+    const reachability = new Reachability(explainer, traits, family);
     const inside = narrow(groups, (target) => isSource(target) && isInside(target));
     const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
     const pairs = [
@@ -154,8 +154,7 @@ function* candidatePairs(
   sources: readonly Group[],
   destinations: readonly Group[],
 ): Generator<Pair> {
-  const referencesTo = ({ party }: Group): readonly string[] => party.traits.map(({ reference }) => reference);
-  const members = indexBy(destinations, referencesTo);
+  const members = indexBy(destinations, ({ party }) => party.traits.map(({ reference }) => reference));
   const referrers = indexBy(destinations, ({ party }) => reachability.references(party, "ingress"));
   const open: Group[] = [];
   for (const destination of sources.length === 0 ? [] : destinations) {
@@ -165,7 +164,10 @@ function* candidatePairs(
   const sizeOf = (lists: readonly (readonly Group[])[]): number => lists.reduce((sum, { length }) => sum + length, 0);
   for (const source of sources) {
     yield [];
-    let lists = [open, ...referencesTo(source).map((reference) => referrers.get(reference) ?? [])];
+    let lists = [
+      open,
+      ...reachability.sourceReferences(source.party).map((reference) => referrers.get(reference) ?? []),
+    ];
     if (!reachability.isOpen(source.party, "egress")) {
       const referred = [...reachability.references(source.party, "egress")].map(
         (reference) => members.get(reference) ?? [],

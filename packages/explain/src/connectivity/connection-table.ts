@@ -105,11 +105,13 @@ function summarize({ from, to, sets, pairs }: Cell): Pick<Connection, "traffic" 
 function exampleOf({ from, to, family, sets }: Cell, external?: Address): Flow {
   const endOf = (target: Target, other: Target, index: number): FlowEnd => {
     if (!("peer" in target)) return { address: formatAddress(external ?? target.address) };
-    const node = "peer" in other ? other.endpoints[0]?.resolved.host?.name : undefined;
+    const node = "peer" in other ? other.endpoints[0]?.node : undefined;
     const remote =
       node === undefined ? undefined : target.endpoints.find(({ resolved }) => resolved.workload?.id.hostname !== node);
     const member = remote ?? target.endpoints[index];
     if (member === undefined) return { domain: target.peer.id.replace("*", "any") };
+    // Only a named node sends from its tunnel address.
+    if (target === from && member.node !== undefined && "address" in member.end) return { host: member.node };
     const address = member.addresses.find((candidate) => candidate.family === family);
     return "address" in member.end && address !== undefined ? { address: formatAddress(address) } : member.end;
   };

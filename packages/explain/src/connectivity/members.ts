@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { formatAddress, parseAddress } from "@bulrush/ip";
+import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
 import type { PodResource } from "@bulrush/model";
 import type { AddressTraits } from "../classes/address-traits.ts";
 import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
@@ -11,6 +11,14 @@ import { podOwner } from "../flow/pod-owner.ts";
 export interface Member extends Endpoint {
   /** The pod and its workload, each as `namespace/name`. Absent for a host endpoint. */
   readonly pod?: { readonly name: string; readonly owner: string };
+  /** The node whose addresses a host endpoint or a pod in the host network sends from. */
+  readonly node?: string | undefined;
+}
+
+/** Returns the addresses from which a member may send: its own, and the other addresses of its `node`. */
+export function sourceAddresses({ state }: Explainer, { addresses, node }: Member): readonly Address[] {
+  const others = node === undefined ? [] : (state.hostMetadata.get(node)?.other_addrs ?? []);
+  return [...addresses, ...others.flatMap((text) => parseAddress(text) ?? [])];
 }
 
 /** Returns the classes of endpoints, followed by the classes of `hostNetworkPods`. */
@@ -24,7 +32,9 @@ export function classifyMembers(
     members.map(([only]): Member => {
       const endpoint = must(only, "endpoint");
       const id = endpoint.resolved.workload?.id;
-      return id === undefined ? endpoint : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
+      return id === undefined
+        ? { ...endpoint, node: endpoint.resolved.host?.name }
+        : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
     }),
   );
   const hostEndpoints = Map.groupBy(classes.flat(), ({ resolved }) => resolved.host?.name);
@@ -40,6 +50,7 @@ export function classifyMembers(
     const host = hosts.length === 0 ? undefined : { name: node };
     return {
       id: name,
+      node: host?.name ?? explainer.nodeOf(node)?.metadata.name,
       end: host === undefined ? { address: formatAddress(must(addresses[0], "address")) } : { host: node },
       resolved: { workload: undefined, host, address: undefined },
       addresses,
@@ -52,7 +63,7 @@ export function classifyMembers(
       pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
     };
   });
-  const keyOf = ({ addresses, resolved }: Member): string =>
-    JSON.stringify([addresses.map((address) => traits.keyOf(address)), resolved.host]);
+  const keyOf = (member: Member): string =>
+    JSON.stringify([sourceAddresses(explainer, member).map((address) => traits.keyOf(address)), member.resolved.host]);
   return [...classes, ...Map.groupBy(pods, keyOf).values()];
 }

@@ -1,8 +1,7 @@
 import { ipSetsOfRule } from "@bulrush/calc";
 import type { Address, Family } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
-import type { Trait } from "../classes/address-traits.ts";
-import type { Endpoint } from "../classes/endpoint-classes.ts";
+import type { AddressTraits, Trait } from "../classes/address-traits.ts";
 import { chainRules, failsafeRules, netsOf } from "../classes/policy-chain.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
@@ -19,16 +18,18 @@ import type { Explainer } from "../flow/explainer.ts";
 import type { ResolvedEnd } from "../flow/host-endpoints.ts";
 import { evaluateHosts } from "../flow/host-path.ts";
 import type { MatchContext } from "../flow/match-rule.ts";
+import { sourceToRemotePod } from "../flow/node-source.ts";
 import { parseProtocol } from "../flow/packet.ts";
+import { type Member, sourceAddresses } from "./members.ts";
 
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
 export interface Party {
   readonly address: Address | undefined;
   readonly traits: readonly Trait[];
   /** The endpoint that represents the class. */
-  readonly endpoint?: Endpoint;
+  readonly endpoint?: Member;
   /** A member on a different node from `endpoint`, if the class has one. */
-  readonly remote?: Endpoint | undefined;
+  readonly remote?: Member | undefined;
   readonly domain?: string;
 }
 
@@ -56,24 +57,46 @@ export class Reachability {
   evaluations = 0;
   readonly classifier: TrafficClassifier;
   readonly #explainer: Explainer;
+  readonly #traits: AddressTraits;
   readonly #family: Family;
   readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
   readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
   readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
 
-  constructor(explainer: Explainer, family: Family) {
+  constructor(explainer: Explainer, traits: AddressTraits, family: Family) {
+    this.#traits = traits;
     this.#explainer = explainer;
     this.#family = family;
     this.classifier = new TrafficClassifier([explainer.state]);
   }
 
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
-  between(source: Party, destination: Party): TrafficSet {
+  between(sender: Party, destination: Party): TrafficSet {
+    const source = this.#withSourceAddress(sender, destination);
     const egress = this.#allowed(source, "egress", destination);
     if (egress.length === 0) return egress;
     const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
     if (allowed.length === 0 || !(hasHostPolicy(source) || hasHostPolicy(destination))) return allowed;
     return this.#intersect(allowed, this.#allowedByHosts(source, destination));
+  }
+
+  /** Returns the CIDRs and IP set IDs that contain an address from which `party` may send. */
+  sourceReferences({ endpoint, traits }: Party): readonly string[] {
+    const addresses = endpoint?.node === undefined ? [] : sourceAddresses(this.#explainer, endpoint);
+    return [...traits, ...addresses.flatMap((address) => this.#traits.of(address))].map(({ reference }) => reference);
+  }
+
+  /** Gives a party in the host network the address from which its node reaches the pods of `destination`. */
+  #withSourceAddress(source: Party, destination: Party): Party {
+    const explainer = this.#explainer;
+    const name = source.endpoint?.node;
+    if (name === undefined) return source;
+    const { resolved, addresses = [] } = representative(destination, source) ?? {};
+    const [node, peer] = [explainer.nodeOf(name), resolved?.workload?.id.hostname];
+    const pod = addresses.find(({ family }) => family === this.#family);
+    if (node === undefined || peer === undefined || pod === undefined) return source;
+    const { address } = sourceToRemotePod(explainer.state, node, explainer.nodeOf(peer), pod);
+    return address === undefined ? source : { ...source, address, traits: this.#traits.of(address) };
   }
 
   /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
@@ -188,7 +211,7 @@ function hasHostPolicy({ endpoint }: Party): boolean {
 }
 
 /** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */
-function representative({ endpoint, remote }: Party, other: Party): Endpoint | undefined {
-  const node = other.endpoint?.resolved.host?.name;
+function representative({ endpoint, remote }: Party, other: Party): Member | undefined {
+  const node = other.endpoint?.node;
   return node !== undefined && endpoint?.resolved.workload?.id.hostname === node ? (remote ?? endpoint) : endpoint;
 }

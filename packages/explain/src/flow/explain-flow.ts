@@ -1,12 +1,16 @@
 import { assert } from "@bulrush/base";
 import type { IpSetDescription, DataplaneState, StateWorkload } from "@bulrush/calc";
-import { formatAddress } from "@bulrush/ip";
-import type { Decision, Flow, FlowVerdict, SideVerdict } from "./flow.ts";
+import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
+import type { NodeResource } from "@bulrush/model";
+import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
+import type { Decision, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
 import type { FailsafePorts } from "./failsafe.ts";
+import { addressOfHost } from "./host-endpoints.ts";
 import { type HostPath, evaluateHosts } from "./host-path.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
-import { type Packet, resolveFlow } from "./packet.ts";
+import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
+import { type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
@@ -26,13 +30,18 @@ export interface ExplainDetails {
   readonly replacedByStaged?: ReadonlySet<string>;
   /** Enables host endpoint evaluation with these failsafe ports. If unset, host endpoints are ignored. */
   readonly hosts?: FailsafePorts;
+  /** Looks up a Node. If unset, a node always sends from its primary address. */
+  readonly nodeOf?: (name: string) => NodeResource | undefined;
 }
 
 /**
  * Evaluates the first packet of a flow against the source's egress policy and the destination's ingress policy.
  *
- * No policy applies to a side that is not a known endpoint. A workload can always reach itself. A host can always reach
- * its local workloads, but that exemption is reported only as a note and does not change the verdict.
+ * No policy applies to a side that is not a known endpoint. A workload can always reach itself. A host that the flow
+ * names can always reach its local workloads. If the flow gives only the host's address, that exemption is a note.
+ *
+ * A named host sends from the address that the kernel would choose. A note says so if the verdict depends on an address
+ * that the datastore does not show.
  *
  * @param state The output of a calculation graph. Use the hostname "*" to include all hosts.
  * @throws FlowError if the flow is malformed or names an unknown endpoint.
@@ -40,12 +49,83 @@ export interface ExplainDetails {
 export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainDetails = {}): FlowVerdict {
   const resolved = resolveFlow(state, flow);
   const { packet, source, destination } = resolved;
+  const from = (address = packet.source): FlowVerdict =>
+    evaluateFlow(state, { ...resolved, packet: { ...packet, source: address } }, details);
+  const { address = packet.source, role, alternative } = nodeSource(state, resolved, details);
+  const result = from(address);
+  const notes = [...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
+  const other = alternative && from(alternative.address).verdict;
+  if (alternative !== undefined && other !== result.verdict)
+    notes.push(`the source address is not known for certain: the verdict is ${other} if ${alternative.condition}`);
+  return {
+    ...result,
+    ...(source.host && { sourceNode: nodeEnd(source.host.name, address, role) }),
+    ...(destination.host && { destinationNode: nodeEnd(destination.host.name, packet.destination) }),
+    ...(notes.length > 0 && { notes }),
+  };
+}
+
+function nodeEnd(name: string, address: Address | undefined, role?: string): NodeEnd {
+  return { name, ...(address && { address: formatAddress(address) }), ...(role !== undefined && { role }) };
+}
+
+/** Returns the name of the node that is the source, unless the flow gives the source as an address. */
+function namedSourceNode({ source }: ResolvedFlow): string | undefined {
+  return source.address === undefined ? source.host?.name : undefined;
+}
+
+function nodeSource(state: DataplaneState, flow: ResolvedFlow, { nodeOf }: ExplainDetails): NodeSource {
+  const [name, peer, pod] = [namedSourceNode(flow), flow.destination.workload?.id.hostname, flow.packet.destination];
+  const node = name === undefined ? undefined : nodeOf?.(name);
+  if (node === undefined || peer === undefined || pod === undefined) return {};
+  return peer === name ? sourceToOwnPod(state, node, pod) : sourceToRemotePod(state, node, nodeOf?.(peer), pod);
+}
+
+/**
+ * Returns a note if a pod's verdict would differ were the destination on an interface of the pod's node. `nodes` peers
+ * match such addresses, except on the DNS port, but only the node's kernel knows them.
+ */
+function localAddressNotes(
+  state: DataplaneState,
+  { packet, source, destination }: ResolvedFlow,
+  { egress }: FlowVerdict,
+  { whatIf }: ExplainDetails,
+): string[] {
+  const { workload } = source;
+  const isUnlisted = destination.workload === undefined && destination.host === undefined;
+  if (whatIf !== true || !workload || !isUnlisted || !destination.address || packet.port === LOCAL_NODE_EXEMPT_PORT)
+    return [];
+  const node = workload.id.hostname;
+  // The graph of a single host marks its own node with the loopback address.
+  const destinationAsNode =
+    node === undefined
+      ? parseCidr(LOCAL_NODE_MEMBER)
+      : (addressOfHost(state, node, undefined, 4) ?? addressOfHost(state, node, undefined, 6));
+  if (destinationAsNode === undefined) return [];
+  const { verdict } = evaluateWorkload(
+    { state, packet, describeIpSet: undefined, destinationAsNode },
+    workload,
+    "egress",
+    {},
+  );
+  if (verdict === egress?.verdict) return [];
+  return [
+    `the egress verdict is ${verdict} if ${formatAddress(destination.address)} is on an interface of the pod's own node, because nodes peers also match local addresses that no Node lists`,
+  ];
+}
+
+function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
+  const { packet, source, destination } = resolved;
   const { describeIpSet, describeMember } = details;
   const context: MatchContext = { state, packet, describeIpSet, describeMember };
   const isHairpin = source.workload !== undefined && source.workload === destination.workload;
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
   const egress = source.workload && evaluate(context, source.workload, "egress", details);
-  const ingress = destination.workload && evaluate(context, destination.workload, "ingress", details);
+  const node = namedSourceNode(resolved);
+  const ingress =
+    node !== undefined && node === destination.workload?.id.hostname
+      ? allowedWithoutPolicy("traffic from a node to its own workloads is always allowed")
+      : destination.workload && evaluate(context, destination.workload, "ingress", details);
   const path: HostPath =
     details.hosts === undefined
       ? { verdicts: [], notes: [] }
@@ -86,11 +166,12 @@ function evaluateHairpin(
   const address = direction === "egress" ? context.packet.source : context.packet.destination;
   if (workload.endpoint.state !== "active" || address === undefined)
     return evaluateWorkload(context, workload, direction, details);
-  const decision: Decision = { verdict: "allow", tier: "", policy: "", rule: null, why: HAIRPIN_REASON };
-  return {
-    ...decision,
-    steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "allow", why: HAIRPIN_REASON }],
-  };
+  return allowedWithoutPolicy(HAIRPIN_REASON);
+}
+
+function allowedWithoutPolicy(why: string): SideVerdict {
+  const decision: Decision = { verdict: "allow", tier: "", policy: "", rule: null, why };
+  return { ...decision, steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "allow", why }] };
 }
 
 /** Evaluates the egress or ingress policy of one workload. */

@@ -1,5 +1,5 @@
 import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
-import type { Update } from "@bulrush/model";
+import type { NodeResource, Update } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
@@ -62,6 +62,11 @@ export class Explainer {
     return this.#directory.ownerOf(id);
   }
 
+  /** Returns the Node with this name, if there is one. */
+  nodeOf(name: string): NodeResource | undefined {
+    return this.#directory.nodeOf(name);
+  }
+
   /**
    * Returns the verdict of a flow, including the host endpoints on its path.
    *
@@ -70,7 +75,11 @@ export class Explainer {
    * @throws FlowError if the flow is malformed or names an unknown endpoint.
    */
   explain(flow: Flow, full = false): FlowVerdict {
-    const details: ExplainDetails = { hosts: this.failsafe, describeIpSet: (id) => this.#graph.describeIpSet(id) };
+    const details: ExplainDetails = {
+      hosts: this.failsafe,
+      describeIpSet: (id) => this.#graph.describeIpSet(id),
+      nodeOf: (name) => this.nodeOf(name),
+    };
     if (!full) return explainFlow(this.state, flow, details);
     return explainFlow(this.state, flow, {
       ...details,

@@ -116,10 +116,22 @@ export interface HostVerdict extends Omit<SideVerdict, "verdict" | "unselected">
   readonly verdict: "allow" | "deny" | "none";
 }
 
+/** An end of a flow that is a node. */
+export interface NodeEnd {
+  readonly name: string;
+  /** The address in the packet. Absent if the node has none of the flow's IP version. */
+  readonly address?: string;
+  /** Describes a source address other than the primary one, such as "VXLAN tunnel address". */
+  readonly role?: string;
+}
+
 /** The overall verdict of a flow. The flow is allowed unless a workload or host endpoint on its path denies it. */
 export interface FlowVerdict {
   readonly verdict: "allow" | "deny";
   readonly ipVersion: 4 | 6;
+  /** Present if the source is a node or one of its addresses. Likewise `destinationNode`. */
+  readonly sourceNode?: NodeEnd;
+  readonly destinationNode?: NodeEnd;
   /** The source's egress verdict. Absent if the source is not a known workload. */
   readonly egress?: SideVerdict;
   /** The destination's ingress verdict. Absent if the destination is not a known workload. */

@@ -67,11 +67,12 @@ export function hostWithAddress(
 ): { readonly name: string; readonly endpoint?: string } | undefined {
   for (const [id, endpoint] of state.hostEndpoints)
     if (expectedAddresses(endpoint).has(address)) return { name: hostEndpointNode(id), endpoint: id };
-  for (const name of state.hostMetadata.keys()) if (nodeAddresses(state, name).has(address)) return { name };
+  for (const [name, node] of state.hostMetadata)
+    if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return { name };
   return undefined;
 }
 
-/** Returns the addresses of a node in canonical form, IPv4 first. */
+/** Returns the primary addresses of a node in canonical form, IPv4 first. */
 function nodeAddresses(state: DataplaneState, host: string): ReadonlySet<string> {
   const node = state.hostMetadata.get(host);
   if (node === undefined) return new Set();

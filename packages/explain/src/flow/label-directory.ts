@@ -46,7 +46,7 @@ export class LabelDirectory {
   readonly #dispatcher = new Dispatcher();
   /** Endpoints and network sets, keyed by datastore path, or by `workloadKey()` for workloads. */
   readonly #items = new Map<string, LabeledItem>();
-  readonly #nodes = new Map<string, LabeledItem>();
+  readonly #nodes = new Map<string, LabeledItem & { readonly resource: NodeResource }>();
   /** Policies, keyed by datastore path. */
   readonly #policies = new Map<string, { readonly key: PolicyKey; readonly value: Policy }>();
   readonly #profiles = new Map<string, ReadonlyMap<string, string>>();
@@ -85,6 +85,10 @@ export class LabelDirectory {
   ownerOf(id: WorkloadEndpointID): string {
     const item = this.#items.get(workloadKey(id));
     return item === undefined ? id.workload : podOwner(id.workload, item.generateName, this.#labelsOf(item));
+  }
+
+  nodeOf(name: string): NodeResource | undefined {
+    return this.#nodes.get(name)?.resource;
   }
 
   /** IDs of the policies that staged policies would replace. */
@@ -158,7 +162,7 @@ export class LabelDirectory {
   #setNode(name: string, node: NodeResource | undefined): void {
     const labels = new Map(Object.entries(node?.metadata.labels ?? {}));
     if (node === undefined) this.#nodes.delete(name);
-    else this.#nodes.set(name, labeledItem(`node ${name}`, { labels }, nodeNets(node)));
+    else this.#nodes.set(name, { ...labeledItem(`node ${name}`, { labels }, nodeNets(node)), resource: node });
   }
 
   #selector(text: string): Selector | undefined {

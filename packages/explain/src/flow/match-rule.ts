@@ -1,7 +1,7 @@
 import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
-import type { DataplaneRule, IcmpMatch, PortRange, RuleProtocol } from "@bulrush/proto";
+import { type DataplaneRule, type IcmpMatch, isNodeSet, type PortRange, type RuleProtocol } from "@bulrush/proto";
 import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 
 export type RuleResult =
@@ -17,6 +17,8 @@ export interface MatchContext {
    * the selector terms that they do not match. Returns "" if there is no further detail.
    */
   readonly describeMember?: ((set: IpSetDescription, address: Address) => string) | undefined;
+  /** If set, `nodes` peers match the destination as if it were this address. */
+  readonly destinationAsNode?: Address;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
@@ -203,7 +205,8 @@ function inNets(nets: readonly string[], address: Address | undefined): boolean 
 }
 
 function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
-  return address !== undefined && context.state.ipSets.get(id)?.findAddress(address) !== undefined;
+  const member = isNodeSet(id) ? (context.destinationAsNode ?? address) : address;
+  return member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
 }
 
 function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {
