@@ -157,6 +157,7 @@ export class Agent {
       graph: () => this.#driver.stats,
       local: () => this.dataplane?.sizes(),
       state: () => options.state?.report(),
+      addressConflicts: () => this.#source.report().addressConflicts ?? 0,
       connected: () => this.#source.report().connected,
       logErrors: () => log?.errors ?? 0,
       logDropped: () => log?.dropped ?? 0,
@@ -439,10 +440,6 @@ export class Agent {
       onProcessed: (updates, durationMs) => {
         this.#metrics.onProcessed(updates, durationMs);
         for (const listener of this.#listeners) listener.onUpdates?.(updates);
-      },
-      onConflict: ({ isRoutine, ...conflict }) => {
-        if (!isRoutine) this.#metrics.onInvalid();
-        logger[isRoutine ? "info" : "warn"]("Endpoint conflict", conflict);
       },
       onFlushed: (messages) => {
         this.#metrics.onFlushed(messages);

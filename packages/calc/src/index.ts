@@ -8,7 +8,6 @@ export { DataplaneState, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
 export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";
-export type { EndpointConflict } from "./graph/endpoint-claims.ts";
 export type { Rejection } from "./policy/policy-state.ts";
 export { isPodOf } from "./graph/local-sandboxes.ts";
 export { podCidrsOf } from "./passthrough/node-metadata.ts";

@@ -20,6 +20,8 @@ export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName } from "./kubernetes/profile.ts";
 export { parseWorkloadName } from "./kubernetes/workload-name.ts";
+export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
+export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";

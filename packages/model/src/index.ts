@@ -36,6 +36,7 @@ export { readKV } from "./v1/read-kv.ts";
 export type { HTTPMatch, LabelMap, Rule } from "./v1/rule.ts";
 export { sameValue } from "./v1/same-value.ts";
 export { SYNCER_TYPES, type SyncerType } from "./v1/syncer-type.ts";
+export { derivedVtepMac } from "./v1/vtep-mac.ts";
 export { isPendingEndpoint } from "./v1/pending-endpoint.ts";
 export type { SyncerCallbacks, SyncStatus, Update, UpdateType } from "./v1/update.ts";
 export {
@@ -71,6 +72,7 @@ export {
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   EARLY_ADDRESSES_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
+  hasDisputedAddresses,
   hasEarlyAddresses,
   hasUnconfirmedAddresses,
   uidHash,

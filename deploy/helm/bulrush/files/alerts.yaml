@@ -31,6 +31,15 @@ groups:
           description: >-
             An invalid policy keeps its last good version or fails closed. Typha's log names the objects and fields.
             See docs/design/fail-closed.md.
+      - alert: AddressConflict
+        expr: max by (kind, name) (bulrush_typha_address_conflicts) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.kind }} {{ $labels.name }} claims an address that is not its own.'
+          description: >-
+            bulrushctl status names the address and its owner. See docs/reference/address-ownership.md#find-a-conflict.
       - alert: TyphaCertificateExpiringSoon
         expr: bulrush_typha_certificate_expiry_timestamp_seconds > 0 and bulrush_typha_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h

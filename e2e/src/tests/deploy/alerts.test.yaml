@@ -30,6 +30,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="PodsBlocked", instance="a"}', value: 1}
 
+  - name: a lasting address conflict fires one alert, however many replicas report it
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: 'bulrush_typha_address_conflicts{instance="a", kind="Node", name="x"}', values: 2+0x10}
+      - {series: 'bulrush_typha_address_conflicts{instance="b", kind="Node", name="x"}', values: 2+0x10}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="AddressConflict", name="x"}', value: 1}
+
   - name: each lasting protection problem fires exactly one alert, which resolves with it
     interval: 1m
     input_series:

@@ -1,12 +1,23 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { readFileSync, rmSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
+import { convertResources, withOwnedAddresses } from "@bulrush/convert";
 import { formatAddress } from "@bulrush/ip";
+import { applyDefaults } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
+import { fetchMetricLines } from "../../harness/endpoints.ts";
+import { ADMIN_URL } from "../../harness/lab/cluster.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
-import { HOSTS, startVxlanFixture } from "./vxlan-fixture.ts";
+import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { CTL } from "../../harness/paths.ts";
+import { runningPod } from "../../harness/resources.ts";
+import { HOSTS, startVxlanFixture, vxlanResources } from "./vxlan-fixture.ts";
+
+const OPTIONS = { vxlanMode: "Always", subnetBits: { 4: 24, 6: 64 } } as const;
 
 function run(command: string, input = ""): string {
   const [program = "", ...args] = command.split(" ");
@@ -81,7 +92,7 @@ labTests(import.meta.filename, () => {
     let session: LabSession;
 
     before(async () => {
-      session = await startVxlanFixture("/run/bulrush", { vxlanMode: "Always", subnetBits: { 4: 24, 6: 64 } });
+      session = await startVxlanFixture("/run/bulrush", OPTIONS);
       removeUnderlayPodRoutes(session);
       run("nft -f -", COUNTERS);
       for (const [i, { name }] of HOSTS.entries()) {
@@ -144,6 +155,48 @@ labTests(import.meta.filename, () => {
         onHost(session, to.name, "nft list chain ip calico filter-cali-INPUT"),
         /packets [1-9]\d* .*Allow IPv4 VXLAN/s,
       );
+    });
+
+    it("ignores and reports a Node that claims the addresses of other hosts and their pods", async () => {
+      const [victim, other] = HOSTS;
+      const kernelState = (): string[] =>
+        ["ip route", "ip -6 route", "bridge fdb show dev vxlan.calico"].map((show) =>
+          onHost(session, other.name, show),
+        );
+      const before = kernelState();
+      const podAddress = victim.tunnel.replace(/0$/, "2");
+      const annotations = {
+        "projectcalico.org/IPv4Address": `${victim.ip}/24`,
+        "projectcalico.org/IPv4VXLANTunnelAddr": podAddress,
+        "projectcalico.org/IPv6VXLANTunnelAddr": victim.ip6,
+      };
+      const addresses = ["192.0.2.9", "2001:db8::9"].map((address) => ({ type: "InternalIP", address }));
+      const intruder = { apiVersion: "v1", kind: "Node", metadata: { name: "a", annotations }, status: { addresses } };
+      const thief = runningPod({
+        namespace: "world",
+        name: "thief",
+        labels: { role: "client" },
+        node: "a",
+        ips: [podAddress],
+      });
+      const manifest = "/run/bulrush/manifests/intruder.json";
+      const conflicts = async (): Promise<string[]> => fetchMetricLines(9093, "bulrush_typha_address_conflicts{");
+      writeManifest(manifest, [intruder, thief]);
+      const expected = [
+        'bulrush_typha_address_conflicts{kind="Node",namespace="",name="a"} 3',
+        'bulrush_typha_address_conflicts{kind="Pod",namespace="world",name="thief"} 1',
+      ];
+      await waitFor("Typha reports the claims", async () => assert.deepEqual(await conflicts(), expected));
+      const { updates } = convertResources([...vxlanResources(OPTIONS), intruder, thief].map(applyDefaults));
+      await session.waitForSync(withOwnedAddresses(updates).updates);
+      assert.deepEqual(kernelState(), before);
+      assert.deepEqual(await findPolicyViolations(session), []);
+      const message = `Node a: Tunnel address ${podAddress} is allocated to node ${victim.name}; it is ignored`;
+      assert.ok(readFileSync("/run/bulrush/typha.log", "utf8").includes(message));
+      const status = ["--conditions=bulrush-source", CTL, "status", "--admin", ADMIN_URL];
+      assert.match((await execa(process.execPath, status, { reject: false })).stdout, /Pod world\/thief: Address/);
+      rmSync(manifest);
+      await waitFor("the conflicts end", async () => assert.deepEqual(await conflicts(), []));
     });
 
     it("keeps pods connected and the VXLAN device unchanged when both agents are killed and restarted", async () => {

@@ -7,7 +7,6 @@ import {
   type IpSetDescription,
   type Rejection,
   TICK_MS,
-  type EndpointConflict,
 } from "@bulrush/calc";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
@@ -39,7 +38,6 @@ export interface CalcDriverEvents {
   onProcessed?(updates: readonly Update[], durationMs: number): void;
   /** Called with the messages of each graph flush, before they are sent to the dataplane. */
   onFlushed?(messages: readonly ToDataplane[]): void;
-  onConflict?(conflict: EndpointConflict): void;
   onStatus?(status: SyncStatus): void;
   /** Called when the graph has the full datastore contents, just before its first flush. */
   onRunning?(): void;
@@ -269,7 +267,6 @@ export class CalcDriver implements SourceCallbacks {
     const graph = createGraph({
       hostname,
       config: setup.graph,
-      onConflict: (conflict) => events.onConflict?.(conflict),
       sink: (message) => this.#onMessage(message),
     });
     const base = state.isSaved ? undefined : store?.begin();

@@ -24,6 +24,7 @@ export interface MetricSources {
   dataplane(): DataplaneCounters | undefined;
   problems(): readonly ProtectionProblem[];
   notices(): readonly PodNotice[];
+  addressConflicts(): number;
   /** Returns cluster-wide resource counts, or undefined until the graph is running. */
   graph(): CalcGraph["stats"] | undefined;
   /** Returns this node's resource counts, or undefined until the dataplane has started. */
@@ -79,6 +80,10 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       labels: ["kind"],
     },
     () => countByKind(POD_NOTICE_KINDS, sources.notices()),
+  );
+  metrics.gaugeFrom(
+    { name: "bulrush_agent_address_conflicts", help: "Conflicting address claims, if the agent runs without Typha" },
+    () => sources.addressConflicts(),
   );
   const local = { endpoints: "endpoints", policies: "policies", selectors: "ipSets" } as const;
   for (const [name, field] of Object.entries(local))

@@ -61,7 +61,10 @@ export function datastoreSource(options: DatastoreSourceOptions, callbacks: Sour
       await driver?.close();
     },
     ack: () => {},
-    report: () => describe(datastore, syncer, failure),
+    report: () => ({
+      ...describe(datastore, syncer, failure),
+      addressConflicts: syncer?.addressConflicts().length ?? 0,
+    }),
   };
 }
 

@@ -21,6 +21,8 @@ export interface SourceReport {
   readonly connected: boolean;
   /** Status phrase for the readiness report, such as "connected to typha-2 (10.0.0.7:5473)". */
   readonly detail: string;
+  /** The number of address conflicts in the datastore. Absent with Typha, which reports them itself. */
+  readonly addressConflicts?: number;
 }
 
 /**

@@ -36,7 +36,6 @@ import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
-import { EndpointClaims, type EndpointConflict } from "./endpoint-claims.ts";
 import { LocalSandboxes } from "./local-sandboxes.ts";
 import type { CalcMessage } from "./message.ts";
 import { OverBudgetPeers } from "./over-budget-peers.ts";
@@ -51,8 +50,6 @@ export interface CalcGraphOptions {
   readonly hostname: string;
   /** Receives messages synchronously during `flush`, in dependency order. Must not call back into the graph. */
   readonly sink: (message: CalcMessage) => void;
-  /** Called once for each new address or interface conflict. Must not call back into the graph. */
-  readonly onConflict?: (conflict: EndpointConflict) => void;
   /** Graph configuration. Omitted fields take their values from {@link DEFAULT_CALC_CONFIG}. */
   readonly config?: Partial<CalcGraphConfig>;
   /** Reads a FelixConfiguration that has a node selector. Defaults to `felixParametersOf`. */
@@ -91,8 +88,6 @@ const EMPTY_MAP: LabelMap = new Map();
  *
  * ```
  *   onUpdates                                                           onStatusUpdated
- *       |                                                                      |
- *   EndpointClaims                                                             |
  *       |                                                                      |
  *   LocalSandboxes <-- setSandboxes                                            |
  *       |                                                                      |
@@ -134,8 +129,7 @@ export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
-  readonly #unorderedTiers = new UnorderedTiers((update) => this.#claims.onUpdate(update));
-  readonly #claims: EndpointClaims;
+  readonly #unorderedTiers = new UnorderedTiers((update) => this.#sandboxes.onUpdate(update));
   readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
   readonly #keys = new LabelKeys();
@@ -209,12 +203,6 @@ export class CalcGraph {
       this.#overBudgetPeers.onUpdate(update);
       this.#limitPending();
     });
-    this.#claims = new EndpointClaims({
-      hostname: options.hostname,
-      forward: (update) => this.#sandboxes.onUpdate(update),
-      listEndpoints: () => this.#sandboxes.withDatastoreAddresses(this.#members.endpoints()),
-      onConflict: options.onConflict,
-    });
     this.#wirePolicy();
     this.#wireMembers();
     this.#wirePassthrough();
@@ -255,7 +243,6 @@ export class CalcGraph {
 
   /** Emits the dataplane messages for all changes since the last flush. */
   flush(): void {
-    this.#claims.flush();
     const sandboxes = this.#sandboxes.flush();
     if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();

@@ -102,6 +102,11 @@ describe("a local pod", () => {
     assert.deepEqual(outcome([OWN_NODE, pod("web", EARLY)], [sandbox("web")]), published);
   });
 
+  test("gets no endpoint while another node owns the address in its status", () => {
+    const disputed = { ...PENDING, annotations: labelMap({ [UNCONFIRMED_ADDRESSES_ANNOTATION]: "disputed" }) };
+    assert.deepEqual(outcome([pod("web", disputed)], [sandbox("web")]), { ...NOBODY, sandboxes: [["none", false]] });
+  });
+
   test("is not published while its status has the address of an earlier sandbox", () => {
     const stale = pod("web", { ipv4_nets: ["10.0.0.9/32"] });
     assert.deepEqual(outcome([stale], [sandbox("web")]), { ...WEB, sandboxes: [["datastore", false]] });
@@ -179,27 +184,5 @@ describe("a container that is not a pod of the datastore", () => {
   test("does not take the endpoint of a pod with the same name", () => {
     const namesake = sandbox("web", { uid: "", interface: "veth9", addresses: ["10.88.0.2"] });
     assert.deepEqual(outcome([pod("web")], [namesake, sandbox("web")]), { ...WEB, sandboxes: [["datastore", true]] });
-  });
-});
-
-describe("the early address of a remote pod", () => {
-  const web = pod("web", EARLY, "oak");
-
-  test("counts inside the pod CIDRs of its Node", () => {
-    assert.deepEqual(outcome([node("oak", "10.0.0.0/24"), web])?.admitted, ["web"]);
-  });
-
-  test("is ignored outside them, or if the Node has none", () => {
-    for (const oak of [[node("oak", "10.0.1.0/24")], [node("oak")], []])
-      assert.deepEqual(outcome([...oak, web])?.admitted, []);
-  });
-
-  test("cannot take another pod's address", () => {
-    assert.deepEqual(outcome([node("oak", "10.0.0.0/24"), web, pod("old", {}, "oak")])?.admitted, ["old"]);
-  });
-
-  test("cannot block the early address of another node's pod", () => {
-    const nodes = [node("oak", "10.0.1.0/24"), node("elm", "10.0.0.0/24")];
-    assert.deepEqual(outcome([...nodes, web, pod("old", EARLY, "elm")])?.admitted, ["old"]);
   });
 });

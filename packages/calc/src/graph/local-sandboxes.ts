@@ -1,6 +1,7 @@
 import { must } from "@bulrush/base";
 import {
   formatKey,
+  hasDisputedAddresses,
   isPendingEndpoint,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
@@ -15,8 +16,6 @@ import {
 } from "@bulrush/model";
 import type { MatchedSandbox, Sandbox } from "@bulrush/proto";
 import { hostNets, workloadNets } from "../sets/nets.ts";
-
-type AddressesByPath = Iterable<readonly [path: string, nets: readonly string[]]>;
 
 interface Endpoint {
   readonly value: WorkloadEndpoint;
@@ -33,7 +32,7 @@ export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boole
 /**
  * Gives local pods the addresses that the container runtime recorded, which it does before the datastore has them.
  *
- * - A pod that has a sandbox gets the sandbox's addresses, whatever its endpoint says.
+ * - A pod that has a sandbox gets the sandbox's addresses, unless another node owns the address in its status.
  * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
  * - A static pod without a mirror pod gets a synthetic endpoint. If its mirror pod was deleted, it keeps that pod's
  *   endpoint instead, so that policies still select it. This is the only dependence on earlier updates.
@@ -103,7 +102,7 @@ export class LocalSandboxes {
       const path = this.#pathOf(sandbox);
       const known = this.#endpoints.get(path);
       const own = known !== undefined && isPodOf(sandbox, known.value) ? known : undefined;
-      if (bound.has(path) || (own === undefined && !sandbox.isMirrorPodDue))
+      if (bound.has(path) || (own === undefined ? !sandbox.isMirrorPodDue : hasDisputedAddresses(own.value)))
         return { ...sandbox, endpoint: "none", isPublished: false };
       bound.add(path);
       const nets = hostNets(sandbox.addresses);
@@ -125,12 +124,6 @@ export class LocalSandboxes {
     this.#send(desired);
     if (sameValue(matched, this.#matched)) return undefined;
     return (this.#matched = matched);
-  }
-
-  /** Replaces the local workloads among the graph's endpoints with those of the datastore. */
-  *withDatastoreAddresses(endpoints: AddressesByPath): AddressesByPath {
-    for (const entry of endpoints) if (!this.#forwarded.has(entry[0])) yield entry;
-    for (const [path, { nets }] of this.#endpoints) yield [path, nets];
   }
 
   /**

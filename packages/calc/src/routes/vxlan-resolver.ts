@@ -1,14 +1,10 @@
-import { sha1 } from "@bulrush/base";
-import { nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
+import { derivedVtepMac, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 
 /** The per-host settings that define a node's VXLAN tunnel endpoint. */
 const SETTINGS = ["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"] as const;
 type Setting = (typeof SETTINGS)[number];
-
-/** First byte of derived MAC addresses: locally administered, unicast. */
-const MAC_PREFIX = 0x66;
 
 interface Node {
   ipv4: string;
@@ -86,17 +82,11 @@ function endpointOf(name: string, { ipv4, ipv6, settings }: Node): VXLANTunnelEn
   return {
     msg: "VXLANTunnelEndpointUpdate",
     node: name,
-    mac: has4 ? (settings.get("VXLANTunnelMACAddr") ?? derivedMac(name)) : "",
+    mac: has4 ? (settings.get("VXLANTunnelMACAddr") ?? derivedVtepMac(name, 4)) : "",
     ipv4_addr: has4 ? tunnel4 : "",
     parent_device_ip: has4 ? ipv4 : "",
-    mac_v6: has6 ? (settings.get("VXLANTunnelMACAddrV6") ?? derivedMac(`${name}-v6`)) : "",
+    mac_v6: has6 ? (settings.get("VXLANTunnelMACAddrV6") ?? derivedVtepMac(name, 6)) : "",
     ipv6_addr: has6 ? tunnel6 : "",
     parent_device_ipv6: has6 ? ipv6 : "",
   };
-}
-
-/** Derives a MAC address from the node name, so that all hosts agree on it without storing it. */
-function derivedMac(name: string): string {
-  const bytes = [MAC_PREFIX, ...sha1(name).subarray(0, 5)];
-  return bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(":");
 }

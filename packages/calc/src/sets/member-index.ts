@@ -163,11 +163,6 @@ export class MemberIndex {
     return true;
   }
 
-  /** Lists the key path and addresses of each workload and host endpoint. */
-  *endpoints(): Iterable<readonly [path: string, nets: readonly string[]]> {
-    for (const [path, { nets }] of this.#items) if (path.startsWith("/calico/v1/host/")) yield [path, nets];
-  }
-
   /**
    * Rematches selectors against the endpoints and network sets that inherit labels from a changed profile. Calls
    * `afterItem` after each of them; that callback may call `flush`.

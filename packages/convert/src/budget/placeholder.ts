@@ -52,7 +52,7 @@ export function placeholderOf(kind: DatastoreKind, resource: Resource, budget: k
   const names = Object.keys(written ?? {});
   const kept = pick(written, [...IDENTITY_LABELS, ...names.slice(0, MAX_LABELS).filter(fits)]);
   const labels = { ...kept, [OVER_BUDGET_LABEL]: Object.keys(kept).length < names.length ? "labels" : "contents" };
-  const metadata = { ...pick(resource.metadata, ["creationTimestamp"]), name, namespace, labels };
+  const metadata = { ...pick(resource.metadata, ["creationTimestamp", "deletionTimestamp"]), name, namespace, labels };
   const empty = { apiVersion: resource.apiVersion, kind: resource.kind, metadata };
 
   if (RECOVERY[kind]?.policy)

@@ -147,7 +147,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
 }
 
 function metadataOf(pod: PodResource, namespace: string, account: string, unconfirmed: Unconfirmed): ResourceMetadata {
-  const { resourceVersion, generateName, creationTimestamp, annotations } = pod.metadata;
+  const { resourceVersion, generateName, creationTimestamp, deletionTimestamp, annotations } = pod.metadata;
   // The kubelet runs a static pod under the UID in its mirror pod's annotation.
   const uid = annotations?.[ANNOTATIONS.mirror] ?? pod.metadata.uid;
   const labels: Record<string, string> = { ...pod.metadata.labels };
@@ -159,6 +159,7 @@ function metadataOf(pod: PodResource, namespace: string, account: string, unconf
   if (uid !== undefined) metadata.uid = uid;
   if (resourceVersion !== undefined) metadata.resourceVersion = resourceVersion;
   if (creationTimestamp !== undefined) metadata.creationTimestamp = creationTimestamp;
+  if (deletionTimestamp) metadata.deletionTimestamp = deletionTimestamp;
   const copied: Record<string, string> = {};
   if (unconfirmed !== undefined) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = unconfirmed;
   const status = annotations?.[ANNOTATIONS.networkStatus];

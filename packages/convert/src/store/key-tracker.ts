@@ -7,7 +7,6 @@ import {
   type Key,
   type Resource,
   type Update,
-  type Value,
   warningAt,
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
@@ -31,8 +30,7 @@ interface Entry {
 /** A resource's candidate value for a v1 key that several resources can produce, such as an IP pool's CIDR. */
 interface Claim {
   readonly id: string;
-  readonly revision: string;
-  readonly value: Value;
+  readonly update: Update;
 }
 
 export interface TrackedChange {
@@ -60,6 +58,8 @@ interface Conversion {
 /** Key types that derive from a CIDR rather than a resource name, so that two resources can produce the same key. */
 const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "BlockAffinity"]);
 
+const CLAIMING_KINDS: ReadonlySet<ItemKey["kind"]> = new Set(["WorkloadEndpoint", "Node", "IPAMBlock"]);
+
 /**
  * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions, keeps the
  * last good version of an invalid item, and deletes keys that an item no longer produces. It also enforces each
@@ -67,7 +67,7 @@ const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "Block
  * several items can produce.
  *
  * Invariant: the receiver of the updates holds exactly the keys in `#entries`. A shared key has the value of its first
- * entry in `#claims`. Claims are sorted by item name, so that every replica picks the same value.
+ * entry in `#claims`. Claims are sorted by age and item name, so that every replica picks the same value.
  */
 export class KeyTracker {
   readonly #convert: Converter;
@@ -118,7 +118,7 @@ export class KeyTracker {
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity }: Conversion, revision: string): Update[] {
     this.#emittedBytes += bytes;
-    const updates = this.#replace(id, pairs, revision);
+    const updates = this.#replace(id, pairs, revision, lifetimeOf(item));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
     return this.#quarantine.update(id, item, updates, revision);
@@ -202,11 +202,11 @@ export class KeyTracker {
   }
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
-  #replace(id: string, pairs: readonly KeyValue[], revision: string): Update[] {
+  #replace(id: string, pairs: readonly KeyValue[], revision: string, lifetime?: Lifetime): Update[] {
     const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
     const writes = pairs.map(({ key, value }): Update => {
       const path = formatKey(key);
-      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new" };
+      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new", ...lifetime };
     });
     const deletions = [...obsolete].map(
       ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
@@ -226,19 +226,32 @@ export class KeyTracker {
 
   /** Records an item's value for a v1 key that several items can produce. Returns the update to emit, if any. */
   #arbitrate(id: string, update: Update): Update[] {
-    const { path, value, revision } = update;
+    const { path, value } = update;
     const before = this.#claims.get(path) ?? [];
     const claims = before.filter((claim) => claim.id !== id);
-    if (value !== undefined) claims.push({ id, revision, value });
-    const [winner] = claims.sort((a, b) => compareStrings(a.id, b.id));
+    if (value !== undefined) claims.push({ id, update });
+    const [winner] = claims.sort((a, b) => createdAtOf(a) - createdAtOf(b) || compareStrings(a.id, b.id));
     if (winner === undefined) {
       this.#claims.delete(path);
       return [update];
     }
     this.#claims.set(path, claims);
     if (winner === before[0]) return [];
-    return [{ ...update, value: winner.value, revision: winner.revision, type: before.length > 0 ? "updated" : "new" }];
+    return [{ ...winner.update, type: before.length > 0 ? "updated" : "new" }];
   }
+}
+
+type Lifetime = Pick<Update, "createdAtMs" | "isTerminating">;
+
+function lifetimeOf({ kind, value }: ConvertedItem): Lifetime | undefined {
+  if (!CLAIMING_KINDS.has(kind)) return undefined;
+  const createdAtMs = Date.parse(String(value?.metadata.creationTimestamp));
+  const lifetime = Number.isNaN(createdAtMs) ? undefined : { createdAtMs };
+  return value?.metadata.deletionTimestamp ? { ...lifetime, isTerminating: true } : lifetime;
+}
+
+function createdAtOf({ update }: Claim): number {
+  return update.createdAtMs ?? Number.MAX_SAFE_INTEGER;
 }
 
 function idOf({ namespace, name }: ItemKey): string {

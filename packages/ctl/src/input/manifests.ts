@@ -7,6 +7,7 @@ import {
   formatProblem,
   type ManifestResource,
   type Problem,
+  withOwnedAddresses,
 } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
@@ -90,9 +91,15 @@ export async function readManifests(
   return convertManifests({ resources, problems: loaded.flatMap((result) => result.problems) }, io);
 }
 
-/** Calls {@link readManifests} and prints problems that affect enforcement to standard error. */
+/** Removes the address claims that Typha would ignore. The input must stand for a whole datastore, not for a change. */
+export function asDatastore(input: ManifestInput): ManifestInput {
+  const { updates, problems } = withOwnedAddresses(input.updates);
+  return { ...input, updates, problems: [...input.problems, ...problems] };
+}
+
+/** Reads manifests {@link asDatastore} and prints problems that affect enforcement to standard error. */
 export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
-  const input = await readManifests(paths, io);
+  const input = asDatastore(await readManifests(paths, io));
   await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }

@@ -5,7 +5,14 @@ import { isPendingEndpoint, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { affectsEnforcement, convertManifests, FILE_OPTION, NAMESPACE_OPTION, reportProblems } from "./manifests.ts";
+import {
+  affectsEnforcement,
+  asDatastore,
+  convertManifests,
+  FILE_OPTION,
+  NAMESPACE_OPTION,
+  reportProblems,
+} from "./manifests.ts";
 import { policyKeyOf } from "./policy-kinds.ts";
 
 export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
@@ -32,7 +39,7 @@ function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
 
 /** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
 export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
-  const { updates, problems } = convertManifests({ resources: repository.resources, problems: [] }, io);
+  const { updates, problems } = asDatastore(convertManifests({ resources: repository.resources, problems: [] }, io));
   const workloads = new Map(
     repository.resources.flatMap(({ source, workload }) => (workload ? [[source, workload]] : [])),
   );

@@ -1,6 +1,15 @@
 /** Chooses IPv4 addresses for pods that have none. */
 import { hash } from "node:crypto";
-import { type Cidr, containsCidr, formatAddress, formatCidr, isHostCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import {
+  type Cidr,
+  containsAddress,
+  containsCidr,
+  formatAddress,
+  formatCidr,
+  isHostCidr,
+  maskCidr,
+  parseCidr,
+} from "@bulrush/ip";
 import { isObject, type Resource } from "@bulrush/model";
 import { objectAt } from "./object-at.ts";
 
@@ -37,16 +46,19 @@ const EXCEPT_FIELDS = ["except", "notNets", "!src_net", "!dst_net", "!src_nets",
 
 /**
  * Plans addresses in the first enabled IPv4 IPPool or, without one, in the private /16 that the fewest address rules
- * match. An address is derived from the pod's name, and is never one that the resources mention.
+ * match. An address is derived from the pod's name, and is never one that the resources mention or that an
+ * IPAM block gives to a node.
  */
 export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec" | "status">[]): AddressPlan {
   const blocks: Block[] = [];
   const taken = new Set<number>();
+  const allocated: Cidr[] = [];
   let pool: Cidr | undefined;
   for (const { kind, spec, status } of resources) {
     const { cidr, disabled, allowedUses } = objectAt(spec);
     if (kind === "IPPool" && disabled !== true && (!Array.isArray(allowedUses) || allowedUses.includes("Workload")))
       pool ??= networksIn([cidr])[0];
+    if (kind === "IPAMBlock") allocated.push(...networksIn([cidr]));
     const isMatcher = /(?:Policy|NetworkSet|Profile)$/.test(kind);
     visit([spec, status], (value) => {
       if (typeof value === "string")
@@ -68,6 +80,7 @@ export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec"
       for (let i = 0; i < size && !assigned.has(pod); i++) {
         const word = (network.words[0] ?? 0) + ((start + i) % size);
         if (taken.has(word) || word % 256 === 0 || word % 256 === 255) continue;
+        if (allocated.some((block) => containsAddress(block, { family: 4, words: [word] }))) continue;
         taken.add(word);
         assigned.set(pod, formatAddress({ family: 4, words: [word] }));
       }

@@ -7,6 +7,7 @@ import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
 import type { InvalidItems } from "./item-problems.ts";
 import { KindOutput } from "./kind-output.ts";
+import { OwnedAddresses } from "./owned-addresses.ts";
 import { kindsOf, type SyncerKind } from "./syncer-kinds.ts";
 import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
 import { WatcherCache } from "./watcher-cache.ts";
@@ -80,8 +81,10 @@ export interface Syncer {
    * Checks that the datastore still responds for every resource kind. Responses reset `upstreamAgeMs`. Rate limited.
    */
   probe(): void;
-  /** Returns the current validation problems of stored resources. */
+  /** Returns the current validation problems and address conflicts of stored resources. */
   problems(): readonly Problem[];
+  /** Returns up to 1,000 claims to an address that is not the claimant's, or not only its own. */
+  addressConflicts(): readonly Problem[];
 }
 
 /** Creates a syncer of the specified type. It sends no requests until `start` is called. */
@@ -134,6 +137,8 @@ class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #aggregator: Aggregator;
+  /** Only the felix stream carries the addresses that agents act on. */
+  readonly #addresses: OwnedAddresses | undefined;
   #running: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -144,7 +149,10 @@ class WatcherSyncer implements Syncer {
   ) {
     this.type = type;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
-    this.#aggregator = new Aggregator(kinds.length, queue, callbacks);
+    const reportProblems = (): void => onProblems?.(this.problems());
+    if (type === "felix")
+      this.#addresses = new OwnedAddresses({ callbacks, clock, logger, onProblems: reportProblems });
+    this.#aggregator = new Aggregator(kinds.length, queue, this.#addresses ?? callbacks);
     this.#kinds = kinds.map(({ cache, convert }, index) => {
       const output = new KindOutput({
         convert,
@@ -153,7 +161,7 @@ class WatcherSyncer implements Syncer {
         queue,
         // Every syncer of a kind finds the same problems, so only the first logs them.
         logger: cache.hasOutputs ? undefined : logger,
-        onProblems: () => onProblems?.(this.problems()),
+        onProblems: reportProblems,
         onUnblocked: () => cache.resume(),
       });
       cache.attach(output);
@@ -177,6 +185,7 @@ class WatcherSyncer implements Syncer {
     if (this.#running === undefined) return;
     await Promise.all(this.#kinds.map(({ cache, output }) => output.end(sendDeletes ? cache.revision : undefined)));
     await this.#running;
+    this.#addresses?.stop();
   }
 
   report(): readonly KindReport[] {
@@ -208,6 +217,10 @@ class WatcherSyncer implements Syncer {
   }
 
   problems(): readonly Problem[] {
-    return this.#kinds.flatMap(({ output }) => output.problems.list());
+    return [...this.#kinds.flatMap(({ output }) => output.problems.list()), ...this.addressConflicts()];
+  }
+
+  addressConflicts(): readonly Problem[] {
+    return this.#addresses?.problems() ?? [];
   }
 }

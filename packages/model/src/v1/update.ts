@@ -16,6 +16,12 @@ export interface Update {
   /** The opaque datastore revision of the change. */
   readonly revision: string;
   readonly type: UpdateType;
+  /**
+   * The creation time of the source object in milliseconds since the epoch, for the kinds that claim addresses. Like
+   * `isTerminating`, it decides who owns a disputed address and is not sent to agents.
+   */
+  readonly createdAtMs?: number;
+  readonly isTerminating?: boolean;
 }
 
 /** The sync status of a syncer. It can regress, for example from "in-sync" to "resync". */

@@ -23,7 +23,8 @@ export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
 /**
  * The annotation that Bulrush sets on the workload endpoint of an unfinished pod whose status has no address. Its value
  * is "early" if the endpoint's addresses come from {@link EARLY_ADDRESSES_ANNOTATION}, and "true" if they come from a
- * CNI plugin's annotation or there are none. Setting this annotation on the pod itself has no effect.
+ * CNI plugin's annotation or there are none. The value "disputed" marks an endpoint whose addresses were removed because
+ * the pod's status has an address of another node. Setting this annotation on the pod itself has no effect.
  */
 export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
 
@@ -40,6 +41,11 @@ interface Annotated {
 /** Returns whether an endpoint's addresses, if any, come from a pod annotation, which a tenant may have written. */
 export function hasUnconfirmedAddresses(endpoint: Annotated): boolean {
   return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;
+}
+
+/** Returns whether an endpoint has no addresses because the pod's status has one that belongs to another node. */
+export function hasDisputedAddresses(endpoint: Annotated): boolean {
+  return endpoint.annotations?.get(UNCONFIRMED_ADDRESSES_ANNOTATION) === "disputed";
 }
 
 /** Returns whether an endpoint's addresses come from {@link EARLY_ADDRESSES_ANNOTATION}. */

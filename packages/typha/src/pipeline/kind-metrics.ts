@@ -1,4 +1,4 @@
-import type { Problem } from "@bulrush/convert";
+import { ADDRESS_CONFLICT, type Problem } from "@bulrush/convert";
 import type { KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
@@ -67,5 +67,20 @@ export function registerKindMetrics(metrics: Metrics, sources: readonly KindSour
         .flatMap((source) => source.problems())
         .filter(({ severity, enforceable }) => severity === "error" && !enforceable)
         .map(({ kind = "", namespace = "", name = "" }) => [{ kind, namespace, name }, 1] as const),
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_typha_address_conflicts",
+      help: "Claims of an object to addresses that are not its own, for up to 1,000 claims",
+      labels: ["kind", "namespace", "name"],
+    },
+    () => {
+      const conflicts = sources.flatMap((source) => source.problems()).filter(({ code }) => code === ADDRESS_CONFLICT);
+      const byObject = Map.groupBy(conflicts, ({ kind, namespace, name }) => [kind, namespace, name].join("/"));
+      return Array.from(byObject.values(), (claims) => {
+        const { kind = "", namespace = "", name = "" } = claims[0] ?? {};
+        return [{ kind, namespace, name }, claims.length] as const;
+      });
+    },
   );
 }

@@ -17,6 +17,8 @@ interface EndpointStatusInputs extends Pick<Host, "config" | "endpoints" | "inte
 export class EndpointStatuses implements Reconciler {
   readonly #inputs: EndpointStatusInputs;
   readonly #workloads = new Map<string, Extract<FromDataplane, { msg: "WorkloadEndpointStatusUpdate" }>>();
+  /** The keys of the endpoints that do not own their interface. */
+  #losers = new Set<string>();
   readonly #files: StatusFiles | undefined;
   readonly #hosts = new Map<string, EndpointStatus>();
 
@@ -29,6 +31,19 @@ export class EndpointStatuses implements Reconciler {
   apply(context: ApplyContext): void {
     pushAll(context.messages, [...this.#workloadChanges(), ...this.#hostChanges()]);
     this.#files?.apply(context, this.#readyWorkloads());
+    this.#logInterfaceConflicts(context);
+  }
+
+  #logInterfaceConflicts({ log }: ApplyContext): void {
+    const { endpoints } = this.#inputs;
+    const losers = [...endpoints.all()].filter((workload) => endpoints.ownerOf(workload.endpoint.name) !== workload);
+    for (const { endpoint, id } of losers)
+      if (!this.#losers.has(workloadKey(id)))
+        log("warn", "Endpoint has no network because its interface name is invalid or another endpoint has it", {
+          workload: id.workload,
+          interface: endpoint.name,
+        });
+    this.#losers = new Set(losers.map(({ id }) => workloadKey(id)));
   }
 
   #readyWorkloads(): LocalWorkload[] {

@@ -25,7 +25,7 @@ export function unknownPod({ addresses, workload }: MatchedSandbox): PodNotice {
   return {
     kind: "BlockedPod",
     subject: workload,
-    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its node has not received the pod`,
+    message: `Pod ${workload} (${addresses.join(", ")}) has no network, because its node has not received the pod or another node owns its address`,
     remedy: "Check that the node's agent is connected to Typha, and that the pod is not among the rejected objects",
   };
 }

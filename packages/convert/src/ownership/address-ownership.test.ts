@@ -1,0 +1,310 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  applyDefaults,
+  derivedVtepMac,
+  hasDisputedAddresses,
+  isPendingEndpoint,
+  type NodeResource,
+  type Resource,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import fc from "fast-check";
+import { formatProblem } from "../item/problem.ts";
+import { convertResources } from "../store/convert-resources.ts";
+import { AddressOwnership, withOwnedAddresses } from "./address-ownership.ts";
+
+const createdOn = (day: number | undefined) =>
+  day === undefined ? {} : { creationTimestamp: `2026-01-0${day}T00:00:00Z` };
+
+interface NodeOptions {
+  readonly addresses?: readonly string[];
+  readonly cidr?: string | undefined;
+  readonly day?: number | undefined;
+  /** Annotations, without the prefix projectcalico.org/. */
+  readonly set?: Readonly<Record<string, string>>;
+}
+
+function node(name: string, { addresses = [], cidr, day, set = {} }: NodeOptions): Resource {
+  const annotations = Object.fromEntries(
+    Object.entries(set).map(([key, value]) => [`projectcalico.org/${key}`, value]),
+  );
+  return {
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name, annotations, ...createdOn(day) },
+    spec: { podCIDRs: cidr === undefined ? [] : [cidr] },
+    status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) },
+  };
+}
+
+interface PodOptions {
+  readonly ips?: readonly string[];
+  readonly annotations?: Readonly<Record<string, string>>;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly day?: number | undefined;
+  readonly phase?: string;
+  readonly isTerminating?: boolean;
+}
+
+function pod(name: string, nodeName: string, options: PodOptions): Resource {
+  const { ips = [], annotations = {}, labels = {}, day, phase = "Running", isTerminating } = options;
+  const deletion = isTerminating ? { deletionTimestamp: "2026-02-01T00:00:00Z" } : {};
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name, namespace: "shop", annotations, labels, ...createdOn(day), ...deletion },
+    spec: { nodeName, containers: [{ name: "main" }] },
+    status: { phase, podIPs: ips.map((ip) => ({ ip })) },
+  };
+}
+
+function calico(kind: string, name: string, spec: object, day?: number): Resource {
+  return { apiVersion: "crd.projectcalico.org/v1", kind, metadata: { name, ...createdOn(day) }, spec };
+}
+
+/** A block whose second address is lent to `borrower`, if given. */
+function block(cidr: string, owner: string, day?: number, borrower?: string): Resource {
+  const allocations = borrower ? [null, 0] : [];
+  const attributes = borrower ? [{ secondary: { node: borrower } }] : [];
+  const spec = { cidr, affinity: `host:${owner}`, allocations, unallocated: [], attributes };
+  return calico("IPAMBlock", cidr.replaceAll(/[./:]+/g, "-"), spec, day);
+}
+
+const POOL = calico("IPPool", "pool", { cidr: "10.0.0.0/16", vxlanMode: "Always" });
+const EARLY = "bulrush.io/pod-ips";
+const ANNOTATED = "cni.projectcalico.org/podIP";
+const FLOATING = "cni.projectcalico.org/floatingIPs";
+
+function updatesOf(resources: readonly Resource[], usePodCIDR = false): readonly Update[] {
+  const { updates, problems } = convertResources(resources.map(applyDefaults), { usePodCIDR });
+  assert.deepEqual(problems.filter(({ severity }) => severity === "error").map(formatProblem), []);
+  return updates;
+}
+
+function decide(resources: readonly Resource[], usePodCIDR = false) {
+  const { updates, problems } = withOwnedAddresses(updatesOf(resources, usePodCIDR));
+  const find = (matches: (key: Update["key"]) => boolean) => updates.find(({ key }) => matches(key));
+  const endpoint = (name: string) => find((key) => key.type === "WorkloadEndpoint" && key.workload === `shop/${name}`);
+  return {
+    updates,
+    conflicts: problems.map((problem) => `${problem.severity}: ${formatProblem(problem)}`),
+    endpoint: (name: string) => endpoint(name)?.value as WorkloadEndpoint,
+    /** The pods that have an address. */
+    owners: updates.flatMap((update) =>
+      update.key.type === "WorkloadEndpoint" && !isPendingEndpoint(update) ? update.key.workload.slice(5) : [],
+    ),
+    node: (name: string) => find((key) => key.type === "Resource" && key.name === name)?.value as NodeResource,
+    /** Whether any field of the node's keys, other than the raw annotations, has this text. */
+    mentions: (name: string, text: string) =>
+      updates
+        .filter(({ key }) => ("hostname" in key ? key.hostname : "name" in key && key.name) === name)
+        .some(({ value }) => JSON.stringify(value, (field, each) => (field === "metadata" ? 0 : each)).includes(text)),
+  };
+}
+
+const A = node("a", {
+  addresses: ["192.0.2.1"],
+  cidr: "10.0.1.0/24",
+  day: 2,
+  set: { IPv4VXLANTunnelAddr: "10.0.1.0" },
+});
+const WEB = pod("web", "a", { ips: ["10.0.1.5"], day: 2 });
+/** The attacker is older than its victim, so that age cannot be what protects the victim. */
+const attacker = (options: NodeOptions = {}): Resource =>
+  node("x", { addresses: ["192.0.2.9"], cidr: "10.0.9.0/24", day: 1, ...options });
+
+for (const [network, resources, usePodCIDR] of [
+  ["pod CIDRs as blocks", [A, WEB], true],
+  ["pod CIDRs of another overlay", [A, WEB], false],
+  ["Calico IPAM", [A, WEB, POOL, block("10.0.1.0/26", "a", 2)], false],
+] as const) {
+  const victimsKeys = (all: readonly Resource[]) =>
+    decide(all, usePodCIDR).updates.filter(({ path }) => updatesOf(resources, usePodCIDR).some((u) => u.path === path));
+
+  test(`a node's claims change nothing for the owner, with ${network}`, () => {
+    for (const address of ["10.0.1.5", "10.0.1.0", "10.0.1.9", "192.0.2.1"]) {
+      const fields = ["IPv4VXLANTunnelAddr", "IPv4WireguardInterfaceAddr", "IPv4Address"];
+      const attacks = [
+        ...fields.map((field) => [attacker({ set: { [field]: address } })]),
+        [attacker(), pod("evil", "x", { ips: [address], day: 1 })],
+        ...[EARLY, ANNOTATED].map((key) => [attacker(), pod("evil", "x", { annotations: { [key]: address }, day: 1 })]),
+      ];
+      for (const attack of attacks) {
+        const result = decide([...resources, ...attack], usePodCIDR);
+        assert.deepEqual(victimsKeys([...resources, ...attack]), victimsKeys(resources));
+        assert.equal(result.mentions("x", `"${address}`), false, JSON.stringify(attack));
+        assert.equal(result.conflicts.length, 1, JSON.stringify(attack));
+        assert.match(result.conflicts[0] ?? "", new RegExp(`^error: (Node x|Pod shop/evil): .* ${address} `));
+      }
+    }
+  });
+
+  test(`a node's status takes no address that a pod or tunnel uses, with ${network}`, () => {
+    for (const address of ["10.0.1.5", "10.0.1.0"]) {
+      const all = [...resources, attacker({ addresses: [address] })];
+      assert.deepEqual(victimsKeys(all), victimsKeys(resources));
+      assert.equal(decide(all, usePodCIDR).mentions("x", address), false);
+    }
+  });
+}
+
+test("names the object, the address and the owner", () => {
+  assert.deepEqual(decide([A, WEB, attacker({ set: { IPv4VXLANTunnelAddr: "10.0.1.5" } })]).conflicts, [
+    "error: Node x: Tunnel address 10.0.1.5 is allocated to node a; it is ignored",
+  ]);
+});
+
+test("accepts a tunnel address only from the node's allocation, or from a pool without blocks", () => {
+  const accepts = (address: string, ...others: Resource[]): boolean =>
+    decide([attacker({ cidr: undefined, set: { IPv4VXLANTunnelAddr: address } }), ...others]).mentions("x", address);
+  assert.equal(accepts("203.0.113.7", POOL), false);
+  assert.equal(accepts("10.0.7.1", POOL), true);
+  assert.equal(accepts("10.0.7.1", POOL, block("10.0.1.0/26", "a")), false);
+  assert.equal(accepts("10.0.7.1", POOL, block("10.0.7.0/26", "x")), true);
+  assert.equal(accepts("10.0.7.1", POOL, block("10.0.7.0/26", "a", 1, "x")), true);
+  assert.equal(accepts("10.0.7.2", POOL, block("10.0.7.0/26", "a", 1, "x")), false);
+});
+
+test("leaves alone the pods of CNI plugins that ignore pod CIDRs", () => {
+  const b = node("b", { addresses: ["192.0.2.2", "192.0.2.20"], cidr: "10.0.2.0/24" });
+  const calicoIpam = [POOL, block("10.0.2.64/26", "a"), pod("one", "a", { ips: ["10.0.2.70"] })];
+  const awsVpc = [pod("one", "a", { ips: ["192.0.2.10"] }), pod("two", "b", { ips: ["192.0.2.20"] })];
+  const ownRanges = [pod("one", "a", { ips: ["10.0.2.7"] }), pod("two", "b", { ips: ["10.0.1.7"] })];
+  const leftoverBlock = [POOL, block("10.0.1.0/26", "b"), pod("one", "a", { ips: ["10.0.1.7"] })];
+  for (const resources of [[...calicoIpam, pod("two", "b", { ips: ["10.0.2.5"] })], awsVpc, ownRanges, leftoverBlock]) {
+    const { owners, conflicts } = decide([node("a", { cidr: "10.0.1.0/24" }), b, ...resources]);
+    assert.deepEqual([owners.length, conflicts], [resources.filter(({ kind }) => kind === "Pod").length, []]);
+  }
+});
+
+test("a pod CIDR that a node gives itself has no effect on a cluster that uses none", () => {
+  const pods = ["a", "b", "x"].map((name, i) => pod(name, name, { ips: [`10.0.9.${i + 5}`] }));
+  assert.deepEqual(decide([node("a", {}), node("b", {}), attacker(), ...pods]).owners, ["a", "b", "x"]);
+});
+
+test("without an allocation, a live pod outranks a terminating or finished one, and then the older pod wins", () => {
+  const contest = (a: PodOptions, b: PodOptions, nodeOfB = "b") =>
+    decide([pod("a", "a", { ips: ["10.5.0.1"], ...a }), pod("b", nodeOfB, { ips: ["10.5.0.1"], ...b })]);
+  for (const gone of [{ isTerminating: true }, { phase: "Succeeded" }]) {
+    const { owners, conflicts } = contest({ day: 1, ...gone }, { day: 2 });
+    assert.deepEqual([owners, conflicts], [["b"], []]);
+  }
+  const byAge = contest({ day: 2 }, { day: 1 });
+  assert.deepEqual([byAge.owners, hasDisputedAddresses(byAge.endpoint("a"))], [["b"], true]);
+  assert.deepEqual(byAge.conflicts, ["error: Pod shop/a: Address 10.5.0.1 belongs to Pod shop/b; the pod is blocked"]);
+  const tie = contest({ day: 1 }, { day: 1 });
+  assert.deepEqual([tie.owners, tie.conflicts.length], [[], 2]);
+  const reboot = contest({ day: 2 }, { day: 1 }, "a");
+  assert.deepEqual([reboot.owners, hasDisputedAddresses(reboot.endpoint("a"))], [[], false]);
+  const labels = { "vm.kubevirt.io/name": "db" };
+  assert.deepEqual(contest({ labels }, { labels }).owners, ["a", "b"]);
+});
+
+test("an annotation never displaces a status, a declared endpoint or another annotation", () => {
+  const ghost = pod("ghost", "x", { annotations: { [ANNOTATED]: "FD00:0::1" }, day: 1 });
+  assert.deepEqual(decide([ghost]).owners, ["ghost"]);
+  for (const holder of [
+    pod("db", "a", { ips: ["fd00::1"], isTerminating: true }),
+    pod("db", "a", { annotations: { [ANNOTATED]: "fd00::1" } }),
+    node("a", { addresses: ["fd00::1"] }),
+    calico("HostEndpoint", "eth0", { node: "a", expectedIPs: ["fd00::1"] }),
+  ])
+    assert.equal(decide([ghost, holder]).owners.includes("ghost"), false);
+});
+
+test("an early address counts only inside its node's pod CIDRs, and waits quietly for the previous pod", () => {
+  const early = (address: string): Resource => pod("new", "a", { annotations: { [EARLY]: address } });
+  assert.deepEqual(decide([A, early("10.0.1.5")]).owners, ["new"]);
+  assert.deepEqual(decide([A, early("10.5.0.1")]).owners, []);
+  const reused = decide([A, WEB, early("10.0.1.5")]);
+  assert.deepEqual([reused.owners, reused.conflicts], [["web"], []]);
+});
+
+test("a pod that loses one address loses all, but a floating IP is dropped alone", () => {
+  assert.deepEqual(decide([A, pod("dual", "b", { ips: ["192.0.2.1", "fd00::1"] })]).endpoint("dual").ipv6_nets, []);
+  const nat = pod("nat", "a", { ips: ["10.0.1.6"], annotations: { [FLOATING]: '["10.0.1.5", "203.0.113.1"]' } });
+  assert.deepEqual(decide([A, WEB, nat]).endpoint("nat").ipv4_nat, [{ int_ip: "10.0.1.6", ext_ip: "203.0.113.1" }]);
+});
+
+test("a node keeps an address that another node also reports, or that only a range covers", () => {
+  const shared = decide([A, attacker({ addresses: ["192.0.2.1"] })]);
+  assert.deepEqual([shared.mentions("a", "192.0.2.1"), shared.mentions("x", "192.0.2.1")], [true, true]);
+  assert.equal(shared.conflicts[0], "warning: Node a: Address 192.0.2.1 is also claimed by Node x");
+  const covered = decide([A, block("192.0.2.0/26", "x")]);
+  assert.equal(covered.mentions("a", "192.0.2.1"), true);
+  assert.deepEqual(covered.conflicts, ["warning: Node a: Address 192.0.2.1 is allocated to node x"]);
+});
+
+test("a newer range that overlaps an older one is ignored, and does not affect later ranges", () => {
+  const blocksOf = ({ updates }: ReturnType<typeof decide>) =>
+    updates.flatMap(({ key, value }) => (key.type === "Block" ? `${key.cidr} ${Object(value).affinity}` : []));
+  const later = node("b", { cidr: "10.0.2.0/24", day: 4 });
+  for (const cidr of ["10.0.1.0/24", "10.0.1.4/30", "10.0.0.0/8"]) {
+    const result = decide([A, later, node("0", { cidr, day: 3 })], true);
+    assert.deepEqual(blocksOf(result), ["10.0.1.0/24 host:a", "10.0.2.0/24 host:b"]);
+    assert.deepEqual(result.node("0").status?.podCIDRs, []);
+  }
+});
+
+test("a node cannot take another node's VXLAN MAC address or an older node's WireGuard key", () => {
+  for (const mac of [derivedVtepMac("a", 4).toUpperCase(), "00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff"])
+    assert.equal(decide([A, attacker({ set: { VXLANTunnelMACAddr: mac } })]).mentions("x", mac), false);
+  const set = { WireguardPublicKey: `${"A".repeat(43)}=` };
+  const result = decide([node("a", { set, day: 1 }), node("x", { set, day: 2 })]);
+  assert.deepEqual([result.mentions("a", "AAAA"), result.mentions("x", "AAAA")], [true, false]);
+});
+
+const someNode = fc.constantFrom("a", "b", "c");
+const someDay = fc.constantFrom(undefined, 1, 2);
+const someAddress = fc.constantFrom("10.0.1.0", "10.0.1.1", "10.0.1.2", "10.0.2.1", "10.0.2.2", "192.0.2.1");
+const someCidr = fc.constantFrom("10.0.1.0/24", "10.0.1.0/30", "10.0.2.0/24", "10.0.0.0/20");
+const someResource = fc.oneof(
+  fc.constant(POOL),
+  fc.tuple(someCidr, someNode, someDay, fc.option(someNode, { nil: undefined })).map((args) => block(...args)),
+  fc
+    .tuple(someNode, someAddress, fc.option(someCidr, { nil: undefined }), someDay, someAddress, someAddress)
+    .map(([name, address, cidr, day, IPv4Address, IPv4VXLANTunnelAddr]) =>
+      node(name, { addresses: [address], cidr, day, set: { IPv4Address, IPv4VXLANTunnelAddr } }),
+    ),
+  fc
+    .tuple(fc.nat(3), someNode, someAddress, fc.constantFrom("", "", EARLY, ANNOTATED), someDay, fc.boolean())
+    .map(([id, name, address, key, day, isTerminating]) =>
+      pod(`p${id}`, name, { ...(key ? { annotations: { [key]: address } } : { ips: [address] }), day, isTerminating }),
+    ),
+);
+
+test("the output depends only on the current objects, and no two pods ever have one address", () => {
+  const idOf = ({ kind, metadata }: Resource): string => `${kind}/${metadata.name}`;
+  const states = fc.array(fc.uniqueArray(someResource, { selector: idOf, maxLength: 12, size: "max" }), {
+    maxLength: 4,
+  });
+  fc.assert(
+    fc.property(states, fc.infiniteStream(fc.nat()), (history, random) => {
+      const ownership = new AddressOwnership();
+      const output = new Map<string, Update>();
+      let previous: readonly Update[] = [];
+      for (const resources of [...history, []]) {
+        const next = updatesOf(resources);
+        const deletions = previous
+          .filter(({ path }) => !next.some((update) => update.path === path))
+          .map((update) => ({ ...update, value: undefined }));
+        const shuffled = [...deletions, ...next].map((update) => ({ update, order: Number(random.next().value) }));
+        for (const { update } of shuffled.sort((a, b) => a.order - b.order))
+          for (const out of ownership.filter([update])) {
+            if (out.value === undefined) output.delete(out.path);
+            else output.set(out.path, out);
+            const nets = [...output.values()].flatMap(({ value }) => (value as WorkloadEndpoint).ipv4_nets ?? []);
+            assert.equal(new Set(nets).size, nets.length, nets.join());
+          }
+        previous = next;
+        const fresh = withOwnedAddresses(next);
+        const values = (updates: Iterable<Update>) => new Map(Array.from(updates, ({ path, value }) => [path, value]));
+        assert.deepEqual(values(output.values()), values(fresh.updates));
+        assert.deepEqual(ownership.conflicts().map(formatProblem), fresh.problems.map(formatProblem));
+      }
+    }),
+    { numRuns: 100 },
+  );
+});

@@ -1,0 +1,325 @@
+import { compareStrings } from "@bulrush/base";
+import { type Cidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
+import {
+  type Block,
+  blockOwner,
+  sameValue,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import type { Problem } from "../item/problem.ts";
+import { filterClaims, type Use } from "./claims.ts";
+import { conflictOf, isConflict } from "./conflicts.ts";
+import { type Claim, type Claimant, contest, isGranted, isStatusOfPod, type Outcome, rankOf } from "./precedence.ts";
+import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
+
+/** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
+const BUCKET_BITS = 8;
+/** Pod labels that name a KubeVirt virtual machine. Its pods share an address during a live migration. */
+const VM_NAME_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
+
+/**
+ * Decides who owns each address, and removes every other claim from a stream of updates. The rules are in
+ * `precedence.ts`. The output depends only on the current key-value pairs, not on their order or history.
+ *
+ * ```
+ *  update ──> claims ──> ranges (blocks, pod CIDRs) ──> rank of each address claim ──> contest per address ──> updates
+ * ```
+ *
+ * Invariant: between calls, every claim's rank and outcome are current, and the `#stale` collections are empty.
+ */
+export class AddressOwnership {
+  readonly #claimants = new Map<string, Claimant>();
+  /** The claims to each address, MAC address or key, sorted so that every replica names the same rival. Ranges are in `#blocks` and `#podCidrs`. */
+  readonly #claims = new Map<string, readonly Claim[]>();
+  readonly #buckets = cidrTries<Set<string>>();
+  readonly #blocks = new RangeTable();
+  readonly #podCidrs = new RangeTable();
+  readonly #pools = cidrTries<true>();
+  /** The number of addresses in the statuses of each node's pods, and how many are outside its pod CIDRs. */
+  readonly #podsByNode = new Map<string, { total: number; outside: number }>();
+  /** The nodes with pods only inside their pod CIDRs, minus the nodes with a pod outside them. */
+  #podCidrVotes = 0;
+  /** Kubernetes assigns pod CIDRs even if the CNI plugin ignores them, so they count only if most nodes use them. */
+  #usesPodCidrs = true;
+  readonly #conflicts = new Set<Claim>();
+  #conflictChanges = 0;
+  readonly #staleRanges: Cidr[] = [];
+  readonly #staleAddresses = new Set<string>();
+  readonly #staleClaimants = new Set<Claimant>();
+
+  /** Increases whenever the result of `conflicts` may have changed. */
+  get conflictChanges(): number {
+    return this.#conflictChanges;
+  }
+
+  /**
+   * Returns the updates to pass on in place of `updates`, including those of other keys whose claims were affected. An
+   * address is taken from its old owner before it is given to the new one.
+   */
+  filter(updates: readonly Update[]): Update[] {
+    const out: Update[] = [];
+    for (const update of updates) this.#onUpdate(update, out);
+    // This revisits every address, so it happens at most once per batch.
+    if (this.#usesPodCidrs !== this.#podCidrVotes >= 0) {
+      this.#usesPodCidrs = !this.#usesPodCidrs;
+      for (const address of this.#claims.keys()) this.#staleAddresses.add(address);
+      this.#settle(undefined, out);
+    }
+    return out;
+  }
+
+  /** Describes up to `max` current conflicts. Those of cluster-scoped objects come first, so tenants cannot hide them. */
+  conflicts(max: number = Infinity): Problem[] {
+    const isPod = ({ claimant }: Claim): number => Number(claimant.update.key.type === "WorkloadEndpoint");
+    return [...this.#conflicts]
+      .sort((a, b) => isPod(a) - isPod(b) || compareClaims(a, b))
+      .slice(0, max)
+      .map(conflictOf);
+  }
+
+  #onUpdate(update: Update, out: Update[]): void {
+    const { key, path, value } = update;
+    const old = this.#claimants.get(path);
+    const next = claimantOf(update);
+    const pool = key.type === "IPPool" ? parseCidr(key.cidr) : undefined;
+    if (old === undefined && next === undefined && pool === undefined) return void out.push(update);
+    if (old !== undefined && next !== undefined && hasSameClaims(old, next)) {
+      old.update = update;
+      return void out.push(withGrantedClaims(old));
+    }
+    if (pool !== undefined) {
+      if (value === undefined) this.#pools[pool.family].delete(pool);
+      else this.#pools[pool.family].set(pool, true);
+      this.#staleRanges.push(pool);
+    }
+    if (next === undefined) this.#claimants.delete(path);
+    else this.#claimants.set(path, next);
+    for (const claim of old?.claims ?? []) this.#remove(claim);
+    for (const claim of next?.claims ?? []) this.#add(claim);
+    for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])]) this.#settleRange(claim);
+    this.#settle(next ?? update, out);
+  }
+
+  #tableOf({ use }: Claim): RangeTable | undefined {
+    return use === "block" ? this.#blocks : use === "pod-cidr" ? this.#podCidrs : undefined;
+  }
+
+  #add(claim: Claim): void {
+    const table = this.#tableOf(claim);
+    if (table !== undefined) return table.add(claim);
+    const { text } = claim;
+    const others = this.#claims.get(text);
+    // Sharing the claimant's list saves an array for every pod with one address.
+    const alone = claim.claimant.claims.length === 1 ? claim.claimant.claims : [claim];
+    this.#claims.set(text, others === undefined ? alone : others.concat(claim).sort(compareClaims));
+    this.#staleAddresses.add(text);
+    this.#countPod(claim, 1);
+    const bucket = bucketOf(text);
+    if (bucket === undefined || others !== undefined) return;
+    const addresses = this.#buckets[bucket.family].get(bucket);
+    if (addresses === undefined) this.#buckets[bucket.family].set(bucket, new Set([text]));
+    else addresses.add(text);
+  }
+
+  #remove(claim: Claim): void {
+    if (this.#conflicts.delete(claim)) this.#conflictChanges++;
+    const table = this.#tableOf(claim);
+    if (table !== undefined) return table.delete(claim);
+    const { text } = claim;
+    const others = this.#claims.get(text)?.filter((other) => other !== claim) ?? [];
+    this.#countPod(claim, -1);
+    if (others.length > 0) {
+      this.#claims.set(text, others);
+      this.#staleAddresses.add(text);
+      return;
+    }
+    this.#claims.delete(text);
+    const bucket = bucketOf(text);
+    if (bucket === undefined) return;
+    const addresses = this.#buckets[bucket.family].get(bucket);
+    if (addresses?.delete(text) && addresses.size === 0) this.#buckets[bucket.family].delete(bucket);
+  }
+
+  #countPod(claim: Claim, change: 1 | -1): void {
+    if (!isStatusOfPod(claim)) return;
+    const { node } = claim.claimant;
+    const pods = this.#podsByNode.get(node) ?? { total: 0, outside: 0 };
+    const vote = (): number => (pods.total === 0 ? 0 : pods.outside === 0 ? 1 : -1);
+    this.#podCidrVotes -= vote();
+    pods.total += change;
+    if (!claim.isInPodCidr) pods.outside += change;
+    this.#podCidrVotes += vote();
+    if (pods.total === 0) this.#podsByNode.delete(node);
+    else this.#podsByNode.set(node, pods);
+  }
+
+  /** Updates the outcomes of the ranges that overlap an added or removed claim, if that is a claim to a range. */
+  #settleRange(changed: Claim): void {
+    const table = this.#tableOf(changed);
+    if (table === undefined) return;
+    const cidr = cidrOfClaim(changed);
+    this.#staleRanges.push(cidr);
+    table.settle(cidr, (claim, outcome, rival) => {
+      if (claim.outcome !== outcome) this.#staleRanges.push(cidrOfClaim(claim));
+      this.#decide(claim, outcome, rival);
+    });
+    if (table !== this.#blocks) return;
+    // The first block makes a pool managed.
+    for (const [pool] of this.#pools[cidr.family].ancestors(cidr))
+      if (table.countWithin(pool, 2) < 2) this.#staleRanges.push(pool);
+  }
+
+  /** Updates the outcomes of the stale addresses, and appends the results around the update that caused them. */
+  #settle(cause: Claimant | Update | undefined, out: Update[]): void {
+    for (const range of this.#staleRanges.splice(0))
+      for (const [, addresses] of this.#buckets[range.family].descendants(widenToBucket(range)))
+        for (const address of addresses) this.#staleAddresses.add(address);
+    for (const address of this.#staleAddresses) {
+      const claims = this.#claims.get(address) ?? [];
+      this.#rank(address, claims);
+      contest(claims, this.#decide);
+    }
+    this.#staleAddresses.clear();
+    const gains: Update[] = [];
+    for (const claimant of this.#staleClaimants)
+      if (claimant !== cause) (claimant.claims.every(isGranted) ? gains : out).push(withGrantedClaims(claimant));
+    this.#staleClaimants.clear();
+    if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
+    for (const gain of gains) out.push(gain);
+  }
+
+  #rank(text: string, claims: readonly Claim[]): void {
+    const address = parseCidr(text);
+    const inBlock = address && this.#allocatedByBlock(address);
+    const inPodCidr = address && this.#podCidrs.lookup(address)?.[1].claimant.node;
+    const byPodCidr = this.#usesPodCidrs ? inPodCidr : undefined;
+    const isInUnmanagedPool = (): boolean => {
+      const pool = address && this.#pools[address.family].lookup(address)?.[0];
+      return pool !== undefined && this.#blocks.countWithin(pool, 1) === 0;
+    };
+    for (const claim of claims) {
+      const { node } = claim.claimant;
+      if (claim.isInPodCidr !== (inPodCidr === node)) {
+        this.#countPod(claim, -1);
+        claim.isInPodCidr = !claim.isInPodCidr;
+        this.#countPod(claim, 1);
+      }
+      // A cluster that has replaced Calico's IPAM can still have its blocks.
+      claim.allocatedTo = byPodCidr === node && claim.use !== "tunnel" ? node : (inBlock ?? byPodCidr);
+      claim.rank = rankOf(claim, isInUnmanagedPool);
+    }
+  }
+
+  /** Returns the node that has borrowed an address, or else the node with affinity for its block. */
+  #allocatedByBlock(address: Cidr): string | undefined {
+    const [range, claim] = this.#blocks.lookup(address) ?? [];
+    if (range === undefined || claim === undefined) return undefined;
+    const { allocations, attributes } = claim.claimant.update.value as Block;
+    const ordinal = address.words.reduce((sum, word, i) => sum * 2 ** 32 + word - (range.words[i] ?? 0), 0);
+    return attributes[allocations?.[ordinal] ?? -1]?.secondary?.["node"] || claim.claimant.node || undefined;
+  }
+
+  readonly #decide = (claim: Claim, outcome: Outcome, rival?: Claimant): void => {
+    // The description of a conflict also depends on `allocatedTo`.
+    if (claim.outcome === outcome && claim.rival === rival && !this.#conflicts.has(claim)) return;
+    const [wasGranted, wasDisputed] = [isGranted(claim), isDisputed(claim)];
+    claim.outcome = outcome;
+    claim.rival = rival;
+    if (isGranted(claim) !== wasGranted || isDisputed(claim) !== wasDisputed) this.#staleClaimants.add(claim.claimant);
+    if (isConflict(claim)) this.#conflicts.add(claim);
+    else if (!this.#conflicts.delete(claim)) return;
+    this.#conflictChanges++;
+  };
+}
+
+/** Applies {@link AddressOwnership} to the complete contents of a datastore. The order of the keys is preserved. */
+export function withOwnedAddresses(updates: readonly Update[]): { updates: Update[]; problems: Problem[] } {
+  const ownership = new AddressOwnership();
+  const latest = new Map(ownership.filter(updates).map((update) => [update.path, update.value]));
+  return {
+    updates: updates.flatMap((update) => {
+      const value = latest.get(update.path);
+      return value === undefined ? [] : value === update.value ? update : { ...update, value };
+    }),
+    problems: ownership.conflicts(),
+  };
+}
+
+/** Returns undefined if the update claims nothing. The claims start as granted. */
+function claimantOf(update: Update): Claimant | undefined {
+  const found: (readonly [Use, string])[] = [];
+  filterClaims(update, (use, text) => found.push([use, text]) > 0);
+  if (found.length === 0) return undefined;
+  const { createdAtMs = Infinity, key, path, value } = update;
+  const node =
+    "hostname" in key
+      ? key.hostname
+      : key.type === "Resource"
+        ? key.name
+        : (blockOwner((value as Block).affinity) ?? "");
+  let [owner, isMigratable] = [node, false];
+  if (key.type === "WorkloadEndpoint") {
+    const { labels } = value as WorkloadEndpoint;
+    const vm = VM_NAME_LABELS.map((label) => labels?.get(label)).find(Boolean);
+    [owner, isMigratable] = vm === undefined ? [path, false] : [`${key.workload.split("/")[0]}/${vm}`, true];
+  }
+  const claimant: Claimant = { update, node, owner, isMigratable, createdAtMs, claims: [] };
+  const distinct = found.length === 1 ? found : [...new Map(found.map((claim) => [claim.join(), claim])).values()];
+  claimant.claims = distinct.map(
+    ([use, text]): Claim => ({
+      claimant,
+      use,
+      text,
+      rank: undefined,
+      allocatedTo: undefined,
+      isInPodCidr: false,
+      outcome: "granted",
+      rival: undefined,
+    }),
+  );
+  return claimant;
+}
+
+function compareClaims(a: Claim, b: Claim): number {
+  const byPath = compareStrings(a.claimant.update.path, b.claimant.update.path);
+  return byPath || compareStrings(a.text, b.text) || compareStrings(a.use, b.use);
+}
+
+function hasSameClaims(a: Claimant, b: Claimant): boolean {
+  return (
+    a.owner === b.owner &&
+    a.createdAtMs === b.createdAtMs &&
+    a.claims.length === b.claims.length &&
+    a.claims.every(({ text, use }, i) => text === b.claims[i]?.text && use === b.claims[i].use) &&
+    (a.update.key.type !== "Block" || sameValue(a.update.value, b.update.value))
+  );
+}
+
+/**
+ * Returns whether a running pod has lost its address to another node. If the rival is on the pod's own node, that node's
+ * container runtime knows who has the address.
+ */
+function isDisputed(claim: Claim): boolean {
+  return claim.use === "pod" && !isGranted(claim) && claim.rival?.node !== claim.claimant.node;
+}
+
+function withGrantedClaims({ claims, update }: Claimant): Update {
+  if (claims.every(isGranted)) return update;
+  const refused = new Set(claims.flatMap((claim) => (isGranted(claim) ? [] : `${claim.use} ${claim.text}`)));
+  const value = filterClaims(update, (use, text) => !refused.has(`${use} ${text}`));
+  if (!claims.some(isDisputed)) return { ...update, value, type: value === undefined ? "deleted" : update.type };
+  const endpoint = value as WorkloadEndpoint;
+  const annotations = new Map(endpoint.annotations).set(UNCONFIRMED_ADDRESSES_ANNOTATION, "disputed");
+  return { ...update, value: { ...endpoint, annotations } };
+}
+
+function bucketOf(text: string): Cidr | undefined {
+  const address = parseCidr(text);
+  return address && widenToBucket(address);
+}
+
+function widenToBucket(cidr: Cidr): Cidr {
+  return { ...cidr, prefixLength: Math.min(cidr.prefixLength, maxPrefixLength(cidr.family) - BUCKET_BITS) };
+}

@@ -1,0 +1,172 @@
+import { cidrOf, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import {
+  derivedVtepMac,
+  hasEarlyAddresses,
+  hasUnconfirmedAddresses,
+  type HostEndpoint,
+  type NodeResource,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  type Update,
+  type Value,
+  type ValueOf,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+
+/** What an object uses an address for, and who wrote it. Each use has a rank; see `precedence.ts`. */
+export type Use =
+  /** In a pod's status. */
+  | "pod"
+  | "terminating-pod"
+  /** In an annotation that the CNI plugin writes, but a tenant may have written. */
+  | "pod-annotation"
+  /** In the annotation that the agent of the pod's node writes. */
+  | "early"
+  | "floating"
+  /** Written by an administrator, or derived from a name. It is never removed. */
+  | "declared"
+  /** In a Node's status. */
+  | "node"
+  | "node-annotation"
+  | "tunnel"
+  /** Derived from a pod CIDR, by the conventions of the standard CNI plugins. */
+  | "gateway"
+  | "mac"
+  | "wireguard-key"
+  | "block"
+  | "pod-cidr";
+
+/**
+ * Decides whether a claim stays in its object. `claim` is a canonical CIDR (a /32 or /128 for an address), a MAC address
+ * in lower case, or a WireGuard public key.
+ */
+export type ClaimFilter = (use: Use, claim: string) => boolean;
+
+const HOST_CONFIG_USES: ReadonlyMap<string, Use> = new Map([
+  ["IpInIpTunnelAddr", "tunnel"],
+  ["IPv4VXLANTunnelAddr", "tunnel"],
+  ["IPv6VXLANTunnelAddr", "tunnel"],
+  ["VXLANTunnelMACAddr", "mac"],
+  ["VXLANTunnelMACAddrV6", "mac"],
+]);
+
+/**
+ * Passes every claim of a key-value pair to `filter`, and returns the value without the claims that it rejects. This is
+ * the only list of the fields that hold claims. Malformed entries claim nothing.
+ */
+export function filterClaims({ isTerminating = false, key, value }: Update, filter: ClaimFilter): Value | undefined {
+  if (value === undefined) return undefined;
+  const keeps = (use: Use, text: unknown): boolean => {
+    const claim = typeof text === "string" && text !== "" ? canonicalClaim(use, text) : undefined;
+    return claim === undefined || filter(use, claim);
+  };
+  switch (key.type) {
+    case "WorkloadEndpoint": {
+      const endpoint = value as WorkloadEndpoint;
+      return filterWorkload(endpoint, key.orchestrator === "k8s" ? podUse(endpoint, isTerminating) : "declared", keeps);
+    }
+    case "HostEndpoint": {
+      const { expected_ipv4_addrs: ipv4 = [], expected_ipv6_addrs: ipv6 = [] } = value as HostEndpoint;
+      for (const address of [...ipv4, ...ipv6]) keeps("declared", address);
+      return value;
+    }
+    case "HostConfig": {
+      const use = HOST_CONFIG_USES.get(key.name);
+      return use === undefined || keeps(use, value) ? value : undefined;
+    }
+    case "Wireguard":
+      return filterFields(value as ValueOf["Wireguard"], keeps, {
+        interfaceIPv4Addr: "tunnel",
+        interfaceIPv6Addr: "tunnel",
+        publicKey: "wireguard-key",
+        publicKeyV6: "wireguard-key",
+      });
+    case "Block":
+      return keeps("block", key.cidr) ? value : undefined;
+    case "Resource":
+      if (key.kind !== "Node") return value;
+      for (const family of [4, 6] as const) filter("declared", derivedVtepMac(key.name, family));
+      return filterNode(value as NodeResource, keeps);
+    default:
+      return value;
+  }
+}
+
+type Keeps = (use: Use, text: unknown) => boolean;
+
+function canonicalClaim(use: Use, text: string): string | undefined {
+  if (use === "mac") return text.toLowerCase();
+  if (use === "wireguard-key") return text;
+  const cidr = parseCidr(text);
+  if (cidr === undefined) return undefined;
+  const canonical = formatCidr(use === "block" || use === "pod-cidr" ? maskCidr(cidr) : cidrOf(cidr));
+  // Sharing the object's string saves a copy for every pod in the cluster.
+  return canonical === text ? text : canonical;
+}
+
+function podUse(endpoint: WorkloadEndpoint, isTerminating: boolean): Use {
+  if (hasUnconfirmedAddresses(endpoint)) return hasEarlyAddresses(endpoint) ? "early" : "pod-annotation";
+  return isTerminating ? "terminating-pod" : "pod";
+}
+
+/** A pod keeps all its addresses or none. With only some, it could send traffic that Deny rules do not match. */
+function filterWorkload(endpoint: WorkloadEndpoint, use: Use, keeps: Keeps): WorkloadEndpoint {
+  const { ipv4_nets = [], ipv6_nets = [], ipv4_nat, ipv6_nat } = endpoint;
+  const rejected = ipv4_nets.concat(ipv6_nets).filter((net) => !keeps(use, net));
+  const [nat4 = [], nat6 = []] = [ipv4_nat, ipv6_nat].map((nat) =>
+    nat?.filter((each) => keeps("floating", each.ext_ip)),
+  );
+  if (rejected.length === 0) return ipv4_nat || ipv6_nat ? { ...endpoint, ipv4_nat: nat4, ipv6_nat: nat6 } : endpoint;
+  const annotations = new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"], ...(endpoint.annotations ?? [])]);
+  return { ...endpoint, annotations, ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [] };
+}
+
+function filterNode(node: NodeResource, keeps: Keeps): NodeResource {
+  const addresses = node.spec?.addresses ?? [];
+  const netsOf = (isAnnotated: boolean): Set<string | undefined> =>
+    new Set(
+      addresses
+        .filter(({ type }) => (type === "CalicoNodeIP") === isAnnotated)
+        .map(({ address }) => canonicalClaim("node", address)),
+    );
+  const onlyAnnotated = netsOf(true).difference(netsOf(false));
+  const keepsOwn: Keeps = (use, text) =>
+    keeps(use === "node" && onlyAnnotated.has(canonicalClaim(use, String(text))) ? "node-annotation" : use, text);
+
+  const { bgp: allBgp, wireguard, ...rest } = node.spec ?? {};
+  const bgp = filterFields(allBgp ?? {}, keepsOwn, {
+    ipv4Address: "node",
+    ipv6Address: "node",
+    ipv4IPIPTunnelAddr: "tunnel",
+  });
+  const spec = {
+    ...filterFields(rest, keeps, {
+      ipv4VXLANTunnelAddr: "tunnel",
+      ipv6VXLANTunnelAddr: "tunnel",
+      vxlanTunnelMACAddr: "mac",
+      vxlanTunnelMACAddrV6: "mac",
+    }),
+    addresses: addresses.filter(({ address }) => keepsOwn("node", address)),
+    // Agents take an empty BGP spec for a pending deletion of the Node.
+    ...(Object.keys(bgp).length > 0 && { bgp }),
+    ...(wireguard && {
+      wireguard: filterFields(wireguard, keeps, { interfaceIPv4Address: "tunnel", interfaceIPv6Address: "tunnel" }),
+    }),
+  };
+  const status = filterFields(node.status ?? {}, keeps, {
+    podCIDRs: "pod-cidr",
+    podNetworkAddresses: "gateway",
+    wireguardPublicKey: "wireguard-key",
+    wireguardPublicKeyV6: "wireguard-key",
+  });
+  return { ...node, spec, status };
+}
+
+/** Filters the fields that `uses` lists. Each holds one claim or a list of claims. */
+function filterFields<T extends object>(object: T, keeps: Keeps, uses: { readonly [K in keyof T]?: Use }): T {
+  const entries = Object.entries(object).flatMap(([field, value]): [string, unknown][] => {
+    const use = Object.hasOwn(uses, field) ? uses[field as keyof T] : undefined;
+    if (use !== undefined && Array.isArray(value)) return [[field, value.filter((text) => keeps(use, text))]];
+    return use === undefined || keeps(use, value) ? [[field, value]] : [];
+  });
+  return Object.fromEntries(entries) as T;
+}
