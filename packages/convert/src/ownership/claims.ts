@@ -65,7 +65,7 @@ export function filterClaims({ isTerminating = false, key, value }: Update, filt
       return filterWorkload(endpoint, key.orchestrator === "k8s" ? podUse(endpoint, isTerminating) : "declared", keeps);
     }
     case "HostEndpoint": {
-      const { expected_ipv4_addrs: ipv4 = [], expected_ipv6_addrs: ipv6 = [] } = value as HostEndpoint;
+      const { expected_ipv4_addrs: ipv4, expected_ipv6_addrs: ipv6 } = value as HostEndpoint;
       for (const address of [...ipv4, ...ipv6]) keeps("declared", address);
       return value;
     }
@@ -110,7 +110,7 @@ function podUse(endpoint: WorkloadEndpoint, isTerminating: boolean): Use {
 
 /** A pod keeps all its addresses or none. With only some, it could send traffic that Deny rules do not match. */
 function filterWorkload(endpoint: WorkloadEndpoint, use: Use, keeps: Keeps): WorkloadEndpoint {
-  const { ipv4_nets = [], ipv6_nets = [], ipv4_nat, ipv6_nat } = endpoint;
+  const { ipv4_nets, ipv6_nets, ipv4_nat, ipv6_nat } = endpoint;
   const rejected = ipv4_nets.concat(ipv6_nets).filter((net) => !keeps(use, net));
   const [nat4 = [], nat6 = []] = [ipv4_nat, ipv6_nat].map((nat) =>
     nat?.filter((each) => keeps("floating", each.ext_ip)),

@@ -245,6 +245,7 @@ type Lifetime = Pick<Update, "createdAtMs" | "isTerminating">;
 
 function lifetimeOf({ kind, value }: ConvertedItem): Lifetime | undefined {
   if (!CLAIMING_KINDS.has(kind)) return undefined;
+  // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const createdAtMs = Date.parse(String(value?.metadata.creationTimestamp));
   const lifetime = Number.isNaN(createdAtMs) ? undefined : { createdAtMs };
   return value?.metadata.deletionTimestamp ? { ...lifetime, isTerminating: true } : lifetime;
