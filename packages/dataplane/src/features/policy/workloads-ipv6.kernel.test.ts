@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
+import { must } from "@bulrush/base";
+import { addressBytes, parseAddress } from "@bulrush/ip";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import { checksum } from "../../testing/raw-packets.ts";
 
 const A = "10.65.0.2";
 const A6 = "fd65::2";
@@ -14,6 +17,42 @@ const EXT = "192.168.7.2";
 const EXT6 = "fd07::2";
 const SPOOFED6 = "fd65::99";
 const P = policyId("np/default/p");
+
+const hex = (ip: string): string => Buffer.from(addressBytes(must(parseAddress(ip), ip))).toString("hex");
+const u16 = (value: number): string => value.toString(16).padStart(4, "0");
+
+/** Returns the EtherType and packet. `fragment` is the flags and offset field (RFC 791). */
+function ipv4(id: number, fragment: string, options: string, body: string): string {
+  const length = 20 + options.length / 2;
+  const header = (sum: string): string =>
+    `4${length / 4}00${u16(length + body.length / 2)}${u16(id)}${fragment}4011${sum}${hex(A)}${hex(EXT)}${options}`;
+  return `0800${header(u16(checksum(Buffer.from(header("0000"), "hex"))))}${body}`;
+}
+
+const ipv6 = (nextHeader: string, body: string): string =>
+  `86dd60000000${u16(body.length / 2)}${nextHeader}40${hex(A6)}${hex(EXT6)}${body}`;
+
+/** Returns frames that carry seven UDP datagrams to `port`, none with its ports at the usual offset or in one packet. */
+function disguisedDatagrams(port: number): string[] {
+  const data = "00".repeat(8);
+  const header = (source: number, ...addresses: string[]): string => {
+    const fields = `${u16(source)}${u16(port)}0010`;
+    return fields + u16(checksum(Buffer.from(`${addresses.map(hex).join("")}00110010${fields}`, "hex")));
+  };
+  const [udp4, udp6] = [(source: number) => header(source, A, EXT), (source: number) => header(source, A6, EXT6)];
+  /** An options header that holds only padding (RFC 8200, section 4.2). */
+  const padding = (nextHeader: string): string => `${nextHeader}00010400000000`;
+  const id = u16(port).padStart(8, "0");
+  return [
+    ipv4(port, "0000", "01010100", udp4(1) + data),
+    ...[ipv4(port + 10, "2000", "", udp4(2)), ipv4(port + 10, "0001", "", data)],
+    ...[ipv4(port + 20, "0001", "", data), ipv4(port + 20, "2000", "", udp4(3))],
+    ipv6("00", padding("11") + udp6(4) + data),
+    ipv6("3c", padding("3c") + padding("11") + udp6(5) + data),
+    ipv6("2c", `11000000${id.replace("0", "1")}${udp6(6)}${data}`),
+    ...[ipv6("2c", `11000008${id}${data}`), ipv6("2c", `11000001${id}${udp6(7)}`)],
+  ];
+}
 
 function defineTests(): void {
   let lab: KernelLab;
@@ -56,6 +95,23 @@ function defineTests(): void {
     route(A6);
     assert.equal(await lab.connect("a", EXT6, 80), "connected");
     lab.run(`ip -n a -6 route del ${EXT6}/128`);
+  });
+
+  it("denies a port that is hidden behind IP options, extension headers or fragments", async () => {
+    const deny = rule("deny", { protocol: { name: "udp" }, dst_ports: [{ first: 5001, last: 5001 }] });
+    await start(policy(P, [], [deny, rule("allow")]), pod({ tiers: [tier("default", [], [P])] }));
+    // Reading the connection state makes the receiver reassemble datagrams before it counts them.
+    const counters = "ct state new udp dport 5000 counter; udp dport 5001 counter;";
+    lab.run(
+      "ip netns exec ext nft -f -",
+      `table inet seen { chain c { type filter hook input priority 0; ${counters} }; }`,
+    );
+    assert.deepEqual([await lab.connect("a", EXT, 80), await lab.connect("a", EXT6, 80)], ["connected", "connected"]);
+    const macs = `eeeeeeeeeeee${lab.macOf("a").replaceAll(":", "")}`;
+    for (const frame of [5001, 5000].flatMap(disguisedDatagrams)) lab.sendFrame("a", macs + frame);
+    const seen = () => lab.run("ip netns exec ext nft list table inet seen").match(/(?<=packets )\d+/g);
+    await waitFor("the allowed datagrams arrive", () => assert.equal(seen()?.[0], "7"));
+    assert.equal(seen()?.[1], "0");
   });
 
   it("applies policy to every address of a dual-stack workload and deletes the routes of removed addresses", async () => {
