@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
-import { withOwnedAddresses } from "@bulrush/convert";
 import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
@@ -68,8 +67,7 @@ export class LabSession {
   async refresh(timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<RefreshResult> {
     const manifests = await loadManifests(this.#options.manifestDir);
     const resources = manifests.resources.map(({ resource }) => resource);
-    const { updates: stored, problems } = await this.cluster.store.sync(resources);
-    const { updates } = withOwnedAddresses(stored);
+    const { updates, problems } = await this.cluster.store.sync(resources);
     this.evaluator.update(updates);
     const plan = this.cluster.reconcile(resources, updates);
     this.#plan = plan;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
+import { withOwnedAddresses } from "@bulrush/convert";
 import { type ProfileRules, type Resource, SERVICE_NAME_LABEL, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
@@ -75,11 +76,16 @@ export class SyncObserver {
   }
 
   /**
-   * Waits until Typha serves exactly `updates`, without the EndpointSlices that no rule needs, and returns a sequence
-   * number at or after that state. Rejects with the first differences after `timeoutMs`.
+   * Waits until Typha serves exactly `updates`, without ignored address claims and the EndpointSlices that no rule needs.
+   * Returns a sequence number at or after that state. Rejects with the first differences after `timeoutMs`.
    */
   async waitForState(updates: readonly Update[], timeoutMs: number): Promise<number> {
-    const expected = new Map(withoutUnusedSlices(updates).map(({ path, value }) => [path, contentsHash(path, value)]));
+    const expected = new Map(
+      withoutUnusedSlices(withOwnedAddresses(updates).updates).map(({ path, value }) => [
+        path,
+        contentsHash(path, value),
+      ]),
+    );
     const assertState = (): number => {
       const { phase, serverSequence, lastError } = this.#client.state();
       // After a disconnect the client still reports the old server's sequence, which a new server may never reach.

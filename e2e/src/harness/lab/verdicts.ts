@@ -1,4 +1,5 @@
 import { CalcGraph, DataplaneState } from "@bulrush/calc";
+import { withOwnedAddresses } from "@bulrush/convert";
 import { explainFlow, type Flow, type FlowVerdict } from "@bulrush/explain";
 import type { Update } from "@bulrush/model";
 import type { PodFlow } from "./matrix.ts";
@@ -19,7 +20,8 @@ export class FlowEvaluator {
   #isInSync = false;
 
   /** Updates the calculation graph to match `next`, the complete set of KVs. */
-  update(next: readonly Update[]): void {
+  update(stored: readonly Update[]): void {
+    const next = withOwnedAddresses(stored).updates;
     this.#graph.onUpdates(differences(this.#known, next));
     this.#known = new Map(next.map((update) => [update.path, update]));
     if (!this.#isInSync) this.#graph.onStatusUpdated("in-sync");

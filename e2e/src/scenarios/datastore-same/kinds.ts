@@ -44,12 +44,12 @@ export function makeNamespace(choices: Choices, namespace: string): Resource {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels: namespaceLabels } };
 }
 
+/** No two objects claim one address, because the owner would depend on creation times, which differ between datastores. */
 const makePod: MakeResource = (choices) => {
-  const number = choices.below(8);
-  const address = { ip: `10.65.1.${number + 10}` };
-  const podIPs = choices.chance(0.85)
-    ? [address, { ip: `fd65::1:${number + 10}` }].slice(0, choices.between(1, 2))
-    : [];
+  const [number, namespace] = [choices.below(8), choices.pick(NAMESPACES)];
+  const host = 10 * (NAMESPACES.indexOf(namespace) + 1) + number;
+  const address = { ip: `10.65.1.${host}` };
+  const podIPs = choices.chance(0.85) ? [address, { ip: `fd65::1:${host}` }].slice(0, choices.between(1, 2)) : [];
   const containers = choices.some(SERVED_PORTS, 1, 3).map(({ protocol, port }, i) => ({
     name: `c${i}`,
     image: "registry.invalid/none",
@@ -58,7 +58,7 @@ const makePod: MakeResource = (choices) => {
   return {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { namespace: choices.pick(NAMESPACES), name: `pod-${number}`, ...labels(choices) },
+    metadata: { namespace, name: `pod-${number}`, ...labels(choices) },
     spec: definedFields({
       nodeName: choices.maybe(0.9, () => choices.pick(NODES)),
       hostNetwork: choices.maybe(0.1, () => true),
@@ -79,11 +79,11 @@ const makeNode: MakeResource = (choices) => {
     "projectcalico.org/IPv4Address": `192.0.2.${i + 1}/24`,
     "projectcalico.org/IPv6Address": choices.maybe(0.5, () => `2001:db8::${i + 1}/64`),
     "projectcalico.org/ASNumber": choices.maybe(0.3, () => "64513"),
-    "projectcalico.org/IPv4IPIPTunnelAddr": choices.maybe(0.5, () => `10.65.9.${choices.below(9)}`),
-    "projectcalico.org/IPv4VXLANTunnelAddr": choices.maybe(0.5, () => `10.65.8.${choices.below(9)}`),
-    "projectcalico.org/VXLANTunnelMACAddr": choices.maybe(0.5, () => "66:00:00:00:00:0a"),
-    "projectcalico.org/IPv4WireguardInterfaceAddr": choices.maybe(0.3, () => `10.65.7.${choices.below(9)}`),
-    "projectcalico.org/WireguardPublicKey": choices.maybe(0.3, () => `${"A".repeat(42)}0=`),
+    "projectcalico.org/IPv4IPIPTunnelAddr": choices.maybe(0.5, () => `10.65.9.${10 * i + choices.below(9)}`),
+    "projectcalico.org/IPv4VXLANTunnelAddr": choices.maybe(0.5, () => `10.65.8.${10 * i + choices.below(9)}`),
+    "projectcalico.org/VXLANTunnelMACAddr": choices.maybe(0.5, () => `66:00:00:00:00:0${i}`),
+    "projectcalico.org/IPv4WireguardInterfaceAddr": choices.maybe(0.3, () => `10.65.7.${10 * i + choices.below(9)}`),
+    "projectcalico.org/WireguardPublicKey": choices.maybe(0.3, () => `${i}${"A".repeat(41)}0=`),
   });
   const addresses = [{ type: "InternalIP", address: `192.0.2.${i + 1}` }];
   const metadata = { name: NODES[i] as string, ...labels(choices), annotations };

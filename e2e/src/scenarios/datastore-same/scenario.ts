@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { seededRandom, systemClock } from "@bulrush/base";
 import { type DatastoreDriver, openDatastore } from "@bulrush/datastore";
-import { convertResources } from "@bulrush/convert";
+import { convertResources, withOwnedAddresses } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, plainValue, type Resource } from "@bulrush/model";
 import { Choices, waitFor } from "@bulrush/testkit";
 import { contentsOf } from "../../harness/lab/contents.ts";
@@ -64,7 +64,7 @@ const CLUSTER_INFORMATION: Resource = {
 /** Returns the state that the felix syncer must emit for a file datastore with these resources. */
 function felixStateOf(resources: readonly Resource[]): State {
   const known = resources.filter(({ kind }) => !NON_FELIX_KINDS.has(kind));
-  const { updates } = convertResources(known.map(applyDefaults));
+  const { updates } = withOwnedAddresses(convertResources(known.map(applyDefaults)).updates);
   return new Map(updates.map(({ path, value }) => [path, contentsOf(value && plainValue(value))]));
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { convertResources, withOwnedAddresses } from "@bulrush/convert";
+import { convertResources } from "@bulrush/convert";
 import { formatAddress } from "@bulrush/ip";
 import { applyDefaults } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
@@ -188,7 +188,7 @@ labTests(import.meta.filename, () => {
       ];
       await waitFor("Typha reports the claims", async () => assert.deepEqual(await conflicts(), expected));
       const { updates } = convertResources([...vxlanResources(OPTIONS), intruder, thief].map(applyDefaults));
-      await session.waitForSync(withOwnedAddresses(updates).updates);
+      await session.waitForSync(updates);
       assert.deepEqual(kernelState(), before);
       assert.deepEqual(await findPolicyViolations(session), []);
       const message = `Node a: Tunnel address ${podAddress} is allocated to node ${victim.name}; it is ignored`;
