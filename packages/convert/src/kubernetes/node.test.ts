@@ -70,7 +70,7 @@ test("convertKubernetesNode() lists the network address and the first host addre
     [["10.1.2.77/24"], ["10.1.2.0", "10.1.2.1"]],
     [["10.1.2.3/32"], ["10.1.2.3"]],
     [[], undefined],
-  ]) {
+  ] as const) {
     const { resource } = convertKubernetesNode(node({}, { spec: { podCIDRs } }), {});
     assert.deepEqual(resource.status?.podNetworkAddresses, expected);
   }
