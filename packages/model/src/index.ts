@@ -81,6 +81,7 @@ export {
 export type { BGPConfigurationResource } from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";
 export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
+export { canonicalSpelling } from "./v3/legacy-addresses.ts";
 export type {
   EndpointPortSpec,
   HostEndpointSpec,

@@ -1,3 +1,4 @@
+import { areWithin } from "@bulrush/ip";
 import {
   CALICO_V3,
   type EntityRule,
@@ -44,10 +45,13 @@ function convertRule(
   ports: readonly KubernetesPolicyPort[],
   namespace: string,
 ): RuleSpec[] {
+  const matching = peers.filter(({ ipBlock }) => !ipBlock || !areWithin([ipBlock.cidr], ipBlock.except ?? []));
+  // A rule without peers would match everything.
+  if (matching.length === 0 && peers.length > 0) return [];
   return expandRule(
     { action: "Allow" },
     direction,
-    { peers: peers.map(convertPeer), matches: ports.map(convertPort) },
+    { peers: matching.map(convertPeer), matches: ports.map(convertPort) },
     namespace,
   );
 }

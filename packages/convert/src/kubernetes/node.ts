@@ -12,6 +12,7 @@ import {
   parseAsNumber,
   warningAt,
 } from "@bulrush/model";
+import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 
 const PREFIX = "projectcalico.org/";
@@ -124,8 +125,8 @@ function undefinedIfEmpty<T extends object>(object: T): T | undefined {
 }
 
 function podCidrsOf({ spec }: KubernetesNodeResource): readonly string[] {
-  if (spec?.podCIDRs && spec.podCIDRs.length > 0) return spec.podCIDRs;
-  return spec?.podCIDR ? [spec.podCIDR] : [];
+  if (spec?.podCIDRs && spec.podCIDRs.length > 0) return spec.podCIDRs.map(normalizeCidr);
+  return spec?.podCIDR ? [normalizeCidr(spec.podCIDR)] : [];
 }
 
 /**

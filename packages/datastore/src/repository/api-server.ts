@@ -6,6 +6,7 @@ import { nearestName } from "@bulrush/base";
 import { problemOf, resourceIdOf } from "@bulrush/convert";
 import { formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import {
+  canonicalSpelling,
   errorAt,
   type FieldPath,
   formatPath,
@@ -107,7 +108,11 @@ function rejectionOf(field: string, value: unknown): string | undefined {
   if (field === "status") return "Unknown field; Kubernetes 1.28 removed it";
   if (field === "spec.policyTypes" && Array.isArray(value) && value.length > 2) return "Expected at most 2 entries";
   if (/\.ports\[\d+\]\.protocol$/.test(field) && value === "") return 'Expected one of "TCP", "UDP", "SCTP", found ""';
-  const cidr = /\.ipBlock\.(?:cidr|except\[\d+\])$/.test(field) ? parseCidr(String(value)) : undefined;
-  if (cidr === undefined || isMasked(cidr)) return undefined;
-  return `"${formatCidr(cidr)}" has host bits set, which Kubernetes 1.36 rejects; did you mean ${formatCidr(maskCidr(cidr))}?`;
+  if (!/\.ipBlock\.(?:cidr|except\[\d+\])$/.test(field)) return undefined;
+  const cidr = parseCidr(canonicalSpelling(String(value)));
+  if (cidr === undefined) return undefined;
+  const isLegacy = parseCidr(String(value)) === undefined;
+  if (!isLegacy && isMasked(cidr)) return undefined;
+  const fault = isLegacy ? "has leading zeros or is IPv4-mapped" : "has host bits set";
+  return `"${String(value)}" ${fault}, which Kubernetes 1.36 rejects; did you mean ${formatCidr(maskCidr(cidr))}?`;
 }

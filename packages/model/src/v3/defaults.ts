@@ -2,6 +2,7 @@ import { FELIX_CONFIGURATION_DEFAULTS } from "@bulrush/config";
 import { NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "../v1/well-known.ts";
 import { CALICO_CRD_V1, CALICO_V3, lookupKind } from "./kind.ts";
 import { blockSizesOf, IP_POOL_DEFAULTS } from "./ipam.ts";
+import { withCanonicalAddresses } from "./legacy-addresses.ts";
 import type { Resource, ResourceMetadata } from "./resource.ts";
 import { calicoPolicyTypes, kubernetesPolicyTypes, tierDefaults } from "./policy-defaults.ts";
 import { isObject, type JsonObject } from "./json-object.ts";
@@ -81,8 +82,9 @@ function endpointLabels({ metadata, spec }: Resource, namespace: string): Readon
 
 /**
  * Returns the resource with the defaults that an API server would apply, such as the namespace, tier, policy types,
- * port protocols and identity labels. Removes the namespace from cluster-scoped kinds. Malformed fields are left for
- * validation to report, and unknown kinds are returned unchanged. The input is not modified.
+ * port protocols and identity labels. Removes the namespace from cluster-scoped kinds, and rewrites legacy spellings of
+ * addresses. Malformed fields are left for validation to report, and unknown kinds are returned unchanged. The input is
+ * not modified.
  */
 export function applyDefaults(resource: Resource): Resource {
   const info = lookupKind(resource.apiVersion, resource.kind);
@@ -92,7 +94,7 @@ export function applyDefaults(resource: Resource): Resource {
   const spec = resource.spec ?? {};
   if (defaulter !== undefined && isObject(spec)) out["spec"] = defaulter(spec, resource);
   if (resource.kind === "EndpointSlice" && Array.isArray(out["ports"])) out["ports"] = portsWithDefaults(out["ports"]);
-  return out as unknown as Resource;
+  return withCanonicalAddresses(out as unknown as Resource, info);
 }
 
 function metadataWithDefaults(resource: Resource, namespaced: boolean): ResourceMetadata {

@@ -1,5 +1,5 @@
 /** NetworkPolicy of networking.k8s.io and the cluster-scoped policies of policy.networking.k8s.io. */
-import { containsCidr, parseCidr } from "@bulrush/ip";
+import { type Cidr, containsCidr, parseCidr } from "@bulrush/ip";
 import {
   constraint,
   describe,
@@ -79,16 +79,23 @@ const policyPort = strictObject(
 );
 export type KubernetesPolicyPort = Infer<typeof policyPort>;
 
-const ipBlock = strictObject(
-  { cidr: required(string(cidr)), except: list(string(cidr)) },
-  inspect((block, report) => {
+/** Reports each `except` entry for which `isWrong` holds. */
+function exceptions(isWrong: (block: Cidr, except: Cidr) => boolean) {
+  return inspect<{ readonly cidr: string; readonly except?: readonly string[] }>((block, report) => {
     const outer = parseCidr(block.cidr);
     for (const [index, text] of block.except?.entries() ?? []) {
       const inner = parseCidr(text);
-      if (outer && inner && !(containsCidr(outer, inner) && inner.prefixLength > outer.prefixLength))
+      if (outer && inner && isWrong(outer, inner))
         report(`Expected a strict subnet of ${block.cidr}, found "${text}"`, "except", index);
     }
-  }),
+  });
+}
+
+const ipBlock = strictObject(
+  { cidr: required(string(cidr)), except: list(string(cidr)) },
+  exceptions((block, except) => !containsCidr(block, except) && !containsCidr(except, block)),
+  // An API server admits an exception that covers its block if it is IPv4-mapped, because its prefix looks longer.
+  enforceable(exceptions((block, except) => containsCidr(except, block))),
 );
 
 const policyPeer = strictObject(
