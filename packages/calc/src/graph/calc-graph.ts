@@ -487,11 +487,10 @@ export class CalcGraph {
   }
 }
 
+/** Every tunnel needs routes, whoever programs them, because they also carry this node's tunnel addresses. */
 function needsRoutes(config: CalcGraphConfig): boolean {
-  const { programClusterRoutes: mode } = config;
-  const programsIpip = config.ipipEnabled && (mode === "Enabled" || mode === "EnabledIPIPOnly");
-  const programsVxlan = config.vxlanEnabled || config.vxlanEnabledV6;
-  return programsIpip || programsVxlan || config.wireguardEnabled || config.noEncapNeeded;
+  const { ipipEnabled, noEncapNeeded, vxlanEnabled, vxlanEnabledV6, wireguardEnabled } = config;
+  return ipipEnabled || vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded;
 }
 
 function profileLabels(profile: ProfileResource | undefined): LabelMap | undefined {

@@ -234,7 +234,7 @@ test("computes routes only if the configuration requires them", () => {
   };
   assert.equal(count({}), 0);
   assert.equal(count({ ipipEnabled: true }), 4);
-  assert.equal(count({ ipipEnabled: true, programClusterRoutes: "Disabled" }), 0);
+  assert.equal(count({ ipipEnabled: true, programClusterRoutes: "Disabled" }), 4);
   assert.equal(count({ wireguardEnabled: true }), 4);
   assert.equal(count({ noEncapNeeded: true }), 4);
 });

@@ -29,11 +29,10 @@ type Entry = { readonly cidr: Cidr } & (
   | { readonly kind: "ref"; readonly node: string; readonly type: RefType }
 );
 
-/** Returns true if the configuration requires routes. Another component, such as BIRD, may program the IPIP routes. */
+/** Returns true if the configuration requires routes. */
 function hasRoutes({ config }: View): boolean {
-  const { ipipEnabled, vxlanEnabled, vxlanEnabledV6, wireguardEnabled, noEncapNeeded, programClusterRoutes } = config;
-  const isIpip = ipipEnabled && (programClusterRoutes === "Enabled" || programClusterRoutes === "EnabledIPIPOnly");
-  return vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded || isIpip;
+  const { ipipEnabled, vxlanEnabled, vxlanEnabledV6, wireguardEnabled, noEncapNeeded } = config;
+  return vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded || ipipEnabled;
 }
 
 /** Returns the expected route for every pool, block, host, tunnel and workload CIDR. */
