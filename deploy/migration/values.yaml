@@ -1,4 +1,5 @@
 # Helm values for running Bulrush beside Calico. See docs/how-to/migrate-from-calico.md.
+# programClusterRoutes needs no value here: the agent uses the default of the installed Calico version.
 
 migration:
   enabled: true

@@ -1,5 +1,6 @@
 export { commonSettings, incompleteTls, severity } from "./common-settings.ts";
 export { parseDscp } from "./dscp.ts";
+export { clusterRoutesDefault } from "./felix/calico-version.ts";
 export { datastoreLayers, loadFelixConfig } from "./felix/load.ts";
 export {
   FELIX_CONFIGURATION_DEFAULTS,

@@ -111,6 +111,19 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     assert.match(of("other-enforcers"), /^warn Cilium.*\nwarn The AWS network policy agent.*$/);
   });
 
+  test("takes Calico's version from the image until ClusterInformation has it", async () => {
+    await create(
+      daemonSet("calico-node", { image: `registry.example:5000/calico/node:v3.31.4@sha256:${"0".repeat(64)}` }),
+      calico("IPPool", "ipip", { cidr: "10.65.0.0/16", ipipMode: "Always" }),
+    );
+    const finding = async () => (await preflight()).of("cluster-routes");
+    assert.match(await finding(), /^warn Calico is v3.31.4.*FELIX_PROGRAMCLUSTERROUTES, value: Disabled/);
+    await create(calico("ClusterInformation", "default", { calicoVersion: "v3.32.0" }));
+    assert.match(await finding(), /^pass Calico is v3.32.0.* the agent uses Disabled/);
+    await create(daemonSet("bulrush-agent", { env: variables({ FELIX_PROGRAMCLUSTERROUTES: "Enabled" }) }));
+    assert.match(await finding(), /^fail .* compete with BIRD/);
+  });
+
   test("lists the variables of calico-node that the agent needs, until the agent has them", async () => {
     const env = [fromConfig("FELIX_VXLANMTU", "mtu"), ...variables({ ...ACCEPT, FELIX_XDPENABLED: "true" })];
     await create(

@@ -57,6 +57,17 @@ test("the probe reads ClusterType from ClusterInformation", () => {
   assert.deepEqual([result?.loaded.warnings, result?.loaded.values.ClusterType.join()], [[], "k8s,kdd,aks"]);
 });
 
+test("ProgramClusterRoutes defaults to the value of the installed Calico version", () => {
+  const modeOf = (version: string, ...others: Update[]) =>
+    probe([ready(), setting("CalicoVersion", version), ...others])?.loaded.values.ProgramClusterRoutes;
+  // The defaults are those of felix/config/config_params.go at each tag. Before 3.31, Felix had no such setting.
+  for (const version of ["v3.9.6", "v3.30.7", "v3.31.0", "3.32.1", "v3.32.0-0.dev-12-gabc", "v3.31.2-eks"])
+    assert.equal(modeOf(version), "Disabled", version);
+  for (const version of ["v3.33.0", "v3.34.0-0.dev-67-g87c15906f2"]) assert.equal(modeOf(version), "EnabledIPIPOnly");
+  for (const version of ["", "master", "v3.33.0-0.dev-1371-gf473f52b8b"]) assert.equal(modeOf(version), undefined);
+  assert.equal(modeOf("v3.32.0", setting("ProgramClusterRoutes", "Enabled")), "Enabled");
+});
+
 test("host settings override global settings, and the environment overrides both", () => {
   const contents = [
     ready(),

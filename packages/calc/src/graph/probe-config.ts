@@ -39,7 +39,7 @@ export function probeGraphConfig(
 ): { readonly graph: Partial<CalcGraphConfig>; readonly encapsulation: Encapsulation } {
   const config: Partial<CalcGraphConfig> = {
     routeSource: settings.RouteSource,
-    programClusterRoutes: settings.ProgramClusterRoutes,
+    programClusterRoutes: settings.ProgramClusterRoutes ?? "EnabledIPIPOnly",
     // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
     istioAmbient: settings.IstioAmbientMode === "Enabled",

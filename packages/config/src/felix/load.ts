@@ -1,6 +1,7 @@
 import { incompleteTls } from "../common-settings.ts";
 import { loadConfig, type LoadedConfig } from "../load.ts";
 import type { ConfigLayer, ConfigProblem, ConfigSources } from "../sources.ts";
+import { clusterRoutesDefault } from "./calico-version.ts";
 import { FELIX_TABLE, type FelixConfig } from "./table.ts";
 import { countBits } from "./types.ts";
 
@@ -16,12 +17,19 @@ export function loadFelixConfig(sources: ConfigSources): LoadedConfig<FelixConfi
   return { ...loaded, warnings: [...loaded.warnings, ...wireguardConflicts(loaded.values)] };
 }
 
-/** Converts the `source_to_raw_config` of a ConfigUpdate to layers, highest priority first. */
+/**
+ * Converts the `source_to_raw_config` of a ConfigUpdate to layers, highest priority first. The last layer may hold a
+ * default of the installed Calico, whose BIRD relies on it.
+ */
 export function datastoreLayers(bySource: ReadonlyMap<string, ReadonlyMap<string, string>>): ConfigLayer[] {
-  return ["host", "selector", "global"].map((source) => ({
+  const layers = ["host", "selector", "global"].map((source) => ({
     name: `FelixConfiguration (${source})`,
     values: new Map([...(bySource.get(source) ?? [])].filter(([name]) => !NOT_SETTINGS.test(name))),
   }));
+  const version = bySource.get("global")?.get("CalicoVersion") ?? "";
+  const mode = clusterRoutesDefault(version);
+  if (mode) layers.push({ name: `default of Calico ${version}`, values: new Map([["ProgramClusterRoutes", mode]]) });
+  return layers;
 }
 
 function missingDependencies(values: FelixConfig): string[] {

@@ -289,7 +289,11 @@ const NETWORKING = settings(
     IpInIpMtu: { type: felix.mtu, field: "ipipMTU", doc: "MTU of the IPIP device; 0 for the host MTU minus 20." },
     WireguardMTU: { type: felix.mtu, doc: "MTU of the IPv4 WireGuard device; 0 for the host MTU minus 60." },
     WireguardMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 WireGuard device; 0 for the host MTU minus 80." },
-    MTUIfacePattern: { type: felix.regExp, default: HOST_INTERFACES, doc: "Interfaces that determine the host MTU." },
+    MTUIfacePattern: {
+      type: felix.regExp,
+      default: HOST_INTERFACES,
+      doc: "The host MTU is that of the interface with the node's address. Interfaces that match limit it if the pattern is not the default, or if that address is on a loopback or dummy device, or on none.",
+    },
     MTUFile: {
       type: felix.absolutePath,
       default: "/var/lib/calico/mtu",
@@ -400,9 +404,8 @@ const GRAPH = settings(
       doc: "Source of workload routes.",
     },
     ProgramClusterRoutes: {
-      type: oneOf(["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"]),
-      default: "EnabledIPIPOnly",
-      doc: "Which routes to remote workloads the agent programs, in addition to VXLAN routes.",
+      type: optional(oneOf(["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"])),
+      doc: "Which routes to remote workloads the agent programs, in addition to VXLAN routes. If unset, the Calico version in ClusterInformation decides: Disabled up to 3.32, then EnabledIPIPOnly. Without a version, the agent programs IPIP routes unless BIRD does.",
     },
     IpInIpEnabled: {
       type: optional(bool()),

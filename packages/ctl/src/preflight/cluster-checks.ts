@@ -1,6 +1,7 @@
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
 import { readManifests } from "../input/manifests.ts";
+import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
 import { type Checks, type Finding, notChecked, once } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
@@ -16,6 +17,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
   const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifests(paths, io)));
   const containers = once(() => (config?.type === "kubernetes" ? readNodeContainers(config) : []));
   const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
+  const agentEnvs = once(async () => readEnvs(await containers(), "bulrush-agent"));
   const onKubernetes = (
     check: (found: readonly NodeContainer[]) => Promise<readonly Finding[]> | readonly Finding[],
   ) =>
@@ -28,11 +30,13 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     cni: onKubernetes(checkCni),
     "kube-proxy": onKubernetes(checkKubeProxy),
     "other-enforcers": onKubernetes(checkEnforcers),
-    "felix-environment": onKubernetes(async (found) =>
-      checkEnvironment(await input(), await calicoEnvs(), await readEnvs(found, "bulrush-agent")),
+    "felix-environment": onKubernetes(async () =>
+      checkEnvironment(await input(), await calicoEnvs(), await agentEnvs()),
     ),
     ebpf: async () => checkEbpf(await input(), await calicoEnvs()),
     bgp: async () => checkBgp(await input(), await calicoEnvs()),
+    "cluster-routes": async () =>
+      checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),
     "http-rules": async () => checkHttpRules(await input(), await calicoEnvs()),
     verdicts: async () => checkVerdicts(await input(), io.env),

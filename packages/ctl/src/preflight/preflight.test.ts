@@ -101,7 +101,7 @@ test("preflight -f does not pass the checks that need a cluster or a node", asyn
   const { results } = await run([]);
   assert.deepEqual(
     results.filter(({ status }) => status === "pass").map(({ check }) => check),
-    ["ebpf", "bgp", "settings", "http-rules", "verdicts"],
+    ["ebpf", "bgp", "cluster-routes", "settings", "http-rules", "verdicts"],
   );
   for (const { status, message } of results) assert.ok(status === "pass" || message.startsWith("Not checked: "));
 });

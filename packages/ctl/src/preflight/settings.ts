@@ -20,7 +20,8 @@ const OWN_SETTINGS = /^(Typha|Health|Etcd|DatastoreType$|FelixHostname$|LogFileP
 /** The chart's default variables that affect traffic (templates/agent/_agent.tpl). */
 const CHART_ENV = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
 
-function configurations({ resources }: ManifestInput): ConfigLayer[] {
+/** Returns one settings layer for each FelixConfiguration. */
+export function configurations({ resources }: ManifestInput): ConfigLayer[] {
   return resources
     .filter(({ resource }) => resource.kind === "FelixConfiguration")
     .map(({ resource }) => ({

@@ -1,4 +1,4 @@
-import type { FelixConfig } from "@bulrush/config";
+import { FELIX_TABLE, type FelixConfig } from "@bulrush/config";
 
 /** Reserved routing tables: RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([253, 254, 255]);
@@ -45,6 +45,7 @@ export function dataplaneConfig(settings: FelixConfig) {
     spareBit !== 0 && settings.WireguardEnabled,
     spareBit !== 0 && settings.WireguardEnabledV6 && settings.Ipv6Support,
   );
+  const routesMode = settings.ProgramClusterRoutes;
   const derived = {
     marks,
     /** `ipv6Support` and `flowOffload` are cleared at startup if the kernel lacks the feature. */
@@ -64,10 +65,11 @@ export function dataplaneConfig(settings: FelixConfig) {
     openstack: openstackConfig(settings),
     logBurst: settings.LogActionRateLimitBurst || 5,
     clusterRoutes: {
-      ipip: ["Enabled", "EnabledIPIPOnly"].includes(settings.ProgramClusterRoutes),
-      noEncap: ["Enabled", "EnabledNoEncapOnly"].includes(settings.ProgramClusterRoutes),
+      /** Undefined if the agent programs IPIP routes only until it finds one of BIRD's. */
+      ipip: routesMode && (routesMode === "Enabled" || routesMode === "EnabledIPIPOnly"),
+      noEncap: routesMode === "Enabled" || routesMode === "EnabledNoEncapOnly",
     },
-    vxlanMtu: byFamily(settings.VXLANMTU, settings.VXLANMTUV6),
+    hasMtuPattern: settings.MTUIfacePattern.source !== FELIX_TABLE.MTUIfacePattern.default,
     routePriority: byFamily(settings.IPv4NormalRoutePriority, settings.IPv6NormalRoutePriority),
     elevatedRoutePriority: byFamily(settings.IPv4ElevatedRoutePriority, settings.IPv6ElevatedRoutePriority),
     wireguard,
@@ -76,7 +78,6 @@ export function dataplaneConfig(settings: FelixConfig) {
      * WireGuard is disabled.
      */
     wireguardMark: wireguard[4] || wireguard[6] ? spareBit : 0,
-    wireguardMtu: byFamily(settings.WireguardMTU, settings.WireguardMTUV6),
     wireguardPort: byFamily(settings.WireguardListeningPort, settings.WireguardListeningPortV6),
     wireguardDevice: byFamily(settings.WireguardInterfaceName, settings.WireguardInterfaceNameV6),
     wireguardTables: wireguardTables(settings),

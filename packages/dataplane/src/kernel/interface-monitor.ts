@@ -232,7 +232,8 @@ export class InterfaceMonitor {
     const texts = this.#options.isExcluded(link.name)
       ? []
       : [...addresses.keys()].map((address) => address.slice(0, address.indexOf("/")));
-    return { name: link.name, index: link.index, up, mtu: link.mtu, addresses: new Set(texts) };
+    const { index, kind, mtu, name } = link;
+    return { name, index, up, mtu, addresses: new Set(texts), ...(kind === "dummy" && { isDummy: true }) };
   }
 }
 

@@ -7,6 +7,8 @@ export interface Interface {
   /** Whether the interface is operationally up. */
   readonly up: boolean;
   readonly mtu: number;
+  /** Set for a device of type "dummy". */
+  readonly isDummy?: true;
   /** The interface's IP addresses in canonical form, without prefix lengths. The set is never mutated. */
   readonly addresses: ReadonlySet<string>;
 }

@@ -13,6 +13,7 @@ import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
 import { IpipDevice } from "../features/overlay/ipip-device.ts";
 import { MtuFile } from "../features/overlay/mtu-file.ts";
 import { TunnelCheck } from "../features/overlay/tunnel-check.ts";
+import { Underlay } from "../features/overlay/underlay.ts";
 import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
@@ -54,6 +55,7 @@ export interface Step {
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
  *     live-migration ──route priority──┬─┘
  *                                      └──> reachability
+ *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
  *     vxlan, ipip ──devices──> checksum-offload
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
  */
@@ -75,9 +77,10 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
-  const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, config, interfaces)]));
-  const ipip = new IpipDevice(config, interfaces);
-  const wireguard = families.map((family) => new WireguardDeviceManager(family, config, interfaces));
+  const underlay = new Underlay(config, interfaces);
+  const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, config, interfaces, underlay)]));
+  const ipip = new IpipDevice(config, interfaces, underlay);
+  const wireguard = families.map((family) => new WireguardDeviceManager(family, config, interfaces, underlay));
   const sysctls = new InterfaceSysctls(config, endpoints, interfaces);
   const { hostEndpoints } = policy.managers;
 
@@ -87,7 +90,8 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // before that cleanup, because removing an address can delete routes.
     { name: "pod-discovery", reconciler: pods },
     { name: "packet-hold", reconciler: hold },
-    { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
+    { name: "underlay", reconciler: underlay },
+    { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
     { name: "domain-names", reconciler: domainNames },
@@ -113,14 +117,14 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
     { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
     { name: "reachability", reconciler: new LocalReachability(host, migrations) },
-    { name: "mtu-file", reconciler: new MtuFile(config, interfaces) },
+    { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
     { name: "packet-release", reconciler: { apply: () => hold.release() } },
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
-    { name: "tunnel-check", reconciler: new TunnelCheck(host, [...vxlan.values(), ipip, ...wireguard]) },
+    { name: "tunnel-check", reconciler: new TunnelCheck(host, underlay, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
     { name: "flow-log", reconciler: new FlowLog(host, (batch) => events.onFlows?.(batch)) },
   ];

@@ -1,15 +1,18 @@
 import { unreachable } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
+import type { Route } from "@bulrush/netlink";
 import type { Encapsulation, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { Reconciler } from "../../core/reconciler.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
+import { transmits } from "../../kernel/uplinks.ts";
 import { NO_INTERFACE, type RouteClass, type RouteTarget } from "../routes/route-class.ts";
-import { OWN_PROTOCOL } from "../routes/route-ownership.ts";
+import { BIRD_PROTOCOL, OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { RouteTable } from "../routes/route-table.ts";
-import { hostMtu, tunnelMtu } from "./host-mtu.ts";
-import { LOOPBACK, type VxlanTunnel } from "./vxlan-tunnel.ts";
+import type { Underlay } from "./underlay.ts";
+import type { VxlanTunnel } from "./vxlan-tunnel.ts";
 
 const BOOT_PROTOCOL = 3;
 
@@ -37,6 +40,7 @@ interface DesiredRoute {
 export class ClusterRoutes implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   readonly #tables: ReadonlyMap<Family, RouteTable>;
   readonly #tunnels: ReadonlyMap<Family, VxlanTunnel>;
   readonly #routes = new Map<string, RouteUpdate>();
@@ -46,14 +50,16 @@ export class ClusterRoutes implements Reconciler {
   readonly #nodeAddresses = new Map<Family, string>();
   /** The interface that had this node's address at the last apply, by IP family. */
   readonly #parents = new Map<Family, string | undefined>();
-  /** The MTU of each tunnel type at the last apply. */
-  #mtus: TunnelMtus;
+  /** Whether the agent programs IPIP routes. While this is undefined, it does, and watches for BIRD's routes. */
+  #ownsIpip: boolean | undefined;
+  #isBirdCheckDue = true;
   #encapsulation: Encapsulation | undefined;
   #parentsStale = true;
 
   constructor(
     config: DataplaneConfig,
     interfaces: Interfaces,
+    underlay: Underlay,
     tables: ReadonlyMap<Family, RouteTable>,
     tunnels: ReadonlyMap<Family, VxlanTunnel>,
   ) {
@@ -61,7 +67,9 @@ export class ClusterRoutes implements Reconciler {
     this.#interfaces = interfaces;
     this.#tables = tables;
     this.#tunnels = tunnels;
-    this.#mtus = tunnelMtus(config, interfaces);
+    this.#underlay = underlay;
+    this.#ownsIpip = config.clusterRoutes.ipip;
+    underlay.onChange.add(() => this.#markAllDirty());
     interfaces.onChange.add(() => {
       this.#parentsStale = true;
     });
@@ -89,13 +97,41 @@ export class ClusterRoutes implements Reconciler {
     }
   }
 
-  apply(): void {
-    if (this.#parentsStale) {
-      this.#findParents();
-      this.#findMtus();
-    }
+  onRouteEvent(event: RouteChange | AddressRemoval): boolean {
+    if (this.#ownsIpip !== undefined || event.kind !== "route" || !this.#isBirdIpipRoute(event.route)) return false;
+    this.#isBirdCheckDue = true;
+    return true;
+  }
+
+  apply(context: ApplyContext): void {
+    if (this.#parentsStale) this.#findParents();
+    if (this.#isBirdCheckDue && this.#ownsIpip === undefined && this.#programsIpip()) this.#yieldToBird(context);
     for (const dst of this.#dirty) this.#syncRoute(dst);
     this.#dirty.clear();
+  }
+
+  /** Leaves the IPIP routes to BIRD if it has any. That is final, because BIRD's routes come and go with its sessions. */
+  #yieldToBird(context: ApplyContext): void {
+    try {
+      const found = context.kernel.routes.routes({ family: 4 }).find((route) => this.#isBirdIpipRoute(route));
+      this.#isBirdCheckDue = false;
+      if (found === undefined) return;
+      this.#ownsIpip = false;
+      this.#markAllDirty();
+      context.log("info", "Leaving IPIP routes to BIRD; set ProgramClusterRoutes to override", {
+        route: found.destination,
+      });
+    } catch (error) {
+      context.fail("list BIRD's routes", error);
+    }
+  }
+
+  #isBirdIpipRoute({ destination, device = 0, protocol }: Route): boolean {
+    if (protocol !== BIRD_PROTOCOL) return false;
+    const route = this.#routes.get(destination);
+    // In CrossSubnet mode, the route to a node in the same subnet does not use the tunnel.
+    const isRemote = route?.ip_pool_type === "IPIP" && route.types.includes("REMOTE_WORKLOAD");
+    return isRemote || this.#interfaces.byIndex(device)?.name === IPIP_DEVICE;
   }
 
   #addRoute(route: RouteUpdate): void {
@@ -126,29 +162,13 @@ export class ClusterRoutes implements Reconciler {
     this.#parentsStale = false;
     for (const [family, tunnel] of this.#tunnels) {
       const host = tunnel.localEndpoint?.host ?? this.#nodeAddresses.get(family);
-      const owner = host === undefined ? undefined : this.#interfaceWith(host);
-      // Other nodes are not reachable through the loopback device.
-      const parent = owner === LOOPBACK ? undefined : owner;
+      const owner = host === undefined ? undefined : this.#underlay.deviceWith(host);
+      const parent = owner !== undefined && transmits(owner) ? owner.name : undefined;
       if (parent === this.#parents.get(family)) continue;
       this.#parents.set(family, parent);
       tunnel.queueResync();
       this.#markAllDirty();
     }
-  }
-
-  #findMtus(): void {
-    const mtus = tunnelMtus(this.#config, this.#interfaces);
-    const { ipip, vxlan } = this.#mtus;
-    if (mtus.ipip === ipip && mtus.vxlan[4] === vxlan[4] && mtus.vxlan[6] === vxlan[6]) return;
-    this.#mtus = mtus;
-    this.#markAllDirty();
-  }
-
-  #interfaceWith(address: string): string | undefined {
-    const tunnelNames = new Set([...this.#tunnels.values()].map(({ deviceName }) => deviceName));
-    for (const { addresses, name } of this.#interfaces.all())
-      if (addresses.has(address) && !tunnelNames.has(name)) return name;
-    return undefined;
   }
 
   #syncRoute(dst: string): void {
@@ -213,7 +233,8 @@ export class ClusterRoutes implements Reconciler {
   #viaIpip(route: RouteUpdate, family: Family): DesiredRoute | undefined {
     if (family === 6 || !this.#programsIpip() || route.dst_node_ip === "") return undefined;
     const direct = route.same_subnet ? this.#viaParent("ipip-same-subnet", route, family) : undefined;
-    const via = { via: route.dst_node_ip, onlink: true, scope: "universe", mtu: this.#mtus.ipip } as const;
+    const { mtu } = this.#underlay.tunnelMtu("IPIP", 4);
+    const via = { via: route.dst_node_ip, onlink: true, scope: "universe", mtu } as const;
     return direct ?? { routeClass: "ipip-tunnel", interfaceName: IPIP_DEVICE, target: this.#target(route, via) };
   }
 
@@ -225,7 +246,7 @@ export class ClusterRoutes implements Reconciler {
   }
 
   #onTunnel(route: RouteUpdate, tunnel: VxlanTunnel, fields: Partial<RouteTarget>): DesiredRoute {
-    const mtu = this.#mtus.vxlan[familyOf(route.dst)];
+    const { mtu } = this.#underlay.tunnelMtu("VXLAN", familyOf(route.dst));
     return {
       routeClass: "vxlan-tunnel",
       interfaceName: tunnel.deviceName,
@@ -253,25 +274,12 @@ export class ClusterRoutes implements Reconciler {
   }
 
   #programsIpip(): boolean {
-    return this.#config.clusterRoutes.ipip && this.#encapsulation?.ipip_enabled === true;
+    return this.#ownsIpip !== false && this.#encapsulation?.ipip_enabled === true;
   }
 
   #programsNoEncap(): boolean {
     return this.#config.clusterRoutes.noEncap && this.#encapsulation?.no_encap_needed === true;
   }
-}
-
-interface TunnelMtus {
-  readonly ipip: number;
-  readonly vxlan: Readonly<Record<Family, number>>;
-}
-
-function tunnelMtus(config: DataplaneConfig, interfaces: Interfaces): TunnelMtus {
-  const host = hostMtu(interfaces, config.MTUIfacePattern);
-  return {
-    ipip: tunnelMtu("ipip", 4, config, host),
-    vxlan: { 4: tunnelMtu("vxlan", 4, config, host), 6: tunnelMtu("vxlan", 6, config, host) },
-  };
 }
 
 function familyOf(cidr: string): Family {

@@ -59,6 +59,45 @@ describe("IpipDevice", () => {
       await dataplane.stop();
     });
 
+  describe("beside BIRD", () => {
+    const remote = { ip_pool_type: "IPIP", dst_node_name: "elm", dst_node_ip: "192.168.0.2" } as const;
+    const blocks = [
+      clusterRoute("10.65.1.0/26", remote),
+      clusterRoute("10.65.0.0/26", { ip_pool_type: "IPIP", types: ["LOCAL_WORKLOAD"] }),
+    ];
+    const bird = { destination: "10.65.1.0/26", device: 7, via: "192.168.0.2", protocol: 12, metric: 1024 };
+    const protocols = (): number[] => host.routes.routes({ family: 4 }).map(({ protocol = 0 }) => protocol);
+    const run = async (settings: Record<string, string> = {}): Promise<void> => {
+      start(settings);
+      await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), ...blocks, IN_SYNC);
+      await host.advance(1000);
+    };
+    beforeEach(() => host.routes.setLink(7, "tunl0"));
+
+    for (const [title, route, settings, expected] of [
+      ["leaves the routes to BIRD by default if it has one on tunl0", bird, {}, [12]],
+      ["leaves the routes to BIRD by default if it has one within the subnet", { ...bird, device: 2 }, {}, [12]],
+      ["programs routes if BIRD's are unrelated", { ...bird, device: 2, destination: "0.0.0.0/0" }, {}, [12, 80, 80]],
+      ["replaces BIRD's routes if configured to", bird, { ProgramClusterRoutes: "EnabledIPIPOnly" }, [80, 80]],
+    ] as const)
+      it(title, async () => {
+        host.routes.putRoute(route);
+        await run(settings);
+        assert.deepEqual(protocols(), expected);
+        await dataplane.stop();
+      });
+
+    it("withdraws its routes when BIRD starts later", async () => {
+      await run();
+      assert.deepEqual(protocols(), [80, 80]);
+      host.routes.putRoute(bird);
+      host.routes.emit({ kind: "route", route: bird });
+      await host.advance(200_000);
+      assert.deepEqual([protocols(), addresses()], [[12], ["10.65.0.0/32"]]);
+      await dataplane.stop();
+    });
+  });
+
   it("brings up an existing tunl0 and removes stale addresses", async () => {
     host.routes.setLink(7, "tunl0", false);
     host.routes.addAddress(7, "10.99.0.1/32");

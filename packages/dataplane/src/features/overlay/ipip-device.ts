@@ -9,8 +9,8 @@ import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { isOwnIpipAddress } from "../policy/render/tunnel-rules.ts";
-import { hostMtu, tunnelMtu } from "./host-mtu.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
+import type { Underlay } from "./underlay.ts";
 
 /** Interval between resyncs of the IPIP device. */
 const RESYNC_INTERVAL_MS = 10_000;
@@ -26,7 +26,7 @@ const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
  */
 export class IpipDevice implements Reconciler {
   readonly #config: DataplaneConfig;
-  readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   /** This node's IPIP tunnel addresses, as CIDRs. There is more than one only while the address is changing. */
   readonly #addresses = new Set<string>();
   #enabled: boolean | undefined;
@@ -37,12 +37,14 @@ export class IpipDevice implements Reconciler {
   #isUnsupported = false;
   #error: string | undefined;
 
-  constructor(config: DataplaneConfig, interfaces: Interfaces) {
+  constructor(config: DataplaneConfig, interfaces: Interfaces, underlay: Underlay) {
     this.#config = config;
-    this.#interfaces = interfaces;
+    this.#underlay = underlay;
     interfaces.onChange.add((name) => {
       if (name === IPIP_DEVICE) this.#isResyncDue = true;
-      else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
+    });
+    underlay.onChange.add(() => {
+      this.#isDirty = true;
     });
   }
 
@@ -114,7 +116,7 @@ export class IpipDevice implements Reconciler {
   /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
   *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = (): Link | undefined => access.links().find(({ name }) => name === IPIP_DEVICE);
-    const mtu = tunnelMtu("ipip", 4, this.#config, hostMtu(this.#interfaces, this.#config.MTUIfacePattern));
+    const { mtu } = this.#underlay.tunnelMtu("IPIP", 4);
     let link = find();
     if (link === undefined && this.#enabled === true) {
       yield [{ kind: "add-link", plain: { name: IPIP_DEVICE, kind: "ipip", mtu, up: true } }];

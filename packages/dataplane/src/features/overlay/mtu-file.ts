@@ -1,8 +1,7 @@
 import type { Encapsulation, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import { podMtu } from "./host-mtu.ts";
+import type { Underlay } from "./underlay.ts";
 
 /**
  * Writes the pod MTU to a file that the CNI plugin reads. The MTU fits every enabled tunnel, so the file is not written
@@ -10,16 +9,16 @@ import { podMtu } from "./host-mtu.ts";
  */
 export class MtuFile implements Reconciler {
   readonly #config: DataplaneConfig;
-  readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   #encapsulation: Encapsulation | undefined;
   #isStale = true;
   #written: string | undefined;
 
-  constructor(config: DataplaneConfig, interfaces: Interfaces) {
+  constructor(config: DataplaneConfig, underlay: Underlay) {
     this.#config = config;
-    this.#interfaces = interfaces;
-    interfaces.onChange.add((name) => {
-      if (config.MTUIfacePattern.test(name)) this.#isStale = true;
+    this.#underlay = underlay;
+    underlay.onChange.add(() => {
+      this.#isStale = true;
     });
   }
 
@@ -33,7 +32,7 @@ export class MtuFile implements Reconciler {
     const { files } = context.kernel;
     const path = this.#config.MTUFile;
     if (path === "" || !this.#isStale || this.#encapsulation === undefined) return;
-    const text = String(podMtu(this.#config, this.#encapsulation, this.#interfaces));
+    const text = String(this.#underlay.podMtu(this.#encapsulation));
     try {
       this.#written ??= files.read(path);
       if (text !== this.#written) files.write(path, text);

@@ -6,6 +6,7 @@ import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { enabledFamilies } from "../../kernel/ipv6-support.ts";
+import type { TunnelType, Underlay } from "./underlay.ts";
 
 /** The reason why this node's tunnel endpoint does not work. Problems with remote nodes are not included. */
 export type TunnelFault =
@@ -15,7 +16,7 @@ export type TunnelFault =
 
 /** The state of an enabled tunnel after the last apply. */
 export interface TunnelState {
-  readonly type: "VXLAN" | "IPIP" | "WireGuard";
+  readonly type: TunnelType;
   readonly device: string;
   readonly family: Family;
   readonly fault: TunnelFault | undefined;
@@ -42,13 +43,15 @@ export class TunnelCheck implements Reconciler {
   readonly #endpoints: WorkloadEndpoints;
   readonly #tunnels: readonly Tunnel[];
   readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   /** The IP family of each pool without encapsulation, by pool ID. */
   readonly #plainPools = new Map<string, Family>();
   /** The missing node address that was last logged, by IP family. */
   readonly #warned = new Map<Family, string | undefined>();
   #node: HostMetadataUpdate | undefined;
 
-  constructor({ config, endpoints, interfaces }: Host, tunnels: readonly Tunnel[]) {
+  constructor({ config, endpoints, interfaces }: Host, underlay: Underlay, tunnels: readonly Tunnel[]) {
+    this.#underlay = underlay;
     this.#interfaces = interfaces;
     this.#config = config;
     this.#endpoints = endpoints;
@@ -119,10 +122,13 @@ export class TunnelCheck implements Reconciler {
   #tunnelProblems(): ProtectionProblem[] {
     return this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
-      const diagnosis = state && this.#diagnose(state);
-      if (state === undefined || diagnosis === undefined || !this.#usesFamily(state.family)) return [];
+      if (state === undefined) return [];
+      const fault = this.#diagnose(state);
+      const diagnosis = fault ?? this.#underlay.tunnelMtu(state.type, state.family).problem;
+      if (diagnosis === undefined || !this.#usesFamily(state.family)) return [];
       const effect = state.type === "WireGuard" ? "is not encrypted" : "can fail";
-      const message = `${state.type} tunnel ${state.device} is unavailable, so pod traffic between nodes ${effect}: ${diagnosis.cause}`;
+      const summary = fault ? `is unavailable, so pod traffic between nodes ${effect}` : "has an unusable MTU";
+      const message = `${state.type} tunnel ${state.device} ${summary}: ${diagnosis.cause}`;
       return [{ kind: "TunnelUnavailable", subject: state.device, message, remedy: diagnosis.remedy }];
     });
   }
@@ -171,7 +177,7 @@ export class TunnelCheck implements Reconciler {
       case "failed":
         return {
           cause: fault.error,
-          remedy: `Check \`ip -d link\` and \`ss -ulpn\` for a device or socket that conflicts with ${device}, and check the tunnel's port and MTU settings`,
+          remedy: `Check \`ip -d link\` and \`ss -ulpn\` for a device or socket that conflicts with ${device}, and check the tunnel's port`,
         };
     }
   }

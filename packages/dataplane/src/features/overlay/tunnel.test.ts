@@ -189,10 +189,10 @@ describe("VXLAN", () => {
     });
 
     const mtus: readonly (readonly [title: string, settings: Record<string, string>, mtu: number])[] = [
-      ["the lowest MTU of the physical interfaces that are up, minus 50", {}, 1350],
+      ["the MTU of the interface with the node's address, minus 50", {}, 1450],
       ["the configured VXLANMTU", { VXLANMTU: "1234" }, 1234],
-      ["1460 minus 50 when no interface matches", { MTUIfacePattern: "^nothing" }, 1410],
-      ["the MTU of the interfaces that match MTUIfacePattern, minus 50", { MTUIfacePattern: "^bond" }, 950],
+      ["the same when no interface matches MTUIfacePattern", { MTUIfacePattern: "^nothing" }, 1450],
+      ["the MTU of the interfaces that match a custom MTUIfacePattern, minus 50", { MTUIfacePattern: "^bond" }, 950],
     ];
     for (const [title, settings, mtu] of mtus)
       it(`sets its MTU to ${title}`, async () => {

@@ -9,13 +9,11 @@ import { deviceDrift } from "../../kernel/device-drift.ts";
 import { isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
-import { hostMtu, tunnelMtu } from "./host-mtu.ts";
+import { LOOPBACK } from "../../kernel/uplinks.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
+import type { Underlay } from "./underlay.ts";
 import { deleteLinkOperation, planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 import { planPeers, type VxlanPeer } from "./vxlan-peers.ts";
-
-/** Name of the loopback device. Multihomed nodes often have their node address on it. */
-export const LOOPBACK = "lo";
 
 /** Interval between resyncs of the VXLAN device. */
 const RESYNC_INTERVAL_MS = 10_000;
@@ -36,7 +34,7 @@ const RETRY_MS = 1000;
 export class VxlanTunnel implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
-  readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   readonly #peers = new Map<string, VxlanPeer>();
   #localEndpoint: VxlanPeer | undefined;
   #enabled: boolean | undefined;
@@ -45,10 +43,11 @@ export class VxlanTunnel implements Reconciler {
   #nextPeerCheckMs = 0;
   #deviceFault: TunnelFault | undefined;
 
-  constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
+  constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces, underlay: Underlay) {
     this.#family = family;
     this.#config = config;
-    this.#interfaces = interfaces;
+    this.#underlay = underlay;
+    underlay.onChange.add(() => this.queueResync());
     interfaces.onChange.add((name) => {
       if (!isWorkloadInterface(name, config.InterfacePrefix)) this.#isDirty = true;
     });
@@ -91,10 +90,7 @@ export class VxlanTunnel implements Reconciler {
   /** Returns the interface that has this node's address and sends the encapsulated packets, if there is one. */
   parent(): Interface | undefined {
     const host = this.#localEndpoint?.host;
-    if (host === undefined) return undefined;
-    for (const link of this.#interfaces.all())
-      if (link.name !== this.deviceName && link.addresses.has(host)) return link;
-    return undefined;
+    return host === undefined ? undefined : this.#underlay.deviceWith(host);
   }
 
   state(): TunnelState | undefined {
@@ -179,15 +175,16 @@ export class VxlanTunnel implements Reconciler {
     const parent = this.parent();
     const local = this.#localEndpoint;
     if (local === undefined || parent === undefined) return undefined;
-    const { MTUIfacePattern, VXLANPort, VXLANVNI } = this.#config;
+    const { VXLANPort, VXLANVNI } = this.#config;
+    const { exceedsParent, mtu } = this.#underlay.tunnelMtu("VXLAN", this.#family);
     return {
       name: this.deviceName,
       mac: local.mac.toLowerCase(),
-      mtu: tunnelMtu("vxlan", this.#family, this.#config, hostMtu(this.#interfaces, MTUIfacePattern)),
+      mtu,
       vni: VXLANVNI,
       port: VXLANPort,
       local: local.host,
-      ...(parent.name === LOOPBACK ? {} : { parent: parent.index }),
+      ...(parent.name === LOOPBACK || exceedsParent ? {} : { parent: parent.index }),
       address: local.address,
     };
   }

@@ -9,7 +9,7 @@ export const OWN_PROTOCOL = 80;
 const KERNEL_PROTOCOL = 2;
 
 /** RTPROT_BIRD: the BGP daemon's routes. Bulrush removes BIRD's IPIP routes when it takes over IPIP routing. */
-const BIRD_PROTOCOL = 12;
+export const BIRD_PROTOCOL = 12;
 
 /** The VXLAN devices. Bulrush owns all routes on them, except those that the kernel creates. */
 const TUNNEL_DEVICES: ReadonlySet<string> = new Set(Object.values(VXLAN_DEVICE));
@@ -30,7 +30,7 @@ export interface RouteOwnership {
   readonly RemoveExternalRoutes: boolean;
   readonly DeviceRouteProtocol: number;
   /** Whether Bulrush programs the IPIP routes to other nodes. If omitted, it does not. */
-  readonly clusterRoutes?: { readonly ipip: boolean };
+  readonly clusterRoutes?: { readonly ipip: boolean | undefined };
   /** Returns true if the interface's workload peers with the host's BGP daemon. BIRD's routes on it are then kept. */
   readonly isBgpPeer?: (interfaceName: string) => boolean;
 }

@@ -8,6 +8,7 @@ import { addressesOf, WorkloadEndpoints } from "../../core/workload-endpoints.ts
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
+import { defaultRouteDevices, findUplinks } from "../../kernel/uplinks.ts";
 import { isExempt, LOCAL, RouteLookup, traceBetween } from "../flow-recheck/denied-flows.ts";
 import { PacketEvaluator, type Trace } from "../flow-recheck/packet-evaluator.ts";
 import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
@@ -66,7 +67,7 @@ export class ShadowRuleset {
       });
     for (const { endpoint } of this.#workloads.all())
       for (const address of addressesOf(endpoint)) this.#workloadInterfaces.set(address, endpoint.name);
-    const uplinks = [...interfaces.all()].filter(({ name, up }) => up && config.MTUIfacePattern.test(name));
+    const uplinks = findUplinks(interfaces, defaultRouteDevices(routes), config);
     this.#uplinks = uplinks.length > 0 ? uplinks.map(({ name }) => name) : [OTHER_INTERFACE];
   }
 

@@ -15,8 +15,8 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess, WireguardAccess } from "../../kernel/kernel.ts";
-import { hostMtu, tunnelMtu } from "../overlay/host-mtu.ts";
 import type { TunnelFault, TunnelState } from "../overlay/tunnel-check.ts";
+import type { Underlay } from "../overlay/underlay.ts";
 import {
   hasPrivateKey,
   isOwnRoute,
@@ -60,7 +60,7 @@ const SRC_VALID_MARK = "net/ipv4/conf/all/src_valid_mark";
 export class WireguardDeviceManager implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
-  readonly #interfaces: Interfaces;
+  readonly #underlay: Underlay;
   readonly #hosts: WireguardHosts;
   /** The UDP endpoint last programmed for each WireGuard peer, by public key. */
   readonly #endpoints = new Map<string, string>();
@@ -86,10 +86,10 @@ export class WireguardDeviceManager implements Reconciler {
    */
   #reportedKeys = "";
 
-  constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
+  constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces, underlay: Underlay) {
     this.#family = family;
     this.#config = config;
-    this.#interfaces = interfaces;
+    this.#underlay = underlay;
     this.#hosts = new WireguardHosts({
       family,
       hostname: config.FelixHostname,
@@ -98,7 +98,9 @@ export class WireguardDeviceManager implements Reconciler {
     });
     interfaces.onChange.add((name) => {
       if (name === this.#name) this.#isResyncDue = true;
-      else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
+    });
+    underlay.onChange.add(() => {
+      this.#isDirty = true;
     });
   }
 
@@ -221,8 +223,7 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   get #mtu(): number {
-    const { MTUIfacePattern } = this.#config;
-    return tunnelMtu("wireguard", this.#family, this.#config, hostMtu(this.#interfaces, MTUIfacePattern));
+    return this.#underlay.tunnelMtu("WireGuard", this.#family).mtu;
   }
 
   get #settings(): WireguardSettings {
