@@ -27,7 +27,9 @@ const SPECIAL_CASES = [
   { ...POLICY, status: { conditions: [] } },
   { ...POLICY, apiVersion: "extensions/v1beta1" },
   withSpec({ policyTypes: ["Ingress", "Egress", "Ingress"] }),
-  withSpec({ egress: [{ to: [{ ipBlock: { cidr: "10.0.0.1/8" } }] }] }),
+  ...["10.0.0.1/8", "010.0.0.0/8", "10.0.0.0/08", "::ffff:10.0.0.0/104", "2001:0DB8::/32"].map((cidr) =>
+    withSpec({ egress: [{ to: [{ ipBlock: { cidr } }] }] }),
+  ),
   withMetadata({ creationTimestamp: null, generation: 1, finalizers: ["example.com/keep"], managedFields: [] }),
   withMetadata({ creationTimestamp: "yesterday" }),
   withMetadata({ generation: "1" }),

@@ -1,3 +1,4 @@
+import type { Family } from "@bulrush/ip";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { tunnelDevices } from "./interface-names.ts";
 import type { Interface, Interfaces } from "./interfaces.ts";
@@ -12,20 +13,15 @@ export function transmits({ isDummy, name }: Interface): boolean {
 }
 
 /** Returns the indexes of the devices that have a default route in the main table. Throws if routes cannot be listed. */
-export function defaultRouteDevices(access: Pick<RouteAccess, "routes">): ReadonlySet<number> {
-  const routes = ([4, 6] as const).flatMap((family) => access.routes({ family }));
-  const hops = routes.filter(({ destination }) => destination.endsWith("/0")).flatMap((route) => route.hops ?? [route]);
-  return new Set(hops.flatMap(({ device }) => device ?? []));
+export function defaultRouteDevices(access: Pick<RouteAccess, "routes">, family: Family): number[] {
+  const defaults = access.routes({ family }).filter(({ destination }) => destination.endsWith("/0"));
+  return defaults.flatMap((route) => route.hops ?? [route]).flatMap(({ device }) => device ?? []);
 }
 
 /** Returns the interfaces that are up and either have a default route or match `MTUIfacePattern`. */
-export function findUplinks(
-  interfaces: Interfaces,
-  defaults: ReadonlySet<number>,
-  config: DataplaneConfig,
-): Interface[] {
+export function findUplinks(interfaces: Interfaces, defaults: readonly number[], config: DataplaneConfig): Interface[] {
   const tunnels = tunnelDevices(config);
   return [...interfaces.all()]
     .filter((link) => link.up && transmits(link) && !tunnels.has(link.name))
-    .filter(({ index, name }) => defaults.has(index) || config.MTUIfacePattern.test(name));
+    .filter(({ index, name }) => defaults.includes(index) || config.MTUIfacePattern.test(name));
 }

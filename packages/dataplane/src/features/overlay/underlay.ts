@@ -6,6 +6,7 @@ import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { tunnelDevices } from "../../kernel/interface-names.ts";
 import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
+import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import { Listeners } from "../../kernel/listeners.ts";
 import { defaultRouteDevices, findUplinks, transmits } from "../../kernel/uplinks.ts";
 
@@ -54,8 +55,8 @@ export class Underlay implements Reconciler {
   readonly #tunnelDevices: ReadonlySet<string>;
   /** This node's addresses by IP family, from its Node and from its VXLAN endpoint, which takes precedence. */
   readonly #addresses = { node: { 4: "", 6: "" }, vxlan: { 4: "", 6: "" } };
-  /** Indexes of the devices with a default route. Read when first needed after a change. */
-  #defaults: ReadonlySet<number> | undefined;
+  /** Indexes of the devices with a default route, by IP family. Read when first needed after a change. */
+  #defaults: Partial<Record<Family, readonly number[]>> = {};
   #mtus = { 4: FALLBACK_MTU, 6: FALLBACK_MTU };
   #parents: Partial<Record<Family, Interface | undefined>> = {};
   #isStale = true;
@@ -82,13 +83,13 @@ export class Underlay implements Reconciler {
   }
 
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
-    if (this.#defaults === undefined || !("route" in event) || !event.route.destination.endsWith("/0")) return false;
+    if (!("route" in event) || !event.route.destination.endsWith("/0")) return false;
     this.queueResync();
     return true;
   }
 
   queueResync(): void {
-    this.#defaults = undefined;
+    this.#defaults = {};
     this.#isStale = true;
   }
 
@@ -98,24 +99,31 @@ export class Underlay implements Reconciler {
       this.deviceWith(this.#addresses.vxlan[family] || this.#addresses.node[family]),
     );
     this.#parents = { 4: v4, 6: v6 };
-    try {
-      const mtus = { 4: this.#mtuOf(v4 ?? v6, context), 6: this.#mtuOf(v6 ?? v4, context) };
-      this.#isStale = false;
-      if (mtus[4] === this.#mtus[4] && mtus[6] === this.#mtus[6]) return;
-      this.#mtus = mtus;
-      this.onChange.notify();
-    } catch (error) {
-      context.fail("list the default routes", error);
-    }
+    const mtus = { 4: this.#mtuOf(v4 ?? v6, context), 6: this.#mtuOf(v6 ?? v4, context) };
+    this.#isStale = context.hasFailed;
+    if (mtus[4] === this.#mtus[4] && mtus[6] === this.#mtus[6]) return;
+    this.#mtus = mtus;
+    this.onChange.notify();
   }
 
-  #mtuOf(device: Interface | undefined, { kernel }: ApplyContext): number {
+  #mtuOf(device: Interface | undefined, context: ApplyContext): number {
     const isDirect = device !== undefined && transmits(device);
     if (isDirect && !this.#config.hasMtuPattern) return device.mtu;
-    const defaults = isDirect ? new Set<number>() : (this.#defaults ??= defaultRouteDevices(kernel.routes));
+    const defaults = isDirect
+      ? []
+      : enabledFamilies(this.#config).flatMap((family) => this.#defaultsOf(family, context));
     const mtus = findUplinks(this.#interfaces, defaults, this.#config).map(({ mtu }) => mtu);
     if (!isDirect && mtus.length === 0) mtus.push(FALLBACK_MTU);
     return minOf([...mtus, device?.mtu ?? Infinity]);
+  }
+
+  #defaultsOf(family: Family, context: ApplyContext): readonly number[] {
+    try {
+      return (this.#defaults[family] ??= defaultRouteDevices(context.kernel.routes, family));
+    } catch (error) {
+      context.fail(`list IPv${family} routes`, error);
+      return [];
+    }
   }
 
   /**

@@ -67,7 +67,8 @@ export class ShadowRuleset {
       });
     for (const { endpoint } of this.#workloads.all())
       for (const address of addressesOf(endpoint)) this.#workloadInterfaces.set(address, endpoint.name);
-    const uplinks = findUplinks(interfaces, defaultRouteDevices(routes), config);
+    const defaults = [...this.#families.keys()].flatMap((family) => defaultRouteDevices(routes, family));
+    const uplinks = findUplinks(interfaces, defaults, config);
     this.#uplinks = uplinks.length > 0 ? uplinks.map(({ name }) => name) : [OTHER_INTERFACE];
   }
 
