@@ -1,5 +1,6 @@
 /** Chooses IPv4 addresses for pods that have none. */
 import { hash } from "node:crypto";
+import { pushAll } from "@bulrush/base";
 import {
   type Cidr,
   containsAddress,
@@ -58,7 +59,7 @@ export function planAddresses(resources: readonly Pick<Resource, "kind" | "spec"
     const { cidr, disabled, allowedUses } = objectAt(spec);
     if (kind === "IPPool" && disabled !== true && (!Array.isArray(allowedUses) || allowedUses.includes("Workload")))
       pool ??= networksIn([cidr])[0];
-    if (kind === "IPAMBlock") allocated.push(...networksIn([cidr]));
+    if (kind === "IPAMBlock") pushAll(allocated, networksIn([cidr]));
     const isMatcher = /(?:Policy|NetworkSet|Profile)$/.test(kind);
     visit([spec, status], (value) => {
       if (typeof value === "string")

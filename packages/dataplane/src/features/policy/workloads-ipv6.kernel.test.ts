@@ -45,12 +45,15 @@ function disguisedDatagrams(port: number): string[] {
   const id = u16(port).padStart(8, "0");
   return [
     ipv4(port, "0000", "01010100", udp4(1) + data),
-    ...[ipv4(port + 10, "2000", "", udp4(2)), ipv4(port + 10, "0001", "", data)],
-    ...[ipv4(port + 20, "0001", "", data), ipv4(port + 20, "2000", "", udp4(3))],
+    ipv4(port + 10, "2000", "", udp4(2)),
+    ipv4(port + 10, "0001", "", data),
+    ipv4(port + 20, "0001", "", data),
+    ipv4(port + 20, "2000", "", udp4(3)),
     ipv6("00", padding("11") + udp6(4) + data),
     ipv6("3c", padding("3c") + padding("11") + udp6(5) + data),
     ipv6("2c", `11000000${id.replace("0", "1")}${udp6(6)}${data}`),
-    ...[ipv6("2c", `11000008${id}${data}`), ipv6("2c", `11000001${id}${udp6(7)}`)],
+    ipv6("2c", `11000008${id}${data}`),
+    ipv6("2c", `11000001${id}${udp6(7)}`),
   ];
 }
 
