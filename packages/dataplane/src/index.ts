@@ -31,3 +31,5 @@ export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
 export { shadowConnections } from "./features/shadow/shadow-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
 export { type LearnedAddress, readLearnedAddresses } from "./features/domain-names/learned-addresses.ts";
+export { ACCEPTED_ROUTES, type ControlAddress } from "./api/control-address.ts";
+export { bypassOwnRoutes, readDestinations, readHostPaths } from "./features/control-path/host-path.ts";

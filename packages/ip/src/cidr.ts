@@ -88,6 +88,15 @@ export function lastAddress(cidr: Cidr): Address {
   return { family: cidr.family, words: cidr.words.map((word, i) => (word | ~wordMask(cidr.prefixLength, i)) >>> 0) };
 }
 
+/** Returns the fewest CIDRs that cover `cidr` except for `holes`, in ascending order. */
+export function subtractCidrs(cidr: Cidr, holes: readonly Cidr[]): Cidr[] {
+  if (holes.some((hole) => containsCidr(hole, cidr))) return [];
+  const inner = holes.filter((hole) => containsCidr(cidr, hole));
+  if (inner.length === 0) return [maskCidr(cidr)];
+  const prefixLength = cidr.prefixLength + 1;
+  return [maskCidr(cidr), lastAddress(cidr)].flatMap((end) => subtractCidrs(maskCidr({ ...end, prefixLength }), inner));
+}
+
 /** Compares CIDRs by address and then by prefix length, shortest first. */
 export function compareCidrs(a: Cidr, b: Cidr): number {
   return compareAddresses(a, b) || a.prefixLength - b.prefixLength;

@@ -23,5 +23,6 @@ export {
   maskCidr,
   maxPrefixLength,
   parseCidr,
+  subtractCidrs,
 } from "./cidr.ts";
 export { CidrTrie } from "./cidr-trie.ts";

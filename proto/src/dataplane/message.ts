@@ -183,6 +183,8 @@ export interface DataplaneWorkloadEndpoint {
   /** The endpoint's addresses as single-address CIDRs. */
   readonly ipv4_nets: readonly string[];
   readonly ipv6_nets: readonly string[];
+  /** The addresses among these that get no route or ARP reply. Set only by the dataplane's control path filter. */
+  readonly unrouted_nets?: readonly string[];
   readonly tiers: readonly TierInfo[];
   readonly ipv4_nat: readonly NatInfo[];
   readonly ipv6_nat: readonly NatInfo[];
@@ -307,6 +309,8 @@ export interface IPAMPoolUpdate {
   readonly pool: {
     readonly cidr: string;
     readonly masquerade: boolean;
+    /** The parts of `cidr` to masquerade, if not all. Set only by the dataplane's control path filter. */
+    readonly masquerade_cidrs?: readonly string[];
     readonly ipip_mode: string;
     readonly vxlan_mode: string;
     readonly allowed_uses: readonly string[];

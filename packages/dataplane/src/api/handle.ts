@@ -1,5 +1,6 @@
 import type { ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import type { ControlAddress } from "./control-address.ts";
 import type { DriftReport } from "./drift-report.ts";
 import type { FlowBatch } from "./flow-record.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
@@ -28,6 +29,8 @@ export interface DataplaneHandle {
    * apply.
    */
   setInputStale?(isStale: boolean): void;
+  /** Replaces the addresses that no message may divert (initially none). Does not start an idle dataplane. */
+  setControlAddresses?(addresses: readonly ControlAddress[]): void;
   /** Stops the dataplane. Resolves after the last event callback has run. */
   stop(): Promise<void>;
 }

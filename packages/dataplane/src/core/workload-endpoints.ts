@@ -37,6 +37,11 @@ export function addressesOf({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint,
   });
 }
 
+/** Returns the endpoint's CIDRs of one IP family to which this host may attract traffic. */
+export function routedNets(endpoint: DataplaneWorkloadEndpoint, family: Family): string[] {
+  return endpoint[`ipv${family}_nets`].filter((net) => endpoint.unrouted_nets?.includes(net) !== true);
+}
+
 /** Names the endpoint in log entries. */
 export function describeWorkload({ id }: LocalWorkload): string {
   return `workload endpoint ${id.workload} ${id.endpoint}`;

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type CancelTimer, type Clock, messageOf, Throttle } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
+import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
 import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
@@ -80,6 +81,7 @@ class DataplaneLoop implements InspectableDataplane {
   #state: State = { kind: "idle" };
   #dirty = false;
   #isInputStale = false;
+  #controlAddresses: readonly ControlAddress[] = [];
   #pendingMark: number | undefined;
   #draining: Promise<void> | undefined;
   #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
@@ -104,6 +106,11 @@ class DataplaneLoop implements InspectableDataplane {
 
   setInputStale(isStale: boolean): void {
     this.#isInputStale = isStale;
+  }
+
+  setControlAddresses(addresses: readonly ControlAddress[]): void {
+    this.#controlAddresses = addresses;
+    if ("pipeline" in this.#state) this.#requestApply();
   }
 
   resync(): void {
@@ -182,6 +189,7 @@ class DataplaneLoop implements InspectableDataplane {
       log: (level, message, fields = {}) => this.#options.events.onLog?.(level, message, fields),
       requestApply: (delayMs) => this.#requestApply(delayMs),
       isInputStale: () => this.#isInputStale,
+      controlAddresses: () => this.#controlAddresses,
       onFatal: (error) => void this.#shutDown(error),
     });
     this.#state = { kind: "waiting-datastore", pipeline };

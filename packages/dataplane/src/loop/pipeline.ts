@@ -1,5 +1,6 @@
 import { messageOf, minOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
+import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents } from "../api/handle.ts";
@@ -8,6 +9,7 @@ import type { FromDataplane, RejectedPolicy } from "../api/status.ts";
 import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.ts";
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
+import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
 import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
 import { KernelSupport } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
@@ -25,6 +27,7 @@ interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
   readonly random: () => number;
   readonly events: DataplaneEvents;
   readonly isInputStale: () => boolean;
+  readonly controlAddresses: () => readonly ControlAddress[];
   readonly onFatal: (error: Error) => void;
 }
 
@@ -46,6 +49,7 @@ export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #host: Host;
   readonly #support: KernelSupport;
+  readonly #controlPath: ControlPathFilter;
   readonly #monitor: InterfaceMonitor;
   readonly #steps: readonly Step[];
   readonly #repairs: DriftRepair[] = [];
@@ -57,7 +61,14 @@ export class Pipeline {
     this.#options = options;
     this.#host = { ...options, config, interfaces, endpoints: new WorkloadEndpoints() };
     this.#support = new KernelSupport(kernel.nft, log);
-    this.#steps = createReconcilers(this.#host, { isInputStale, listLinks: () => this.#monitor.links() }, events);
+    this.#controlPath = new ControlPathFilter(config, options.controlAddresses, (message) => {
+      for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
+    });
+    this.#steps = [
+      // The filter runs first, because it may deliver messages again.
+      { name: "control-path", reconciler: this.#controlPath },
+      ...createReconcilers(this.#host, { isInputStale, listLinks: () => this.#monitor.links() }, events),
+    ];
     this.#monitor = new InterfaceMonitor({
       kernel,
       clock,
@@ -95,9 +106,8 @@ export class Pipeline {
     this.#refreshEvery("interfaces", interfaceRefreshMs);
   }
 
-  onUpdate(received: ToDataplane): void {
-    const message = this.#support.stripUnsupported(received);
-    for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
+  onUpdate(message: ToDataplane): void {
+    this.#controlPath.filter(this.#support.stripUnsupported(message));
   }
 
   /** Requests an apply in which the reconcilers of `group` (default: all) read the kernel's state again. */

@@ -46,6 +46,9 @@ port.on("message", (message: ToWorker) => {
     case "input-stale":
       dataplane.setInputStale?.(message.isStale);
       return;
+    case "control-addresses":
+      dataplane.setControlAddresses?.(message.addresses);
+      return;
     case "resync":
       dataplane.resync();
       return;

@@ -1,4 +1,5 @@
 import type { ToDataplane } from "@bulrush/proto";
+import type { ControlAddress } from "../api/control-address.ts";
 import type { DriftReport } from "../api/drift-report.ts";
 import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneWorkerOptions } from "../api/handle.ts";
@@ -10,6 +11,7 @@ export type ToWorker =
   | { readonly kind: "mark"; readonly sequence: number }
   | { readonly kind: "resync" }
   | { readonly kind: "input-stale"; readonly isStale: boolean }
+  | { readonly kind: "control-addresses"; readonly addresses: readonly ControlAddress[] }
   | { readonly kind: "inspect"; readonly requestId: number }
   | { readonly kind: "stop" };
 

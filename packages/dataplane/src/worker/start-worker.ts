@@ -2,6 +2,7 @@ import { Worker } from "node:worker_threads";
 import { unreachable } from "@bulrush/base";
 import { workerHeapMiB } from "@bulrush/base/heap";
 import type { ToDataplane } from "@bulrush/proto";
+import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
@@ -97,6 +98,11 @@ class WorkerHandle implements InspectableDataplane {
 
   setInputStale(isStale: boolean): void {
     this.#post({ kind: "input-stale", isStale });
+  }
+
+  setControlAddresses(addresses: readonly ControlAddress[]): void {
+    this.#unsettle();
+    this.#post({ kind: "control-addresses", addresses });
   }
 
   resync(): void {

@@ -12,6 +12,7 @@ import {
 import type { NeighborResponder } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { routedNets } from "../../core/workload-endpoints.ts";
 import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import type { LiveMigrations } from "../routes/live-migrations.ts";
@@ -259,7 +260,7 @@ export class LocalReachability implements Reconciler {
     for (const name of endpoints.interfaceNames()) {
       const endpoint = endpoints.ownerOf(name)?.endpoint;
       if (endpoint?.state !== "active" || endpoint.live_migration_role === "source") continue;
-      if (this.#migrations.priorityOf(name) !== "none") yield* family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets;
+      if (this.#migrations.priorityOf(name) !== "none") yield* routedNets(endpoint, family);
     }
   }
 

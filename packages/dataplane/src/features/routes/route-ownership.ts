@@ -1,6 +1,5 @@
 import type { Route } from "@bulrush/netlink";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
 
 /** Protocol number that marks Bulrush's routes, routing rules and addresses (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
 export const OWN_PROTOCOL = 80;
@@ -41,7 +40,11 @@ export function hasOwnProtocol({ protocol }: Route, { DeviceRouteProtocol }: Rou
 }
 
 /** Returns true if Bulrush owns the route and may remove it. Link-local and multicast routes belong to the kernel. */
-export function isOwnRoute(route: Route, interfaces: Interfaces, ownership: RouteOwnership): boolean {
+export function isOwnRoute(
+  route: Route,
+  interfaces: { byIndex(index: number): { readonly name: string } | undefined },
+  ownership: RouteOwnership,
+): boolean {
   const { DeviceRouteProtocol } = ownership;
   if (hasOwnProtocol(route, ownership)) return true;
   if (route.destination === "fe80::/64" || route.destination === "ff00::/8") return false;

@@ -21,7 +21,7 @@ import type { RouteClass, RouteTarget } from "./route-class.ts";
 import { isOwnRoute, type RouteOwnership } from "./route-ownership.ts";
 
 /** ID of the main routing table (RT_TABLE_MAIN). */
-const MAIN_TABLE = 254;
+export const MAIN_TABLE = 254;
 
 /** The kernel's default metric for IPv6 routes (IP6_RT_PRIO_USER). */
 const IPV6_DEFAULT_METRIC = 1024;

@@ -2,7 +2,7 @@ import { canonicalCidr, type Family, formatAddress, parseAddress, parseCidr } fr
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import type { LocalWorkload, WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
@@ -147,7 +147,7 @@ export class RoutesManager implements Reconciler {
     const priority = this.#migrations.priorityOf(endpoint.name);
     if (priority === "none") return [];
     const source = family === 4 ? this.#config.DeviceRouteSourceAddress : this.#config.DeviceRouteSourceAddressIPv6;
-    const nets = (family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets).flatMap((net) => canonicalCidr(net) ?? []);
+    const nets = routedNets(endpoint, family).flatMap((net) => canonicalCidr(net) ?? []);
     for (const { ext_ip: external } of floatingIpsOf(workload, family, this.#config)) {
       const cidr = parseAddress(external)?.family === family ? canonicalCidr(external) : undefined;
       if (cidr !== undefined && !nets.includes(cidr)) nets.push(cidr);
@@ -166,7 +166,7 @@ export class RoutesManager implements Reconciler {
 function neighborsOf({ endpoint }: LocalWorkload): Map<string, string> {
   const macs = new Map<string, string>();
   if (endpoint.mac === "") return macs;
-  for (const net of endpoint.ipv4_nets) {
+  for (const net of routedNets(endpoint, 4)) {
     const cidr = parseCidr(net);
     if (cidr?.prefixLength === 32) macs.set(formatAddress(cidr), endpoint.mac);
   }

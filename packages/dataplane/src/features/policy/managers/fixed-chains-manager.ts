@@ -170,7 +170,9 @@ export class FixedChainsManager implements Manager {
     const pools = [...this.#pools.values()].filter(
       ({ allowed_uses: uses }) => uses.length === 0 || uses.some((use) => use !== LOAD_BALANCER),
     );
-    const masqueraded = pools.filter(({ masquerade }) => masquerade).map(({ cidr }) => cidr);
+    const masqueraded = pools
+      .filter(({ masquerade }) => masquerade)
+      .flatMap((pool) => pool.masquerade_cidrs ?? pool.cidr);
     this.#ipSets.replace(POOL_SETS.all, "NET", withoutOverlaps(pools.map(({ cidr }) => cidr)));
     this.#ipSets.replace(POOL_SETS.masquerade, "NET", withoutOverlaps(masqueraded));
     const hasMasquerade = (family: Family): boolean => masqueraded.some((cidr) => parseCidr(cidr)?.family === family);

@@ -1,0 +1,61 @@
+import { type Cidr, CidrTrie, formatAddress, formatCidr, parseCidr, subtractCidrs } from "@bulrush/ip";
+import type { HostMetadataUpdate } from "@bulrush/proto";
+import type { ControlAddress } from "../../api/control-address.ts";
+
+/** The users of one protected address. */
+export interface Protected {
+  readonly cidr: Cidr;
+  /** The nodes that have it as their primary address. More than one is a conflict. */
+  readonly nodes: string[];
+  readonly uses: ControlAddress[];
+}
+
+/** Returns whether an object must leave a protected address alone. */
+export type Refuses = (entry: Protected) => boolean;
+
+/**
+ * The control addresses, and one primary address per node and IP family. A node's other addresses are left out, because
+ * a Node can list any number of them and each one splits a prefix.
+ */
+export class ProtectedAddresses {
+  readonly #tries = { 4: new CidrTrie<Protected>(), 6: new CidrTrie<Protected>() };
+  /** The primary addresses that a node shares with another, by node name. */
+  readonly conflicts: Map<string, string[]> = new Map();
+
+  constructor(nodes: Iterable<HostMetadataUpdate> = [], uses: readonly ControlAddress[] = []) {
+    for (const { hostname, ipv4_addr: ipv4, ipv6_addr: ipv6 } of nodes)
+      for (const net of [ipv4, ipv6]) this.#entry(net.replace(/\/.*/, ""))?.nodes.push(hostname);
+    for (const use of uses) this.#entry(use.address)?.uses.push(use);
+    for (const [cidr, { nodes: names }] of [...this.#tries[4].entries(), ...this.#tries[6].entries()])
+      for (const name of names.length > 1 ? names : [])
+        this.conflicts.set(name, [...(this.conflicts.get(name) ?? []), formatCidr(cidr)]);
+  }
+
+  /** Returns the protected addresses in an address or CIDR, in ascending order. Malformed text has none. */
+  within(net: string): Protected[] {
+    const cidr = parseCidr(net);
+    return cidr === undefined ? [] : Array.from(this.#tries[cidr.family].descendants(cidr), ([, entry]) => entry);
+  }
+
+  #entry(address: string): Protected | undefined {
+    const cidr = parseCidr(address);
+    if (cidr === undefined) return undefined;
+    const entry = this.#tries[cidr.family].get(cidr) ?? { cidr, nodes: [], uses: [] };
+    this.#tries[cidr.family].set(cidr, entry);
+    return entry;
+  }
+}
+
+/** Returns the CIDRs that cover `net` except for the addresses of `entries`. */
+export function without(net: string, entries: readonly Protected[]): string[] {
+  const cidr = parseCidr(net);
+  if (cidr === undefined || entries.length === 0) return [net];
+  const holes = entries.map((entry) => entry.cidr);
+  return subtractCidrs(cidr, holes).map(formatCidr);
+}
+
+/** Returns a phrase such as "192.0.2.1 (node oak)". */
+export function describeProtected({ cidr, nodes, uses }: Protected): string {
+  const users = [...nodes.toSorted().map((node) => `node ${node}`), ...uses.map(({ role }) => role)];
+  return `${formatAddress(cidr)} (${users.slice(0, 3).join(", ")})`;
+}

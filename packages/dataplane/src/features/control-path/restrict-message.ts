@@ -1,0 +1,162 @@
+/** Rewrites the messages whose addresses become routes, interface addresses, NAT rules, drop rules or ARP replies. */
+import type { RouteType, RouteUpdate, ToDataplane, WorkloadEndpointUpdate } from "@bulrush/proto";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import { floatingIpsOf } from "../policy/managers/floating-ips-manager.ts";
+import { type Protected, type ProtectedAddresses, type Refuses, without } from "./protected-addresses.ts";
+
+/** Each part of a Service CIDR is one rule in the forward chain. A CIDR with more parts gets no loop prevention. */
+const MAX_SERVICE_PARTS = 256;
+
+const isNode: Refuses = ({ nodes }) => nodes.length > 0;
+const isUntranslated: Refuses = ({ uses }) => uses.some(({ mayBeService }) => !mayBeService);
+const isNotPodOf =
+  (node: string): Refuses =>
+  (entry) =>
+    isNode(entry) || entry.uses.some((use) => use.accepts !== "workload" && use.node !== node);
+
+/** The outcome of restricting one message. Without refusals, the message applies as it is. */
+export class Restriction {
+  /** The protected addresses that were left out, by a description of the object that covers them. */
+  readonly refusals: Map<string, readonly Protected[]> = new Map();
+  readonly #addresses: ProtectedAddresses;
+  readonly #config: DataplaneConfig;
+
+  constructor(addresses: ProtectedAddresses, config: DataplaneConfig) {
+    this.#addresses = addresses;
+    this.#config = config;
+  }
+
+  /** Returns the message without the protected addresses that it must not have. */
+  message(message: ToDataplane): ToDataplane {
+    switch (message.msg) {
+      case "VXLANTunnelEndpointUpdate": {
+        const isRefused = (address: string): boolean => this.#isTunnelRefused(message.node, address);
+        return {
+          ...message,
+          ...(isRefused(message.ipv4_addr) && { mac: "", ipv4_addr: "", parent_device_ip: "" }),
+          ...(isRefused(message.ipv6_addr) && { mac_v6: "", ipv6_addr: "", parent_device_ipv6: "" }),
+        };
+      }
+      case "WireguardEndpointUpdate":
+        return this.#isTunnelRefused(message.hostname, message.interface_ipv4_addr)
+          ? { ...message, interface_ipv4_addr: "" }
+          : message;
+      case "WireguardEndpointV6Update":
+        return this.#isTunnelRefused(message.hostname, message.interface_ipv6_addr)
+          ? { ...message, interface_ipv6_addr: "" }
+          : message;
+      case "IPAMPoolUpdate": {
+        // The pool keeps its CIDR, because a pool over the nodes' subnet is the usual way to exempt that subnet from NAT.
+        const { cidr, masquerade } = message.pool;
+        if (!masquerade) return message;
+        const parts = this.#parts(`Outgoing NAT of IP pool ${cidr}`, cidr, isNode);
+        return { ...message, pool: { ...message.pool, masquerade_cidrs: parts } };
+      }
+      case "GlobalBGPConfigUpdate": {
+        const peering = (address: string): string =>
+          this.#isRefused(`The BGP peering address ${address}`, address) ? "" : address;
+        return {
+          ...message,
+          service_cluster_cidrs: this.#serviceCidrs(message.service_cluster_cidrs),
+          service_external_cidrs: this.#serviceCidrs(message.service_external_cidrs),
+          service_loadbalancer_cidrs: this.#serviceCidrs(message.service_loadbalancer_cidrs),
+          local_workload_peering_ip_v4: peering(message.local_workload_peering_ip_v4),
+          local_workload_peering_ip_v6: peering(message.local_workload_peering_ip_v6),
+        };
+      }
+      case "ServiceUpdate": {
+        // Some load balancers use the nodes' own addresses, which the ARP and NDP responders skip anyway.
+        const refuses: Refuses = (entry) => !isNode(entry) && isUntranslated(entry);
+        const object = `A load balancer address of Service ${message.namespace}/${message.name}`;
+        const kept = message.loadbalancer_ingress_ips.filter((address) => !this.#isRefused(object, address, refuses));
+        return { ...message, loadbalancer_ingress_ips: kept };
+      }
+      case "WorkloadEndpointUpdate":
+        return this.#workload(message);
+      default:
+        return message;
+    }
+  }
+
+  /** Returns the routes that replace `route`: one for each part of its destination that it may have. */
+  routes(route: RouteUpdate): RouteUpdate[] {
+    const { dst, dst_node_name: node } = route;
+    const is = (kind: "HOST" | "TUNNEL" | "WORKLOAD"): boolean => route.types.some((type) => type.endsWith(kind));
+    if (is("TUNNEL")) this.#isTunnelRefused(node, dst.replace(/\/.*/, ""));
+    else if (is("WORKLOAD")) {
+      const parts = this.#parts(`The pod route ${dst} of node ${node}`, dst, isNotPodOf(node));
+      if (!is("HOST") && parts.length > 0) return parts.map((part) => ({ ...route, dst: part }));
+    }
+    return is("HOST") ? this.#hostRoutes(route) : [];
+  }
+
+  /** Host routes matter only to WireGuard host encryption, and to finding the interface of this node's address. */
+  #hostRoutes(route: RouteUpdate): RouteUpdate[] {
+    const { FelixHostname, WireguardHostEncryptionEnabled, wireguard } = this.#config;
+    const { dst, dst_node_name: node } = route;
+    const nodes = this.#addresses.within(dst)[0]?.nodes ?? [];
+    const owner = nodes.includes(FelixHostname) ? FelixHostname : (nodes[0] ?? node);
+    if (WireguardHostEncryptionEnabled && wireguard[dst.includes(":") ? 6 : 4]) {
+      const object = `WireGuard host encryption to ${dst}`;
+      const refuses: Refuses = ({ uses }) =>
+        nodes.length > 1 ||
+        uses.some(
+          (use) => use.accepts === "nothing" || (use.accepts === "primary" && nodes.length === 0 && use.node !== node),
+        );
+      // Other nodes cannot tell which key belongs to a shared address, so they would drop its encrypted packets.
+      const shared = this.#addresses.conflicts
+        .get(FelixHostname)
+        ?.find((net) => net.includes(":") === dst.includes(":"));
+      if (owner !== FelixHostname && this.#isRefused("WireGuard host encryption", shared ?? "")) return [];
+      if (owner !== FelixHostname && this.#isRefused(object, dst, refuses)) return [];
+      if (owner !== node) this.#isRefused(`The address ${dst} of node ${node}`, dst);
+    }
+    if (nodes.length === 0) return [];
+    const types: RouteType[] = [owner === FelixHostname ? "LOCAL_HOST" : "REMOTE_HOST"];
+    const tunnels = { ipip: false, vxlan: false, wireguard: false };
+    const host = { dst_node_name: owner, dst_node_ip: dst.replace(/\/.*/, ""), local_workload: false };
+    return [{ ...route, ...host, types, tunnel_type: tunnels }];
+  }
+
+  /** The endpoint keeps its addresses, because policy recognizes the traffic of some pods by them. */
+  #workload(message: WorkloadEndpointUpdate): WorkloadEndpointUpdate {
+    const { endpoint, id } = message;
+    const floating = (family: 4 | 6) =>
+      floatingIpsOf(message, family, this.#config).filter(
+        ({ ext_ip: address }) => !this.#isRefused(`A floating IP of ${id.workload}`, address),
+      );
+    const unrouted = [...endpoint.ipv4_nets, ...endpoint.ipv6_nets].filter((net) =>
+      this.#isRefused(`An address of ${id.workload}`, net, isNotPodOf(this.#config.FelixHostname)),
+    );
+    return {
+      ...message,
+      endpoint: { ...endpoint, ipv4_nat: floating(4), ipv6_nat: floating(6), unrouted_nets: unrouted },
+    };
+  }
+
+  #serviceCidrs(cidrs: readonly string[]): string[] {
+    const refuses: Refuses = (entry) => isNode(entry) || isUntranslated(entry);
+    return cidrs.flatMap((cidr) => {
+      const parts = this.#parts(`Loop prevention for the Service CIDR ${cidr}`, cidr, refuses);
+      return parts.length > MAX_SERVICE_PARTS ? [] : parts;
+    });
+  }
+
+  #isTunnelRefused(node: string, address: string): boolean {
+    return this.#isRefused(`A tunnel address of node ${node}`, address);
+  }
+
+  #isRefused(object: string, net: string, refuses: Refuses = () => true): boolean {
+    return this.#refuse(object, net, refuses).length > 0;
+  }
+
+  #parts(object: string, net: string, refuses: Refuses): string[] {
+    return without(net, this.#refuse(object, net, refuses));
+  }
+
+  #refuse(object: string, net: string, refuses: Refuses): readonly Protected[] {
+    const refused = this.#addresses.within(net).filter(refuses);
+    if (refused.length > 0) this.refusals.set(object, [...(this.refusals.get(object) ?? []), ...refused]);
+    return refused;
+  }
+}
