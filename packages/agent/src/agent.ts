@@ -27,7 +27,7 @@ import { RejectedPolicies } from "./report/rejected-policies.ts";
 import { nodeReport, reportedFlow } from "./report/typha-reports.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import { type RestartableSource, restartableSource } from "./source/restartable-source.ts";
-import type { RestoredState, SourceFactory } from "./source/source.ts";
+import type { RestoredState, SourceCallbacks, SourceFactory } from "./source/source.ts";
 import { resumeSaving } from "./state/resume-saving.ts";
 import type { StateStore } from "./state/state-store.ts";
 
@@ -80,7 +80,7 @@ export interface AgentOptions {
 /**
  * A component that observes the agent's updates, settings and dataplane. Callbacks are synchronous and must not throw.
  */
-export interface AgentListener {
+export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
   /** Receives datastore updates, beginning with the full datastore contents each time a calculation graph is built. */
   onUpdates?(updates: readonly Update[]): void;
   /** Called after the listener has received the full contents of the datastore. */
@@ -171,7 +171,9 @@ export class Agent {
       begin: (contents) => this.#begin(contents),
       events: this.#graphEvents(),
     });
-    this.#source = restartableSource(options.source, this.#driver);
+    this.#source = restartableSource(options.source, this.#driver, (servers) => {
+      for (const listener of this.#listeners) listener.onServers?.(servers);
+    });
     this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
   }

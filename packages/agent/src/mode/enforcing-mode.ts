@@ -13,6 +13,7 @@ import { createControllers } from "../controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
 import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
 import { trackSandboxes } from "../sandbox/track-sandboxes.ts";
+import { ControlPath, hostPaths } from "../source/control-path.ts";
 import { closeWorkloads, recordWorkloadScope } from "../state/cold-start.ts";
 import { StateStore } from "../state/state-store.ts";
 import type { Mode } from "./mode.ts";
@@ -43,6 +44,8 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
       settings: () => settings.current.values,
       readDevices: (names) => readWireguardDevices(names, netlink()),
     });
+    const controlPath = new ControlPath({ clock, logger, settings: () => settings.current.values, host: hostPaths });
+    shutdown.onStop("control path", () => controlPath.stop());
     const controllers = createControllers({ ...context, config, hasRules });
     for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
 
@@ -55,13 +58,14 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     return {
       hasRules,
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
-      listeners: [recordWorkloadScope(config, logger), ...Object.values(controllers), sandboxes],
+      listeners: [recordWorkloadScope(config, logger), controlPath, ...Object.values(controllers), sandboxes],
       async startDataplane(values, events) {
         const onFlows: typeof events.onFlows = (batch) => {
           flows.add(batch);
           events.onFlows?.(batch);
         };
         worker = await startDataplaneWorker({ config: values }, { ...events, onFlows });
+        controlPath.attach(worker);
         return worker;
       },
       attach(agent) {

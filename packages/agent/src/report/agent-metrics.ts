@@ -75,7 +75,7 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
   metrics.gaugeFamilyFrom(
     {
       name: "bulrush_agent_pod_notices",
-      help: "Local pods that are blocked for a reason other than policy, or whose identity is degraded",
+      help: "Local pods that are blocked for a reason other than policy or have a degraded identity, and refused addresses",
       labels: ["kind"],
     },
     () => countByKind(POD_NOTICE_KINDS, sources.notices()),

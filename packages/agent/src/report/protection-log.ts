@@ -22,6 +22,7 @@ const PROBLEM_LINES = {
 } as const;
 const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; detected: string; resolved: string }>> = {
   BlockedPod: { level: "warn", detected: "Pod is blocked", resolved: "Pod is no longer blocked" },
+  AddressRefused: { level: "warn", detected: "Refused a protected address", resolved: "Address is no longer refused" },
   DegradedIdentity: {
     level: "info",
     detected: "Pod identity is degraded",
@@ -48,7 +49,7 @@ export class ProtectionLog {
 
   update(problems: readonly ProtectionProblem[], notices: readonly PodNotice[]): void {
     const current = new Map<string, Problem>();
-    for (const problem of [...problems, ...notices.filter(({ kind }) => kind === "BlockedPod")])
+    for (const problem of [...problems, ...notices.filter(({ kind }) => kind !== "DegradedIdentity")])
       current.set(`${problem.kind} ${problem.subject}`, problem);
     // The key has no subject, so that the node logs this once however its pods change.
     for (const summary of degradedIdentitySummary(notices)) current.set(summary.kind, summary);

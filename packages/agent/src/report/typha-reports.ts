@@ -11,6 +11,9 @@ import {
   truncateProblem,
 } from "@bulrush/proto";
 
+/** Most nodes refuse the same objects, so each lists only a few. */
+const MAX_REFUSALS = 3;
+
 /** Builds the node report within the protocol's limits. It lists one policy per namespace ahead of the rest. */
 export function nodeReport(
   flowLogs: boolean,
@@ -36,9 +39,12 @@ export function nodeReport(
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
 function noticesWithin(report: NodeReport, notices: readonly PodNotice[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
-  const listed = [...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1), ...degradedIdentitySummary(notices)].map(
-    truncateProblem,
-  );
+  const refused = notices.filter(({ kind }) => kind === "AddressRefused").slice(0, MAX_REFUSALS);
+  const listed = [
+    ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - refused.length),
+    ...refused,
+    ...degradedIdentitySummary(notices),
+  ].map(truncateProblem);
   // JSON includes the field names, so it is longer than the wire encoding.
   while (listed.length > 0 && Buffer.byteLength(JSON.stringify([report, listed])) > CLIENT_MESSAGE_LIMITS.maxBodyBytes)
     listed.pop();

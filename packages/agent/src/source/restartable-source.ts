@@ -11,7 +11,11 @@ export interface RestartableSource extends Source {
  * Wraps the agent's source of datastore updates so that it can be restarted. Sequence numbers keep increasing across
  * restarts, so that a late acknowledgment of an old update cannot acknowledge a new one.
  */
-export function restartableSource(create: SourceFactory, callbacks: SourceCallbacks): RestartableSource {
+export function restartableSource(
+  create: SourceFactory,
+  callbacks: SourceCallbacks,
+  onServers: NonNullable<SourceCallbacks["onServers"]> = () => {},
+): RestartableSource {
   let offset = 0;
   let lastSequence = 0;
   let isStopped = false;
@@ -19,6 +23,7 @@ export function restartableSource(create: SourceFactory, callbacks: SourceCallba
     onUpdates: (updates) => callbacks.onUpdates(updates),
     onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
     onSequence: (sequence) => callbacks.onSequence((lastSequence = offset + sequence)),
+    onServers,
   };
   let source = create(shifted);
   return {

@@ -1,5 +1,6 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { ProtectionReport, NodeReport, ReportedFlow } from "@bulrush/proto";
+import type { ServerAddress } from "@bulrush/sync-client";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
 export interface RestoredState {
@@ -13,6 +14,8 @@ export interface RestoredState {
 export interface SourceCallbacks extends SyncerCallbacks {
   /** Called when all updates up to `sequence` have been delivered. Only Typha sources have sequence numbers. */
   onSequence(sequence: number): void | Promise<void>;
+  /** Receives all Typha replicas whenever discovery lists them. May be called during another callback. */
+  onServers?(servers: readonly ServerAddress[]): void;
 }
 
 /** The connection status of an update source, for health reports and metrics. */

@@ -7,6 +7,7 @@ import {
   addressServers,
   createSyncClient,
   formatServerAddress,
+  type ServerAddress,
   type ServerSource,
   serviceServers,
   sliceFeed,
@@ -49,7 +50,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   return (callbacks, syncer = "felix") => {
     const discovery = startDiscovery();
     const client = createSyncClient({
-      servers: discovery.servers,
+      servers: observed(discovery.servers, (servers) => callbacks.onServers?.(servers)),
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
@@ -79,6 +80,22 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       report: () => describe(client.state()),
     };
   };
+}
+
+/** Passes each list of servers to `onServers`, including those that arrive while the client is connected. */
+function observed(source: ServerSource, onServers: (servers: readonly ServerAddress[]) => void): ServerSource {
+  const list = async (): Promise<readonly ServerAddress[]> => {
+    const servers = await source.list();
+    onServers(servers);
+    return servers;
+  };
+  const subscribe = (onChange: () => void): (() => void) =>
+    source.subscribe?.(() => {
+      // The client reports the errors of discovery.
+      list().catch(() => {});
+      onChange();
+    }) ?? (() => {});
+  return { list, subscribe };
 }
 
 interface Discovery {

@@ -27,7 +27,10 @@ export const TEMPORARY_FILE = "base.tmp";
 export const STARTING_FILE = "starting";
 /** Name of the file that stores the node's `WorkloadScope` as JSON. */
 export const SCOPE_FILE = "workloads.json";
-export const TEMPORARY_SCOPE_FILE = "workloads.tmp";
+/** Name of the file that stores the addresses of the agent's servers as JSON. */
+export const SERVERS_FILE = "servers.json";
+/** Returns the name under which a JSON file is written before it replaces the previous version. */
+export const temporaryName = (name: string): string => name.replace(/json$/, "tmp");
 const SET_ASIDE_PREFIX = "rejected.";
 const MAX_RECORD_UPDATES = 500;
 /** Compression has a fixed cost per record, which the small deltas of pod churn do not repay. */
@@ -109,8 +112,7 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     BASE_FILE,
     TEMPORARY_FILE,
     STARTING_FILE,
-    SCOPE_FILE,
-    TEMPORARY_SCOPE_FILE,
+    ...[SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryName(name)]),
     ...journals,
     ...(await listSetAside(directory)),
   ];

@@ -57,7 +57,7 @@ async function runEndpoints(args: Arguments, io: CommandIo): Promise<number> {
     await printValue(io.out, format, { ...report, ...(report.notices && { notices }), endpoints: shown });
   else {
     await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);
-    for (const problem of [...report.problems, ...notices.filter(({ kind }) => kind === "BlockedPod")])
+    for (const problem of [...report.problems, ...notices.filter(({ kind }) => kind !== "DegradedIdentity")])
       await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
     for (const summary of degradedIdentitySummary(notices))
       await io.out.write(`${io.out.style("yellow", problemText(summary))}\n`);
