@@ -169,6 +169,17 @@ groups:
           description: >-
             Run "bulrushctl status" for the pods, reasons and remedies.
             See docs/how-to/troubleshooting.md#blockedpod.
+      - alert: AddressRefused
+        # One object causes the notice on every node.
+        expr: count(bulrush_agent_pod_notices{kind="AddressRefused"} > 0)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} agent(s) refuse an object that covers an address of a node or of the control plane.'
+          description: >-
+            Run "bulrushctl status" for the objects and addresses.
+            See docs/how-to/troubleshooting.md#addressrefused.
       - alert: TunnelUnavailable
         expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0
         for: 2m

@@ -30,6 +30,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="PodsBlocked", instance="a"}', value: 1}
 
+  - name: a lasting disconnection fires for its agent, and a refused address fires once for the cluster
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_kind_in_sync, values: 1+0x20}
+      - {series: 'bulrush_source_connected{instance="a"}', values: 1 0+0x19}
+      - {series: 'bulrush_source_connected{instance="b"}', values: 0+0x8 1+0x11}
+      - {series: 'bulrush_agent_pod_notices{instance="a", kind="AddressRefused"}', values: 1+0x20}
+      - {series: 'bulrush_agent_pod_notices{instance="b", kind="AddressRefused"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="AgentDisconnected", instance="a"}', value: 1}
+          - {labels: '{alertname="AddressRefused"}', value: 1}
+
   - name: each lasting protection problem fires exactly one alert, which resolves with it
     interval: 1m
     input_series:

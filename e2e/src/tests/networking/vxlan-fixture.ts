@@ -45,7 +45,7 @@ export const HOSTS: readonly [VxlanHost, VxlanHost] = [
   },
 ];
 
-function calico(kind: string, name: string, spec: unknown): Resource {
+export function calico(kind: string, name: string, spec: unknown): Resource {
   return { apiVersion: "crd.projectcalico.org/v1", kind, metadata: { name }, spec } as Resource;
 }
 
