@@ -35,7 +35,10 @@ const nodeReport = v.object({
   omitted: doc(count, "Policies that did not fit in rejected."),
   notices: v.exactOptional(
     v.object({
-      listed: doc(v.array(problem), "BlockedPod notices, then at most one DegradedIdentity notice for the node."),
+      listed: doc(
+        v.array(problem),
+        "BlockedPod and AddressRefused notices, then at most one DegradedIdentity notice for the node.",
+      ),
       omitted: doc(count, "BlockedPod notices that did not fit in listed."),
     }),
   ),

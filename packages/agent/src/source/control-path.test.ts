@@ -14,7 +14,7 @@ const LOCAL_PORT = 40_000;
 
 function start(t: TestContext, env: Record<string, string> = {}, hasDataplane = true) {
   const clock = new ManualClock();
-  const { values } = loadFelixConfig({ env: { FELIX_STATEDIR: tempDirectory(t), ...env } });
+  const { values } = loadFelixConfig({ env: { FELIX_STATEDIR: tempDirectory(), ...env } });
   const kernel = { isPodRoute: false, gateways: [] as string[], backends: [] as string[], isBypassed: false };
   const path = new ControlPath({
     clock,

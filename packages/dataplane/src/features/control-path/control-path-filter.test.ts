@@ -67,7 +67,7 @@ async function start(settings: Record<string, string> = {}) {
     const nets = {
       route: [...routes(), ...routes(wg.TABLE)].flatMap((route) => (route.type === "throw" ? [] : route.destination)),
       address: host.routes.addresses().flatMap((entry) => (entry.device === 2 ? [] : entry.address)),
-      neighbor: host.routes.neighbors({ family: 4 }).flatMap((entry) => entry.address ?? []),
+      neighbor: host.routes.neighbors().flatMap((entry) => entry.address ?? []),
       peer: host.wireguard.device(wg.DEVICE)?.peers.flatMap(({ allowedIps }) => allowedIps) ?? [],
       rule: rules.map(({ key }) => destinationOf(key)),
       masquerade: masqueraded.flatMap(([, set]) => [...set.elements]),

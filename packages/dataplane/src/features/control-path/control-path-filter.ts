@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { compareStrings, pluralize } from "@bulrush/base";
+import { compareStrings, pluralize, pushAll } from "@bulrush/base";
 import { parseCidr } from "@bulrush/ip";
 import type { HostMetadataUpdate, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../../api/control-address.ts";
@@ -68,7 +68,7 @@ export class ControlPathFilter implements Reconciler {
       for (const [key, message] of this.#inputs) this.#evaluate(key, message, false);
     }
     this.#notices ??= this.#listNotices();
-    context.notices.push(...this.#notices);
+    pushAll(context.notices, this.#notices);
   }
 
   #setNode(name: string, node: HostMetadataUpdate | undefined): void {
