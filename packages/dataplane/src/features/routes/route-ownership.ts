@@ -1,6 +1,5 @@
 import type { Route } from "@bulrush/netlink";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
 
 /** Protocol number that marks Bulrush's routes, routing rules and addresses (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
 export const OWN_PROTOCOL = 80;
@@ -9,7 +8,7 @@ export const OWN_PROTOCOL = 80;
 const KERNEL_PROTOCOL = 2;
 
 /** RTPROT_BIRD: the BGP daemon's routes. Bulrush removes BIRD's IPIP routes when it takes over IPIP routing. */
-const BIRD_PROTOCOL = 12;
+export const BIRD_PROTOCOL = 12;
 
 /** The VXLAN devices. Bulrush owns all routes on them, except those that the kernel creates. */
 const TUNNEL_DEVICES: ReadonlySet<string> = new Set(Object.values(VXLAN_DEVICE));
@@ -30,7 +29,7 @@ export interface RouteOwnership {
   readonly RemoveExternalRoutes: boolean;
   readonly DeviceRouteProtocol: number;
   /** Whether Bulrush programs the IPIP routes to other nodes. If omitted, it does not. */
-  readonly clusterRoutes?: { readonly ipip: boolean };
+  readonly clusterRoutes?: { readonly ipip: boolean | undefined };
   /** Returns true if the interface's workload peers with the host's BGP daemon. BIRD's routes on it are then kept. */
   readonly isBgpPeer?: (interfaceName: string) => boolean;
 }
@@ -41,7 +40,11 @@ export function hasOwnProtocol({ protocol }: Route, { DeviceRouteProtocol }: Rou
 }
 
 /** Returns true if Bulrush owns the route and may remove it. Link-local and multicast routes belong to the kernel. */
-export function isOwnRoute(route: Route, interfaces: Interfaces, ownership: RouteOwnership): boolean {
+export function isOwnRoute(
+  route: Route,
+  interfaces: { byIndex(index: number): { readonly name: string } | undefined },
+  ownership: RouteOwnership,
+): boolean {
   const { DeviceRouteProtocol } = ownership;
   if (hasOwnProtocol(route, ownership)) return true;
   if (route.destination === "fe80::/64" || route.destination === "ff00::/8") return false;
