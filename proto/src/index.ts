@@ -3,6 +3,7 @@ export type {
   ActivePolicyUpdate,
   ActiveProfileRemove,
   ActiveProfileUpdate,
+  AddressesReleased,
   ConfigUpdate,
   DataplaneHostEndpoint,
   DataplanePolicy,

@@ -1,3 +1,4 @@
+export { type AddressHolder, holderOf } from "./graph/address-releases.ts";
 export { CalcGraph, type CalcGraphOptions, type IpSetDescription } from "./graph/calc-graph.ts";
 export type { CalcMessage } from "./graph/message.ts";
 export { type CalcGraphConfig } from "./graph/config.ts";

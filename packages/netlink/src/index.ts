@@ -1,4 +1,4 @@
-export type { ConntrackConnection, Flow } from "./conntrack/flow.ts";
+export type { ConntrackConnection, Flow, FlowEntry } from "./conntrack/flow.ts";
 export { openConntrack } from "./conntrack/open-conntrack.ts";
 export { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
 export type { LogMonitor, LogMonitorOptions, LogPacket } from "./log/log-packet.ts";

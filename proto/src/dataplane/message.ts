@@ -21,6 +21,7 @@ export type ToDataplane =
   | WorkloadEndpointUpdate
   | WorkloadEndpointRemove
   | SandboxesUpdate
+  | AddressesReleased
   | HostEndpointUpdate
   | HostEndpointRemove
   | HostMetadataUpdate
@@ -236,6 +237,17 @@ export interface MatchedSandbox extends Sandbox {
 export interface SandboxesUpdate {
   readonly msg: "SandboxesUpdate";
   readonly sandboxes: readonly MatchedSandbox[];
+}
+
+/**
+ * Reports that addresses have stopped belonging to their workloads, on any host. It is an event and not desired state.
+ * Sent in the same batch as the IP set changes that it causes. Addresses are canonical and have no prefix length.
+ */
+export interface AddressesReleased {
+  readonly msg: "AddressesReleased";
+  readonly addresses: readonly string[];
+  /** The addresses of this message, or of a recent one, that now belong to another workload. */
+  readonly reassigned: readonly string[];
 }
 
 /** Creates or replaces a workload endpoint. Sent after the policies, profiles and IP sets that it needs. */

@@ -1,9 +1,11 @@
 import {
+  type AddressHolder,
   CalcGraph,
   type CalcGraphConfig,
   type CalcGraphOptions,
   type CalcMessage,
   FlushBucket,
+  holderOf,
   type IpSetDescription,
   type Rejection,
   TICK_MS,
@@ -31,7 +33,9 @@ export interface GraphSetup {
 
 /** The subset of `CalcGraph` that `CalcDriver` uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
-  Partial<Pick<CalcGraph, "describeIpSet" | "rejections" | "setSandboxes">>;
+  Partial<
+    Pick<CalcGraph, "describeIpSet" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders">
+  >;
 
 export interface CalcDriverEvents {
   /** Called after the graph has processed a batch of updates. */
@@ -114,6 +118,11 @@ export class CalcDriver implements SourceCallbacks {
   #status: SyncStatus = "wait-for-ready";
   #sequence: number | undefined;
   #sandboxes: readonly Sandbox[] = [];
+  /**
+   * The workloads of the restored state that the source has changed or deleted before the first graph, by key path.
+   * The previous run may have let them open connections.
+   */
+  #superseded: Map<string, AddressHolder> | undefined;
   #sending = false;
   #cancelTick: CancelTimer | undefined;
 
@@ -157,6 +166,7 @@ export class CalcDriver implements SourceCallbacks {
     if (this.#state.phase !== "collecting") return;
     this.#state.buffer.add(this.#options.validate(updates));
     this.#state.isSaved = true;
+    this.#superseded = new Map();
   }
 
   /**
@@ -201,6 +211,10 @@ export class CalcDriver implements SourceCallbacks {
       if (state.phase === "stopped") return;
       const updates = this.#options.validate(received);
       if (state.phase === "collecting") {
+        for (const { key, path } of updates) {
+          const old = key.type === "WorkloadEndpoint" ? state.buffer.get(path) : undefined;
+          if (old !== undefined && this.#superseded?.has(path) === false) this.#superseded.set(path, holderOf(old));
+        }
         state.buffer.add(updates);
         state.isSaved = false;
         // Report deletions to observers even while the calculation graph is being rebuilt. The new graph starts from
@@ -279,6 +293,8 @@ export class CalcDriver implements SourceCallbacks {
       if (this.#state !== state) return;
     }
     graph.setSandboxes?.(this.#sandboxes);
+    graph.inheritAddressHolders?.(this.#superseded?.values() ?? this.#graph?.addressHolders?.() ?? []);
+    this.#superseded = undefined;
     graph.onStatusUpdated("in-sync");
     void base?.done();
     const bucket = new FlushBucket(clock.monotonicMs());

@@ -24,6 +24,10 @@ export class SnapshotBuffer {
     if (this.#templates.size > this.#newest.size) this.#templates.clear();
   }
 
+  get(path: string): Update | undefined {
+    return this.#newest.get(path);
+  }
+
   values(): Iterable<Update> {
     return this.#newest.values();
   }

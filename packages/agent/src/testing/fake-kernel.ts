@@ -24,7 +24,7 @@ export class FakeKernel {
             apply: () => [],
             close: () => {},
           },
-          conntrack: { deleteFlowsOf: () => {}, deleteFlowsWhere: () => 0 },
+          conntrack: { *flowsOf() {}, deleteFlowsWhere: () => 0 },
           openAnnouncementWatch: () => ({ poll: () => false, close: () => {} }),
           files: { read: () => undefined, list: () => [], write: () => {}, remove: () => {} },
           sysctls: { read: () => "0", write: () => {} },

@@ -1,17 +1,18 @@
 import { AssertionError, messageOf } from "@bulrush/base";
 import { felixParametersOf } from "@bulrush/config";
-import type {
-  BGPConfigurationResource,
-  EndpointSliceResource,
-  FelixConfigurationResource,
-  LabelMap,
-  NodeResource,
-  ProfileResource,
-  Resource,
-  ResourceKey,
-  ServiceResource,
-  SyncStatus,
-  Update,
+import {
+  type BGPConfigurationResource,
+  type EndpointSliceResource,
+  type FelixConfigurationResource,
+  type LabelMap,
+  type NodeResource,
+  parseKey,
+  type ProfileResource,
+  type Resource,
+  type ResourceKey,
+  type ServiceResource,
+  type SyncStatus,
+  type Update,
 } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
 import { LabelKeys } from "../labels/label-set.ts";
@@ -34,6 +35,7 @@ import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
 import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
+import { type AddressHolder, AddressReleases, holderOf } from "./address-releases.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { LocalSandboxes } from "./local-sandboxes.ts";
@@ -115,6 +117,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       +--> Passthrough, ProfileDecoder -+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
+ *       +--> AddressReleases (gated) --> EventSequencer
  *       +--> StatsCollector
  *
  *   EventSequencer --- flush, in dependency order ---> sink
@@ -138,6 +141,7 @@ export class CalcGraph {
   readonly #members: MemberIndex;
   /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
   readonly #nodes = new MemberIndex(this.#keys, new ProfileLabels());
+  readonly #releases = new AddressReleases((path) => this.#members.items.get(path));
   readonly #services: ServiceIndex;
   /** Updates whose processing threw an error, by key path. */
   readonly #failures = new Map<string, Rejection>();
@@ -255,11 +259,27 @@ export class CalcGraph {
       this.#resolver.flush(this.#rules);
       this.#encapsulation.flush();
       this.#config.flush();
+      this.#sequencer.onReleased(this.#releases.flush());
     }
     this.#sequencer.flush();
     if (!this.#inSync || this.#inSyncSent) return;
     this.#inSyncSent = true;
     this.#sink({ msg: "InSync" });
+  }
+
+  /** Lists the workloads that have addresses, or had them at the last flush, for a graph that replaces this one. */
+  *addressHolders(): Generator<AddressHolder> {
+    yield* this.#releases.unflushed();
+    for (const [path, { nets, uidHash }] of this.#members.items)
+      if (parseKey(path)?.type === "WorkloadEndpoint") yield { path, nets, uidHash };
+  }
+
+  /**
+   * Makes the next flush release the addresses that earlier holders no longer have. Call it after passing the
+   * datastore's contents.
+   */
+  inheritAddressHolders(holders: Iterable<AddressHolder>): void {
+    this.#releases.inherit(holders);
   }
 
   /** Returns the definition of an active IP set, or `undefined` if the ID is not in use. */
@@ -349,12 +369,14 @@ export class CalcGraph {
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
       const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
       if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
+      const holder = holderOf({ path, value });
+      this.#releases.onChange(holder);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
         return;
       }
-      const nets = workloadNets(value);
-      if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS))
+      const { nets, uidHash } = holder;
+      if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS, uidHash))
         this.#stats.onWorkload(key.hostname, 1);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {

@@ -3,6 +3,7 @@ import type {
   ActivePolicyUpdate,
   ActiveProfileRemove,
   ActiveProfileUpdate,
+  AddressesReleased,
   ConfigUpdate,
   Encapsulation,
   GlobalBGPConfigUpdate,
@@ -45,7 +46,7 @@ import { PendingTable } from "./pending-table.ts";
  *   5  policies                  13  namespaces               21 Encapsulation
  *   6  profiles                  14  route removes            22 global BGP configuration
  *   7  endpoint updates          15  VTEP removes             23 service removes, updates
- *   8  endpoint removes          16  VTEP updates         24 sandboxes
+ *   8  endpoint removes          16  VTEP updates            24 sandboxes, released addresses
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
@@ -72,6 +73,7 @@ export class EventSequencer {
   #encapsulation: Encapsulation | undefined;
   #globalBgp: GlobalBGPConfigUpdate | undefined;
   #sandboxes: SandboxesUpdate | undefined;
+  #released: AddressesReleased | undefined;
   readonly #sink: (message: CalcMessage) => void;
 
   constructor(sink: (message: CalcMessage) => void) {
@@ -96,6 +98,10 @@ export class EventSequencer {
 
   onSandboxes(sandboxes: SandboxesUpdate): void {
     this.#sandboxes = sandboxes;
+  }
+
+  onReleased(released: AddressesReleased | undefined): void {
+    this.#released = released;
   }
 
   flush(): void {
@@ -139,5 +145,7 @@ export class EventSequencer {
     this.services.flushUpdates(sink);
     if (this.#sandboxes !== undefined) sink(this.#sandboxes);
     this.#sandboxes = undefined;
+    if (this.#released !== undefined) sink(this.#released);
+    this.#released = undefined;
   }
 }

@@ -42,6 +42,8 @@ export class MemberSelector extends IndexedSelector {
 class MemberItem extends IndexedItem<MemberSelector> {
   nets: readonly string[] = NO_NETS;
   ports: readonly EndpointPort[] = NO_PORTS;
+  /** Distinguishes pods with the same name. */
+  uidHash: number | undefined;
 }
 
 /**
@@ -88,6 +90,11 @@ export class MemberIndex {
       this.#items,
       profiles,
     );
+  }
+
+  /** The endpoints and network sets, by key path. */
+  get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "nets" | "uidHash">>> {
+    return this.#items;
   }
 
   get itemCount(): number {
@@ -137,6 +144,7 @@ export class MemberIndex {
     profiles: readonly string[],
     nets: readonly string[],
     ports: readonly EndpointPort[],
+    uidHash?: number,
   ): boolean {
     let item = this.#items.get(path);
     const isNew = item === undefined;
@@ -148,6 +156,7 @@ export class MemberIndex {
       item.ports = ports.length > MAX_INTERNED_PORTS ? ports : this.#ports.intern(hashPorts(ports), ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
     }
+    item.uidHash = uidHash;
     this.#index.setItem(item, labels, profiles);
     this.#count(item, 1);
     return isNew;

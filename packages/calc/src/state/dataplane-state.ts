@@ -245,6 +245,8 @@ export class DataplaneState {
       case "GlobalBGPConfigUpdate":
         this.globalBgpConfig = message;
         return;
+      case "AddressesReleased":
+        return;
       case "SandboxesUpdate":
         this.sandboxes = message;
         return;

@@ -32,7 +32,7 @@ export type RouteAccess = Pick<
 >;
 
 /** The conntrack operations that the dataplane uses. */
-export type FlowAccess = Pick<ConntrackConnection, "deleteFlowsOf" | "deleteFlowsWhere">;
+export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "deleteFlowsWhere">;
 
 /** The WireGuard operations that the dataplane uses. */
 export interface WireguardAccess {

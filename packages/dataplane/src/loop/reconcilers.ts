@@ -6,6 +6,7 @@ import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
 import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
+import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
 import { ChecksumOffload } from "../features/overlay/checksum-offload.ts";
@@ -49,12 +50,13 @@ export interface Step {
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
  *       └──> packet-hold ──table──────┘      ├─ tables <──DNS queue, sets─> domain-names
- *                                            ├─ bridge table support ──────> pod-release
+ *                                            ├─ bridge table support ──────> pod-report
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
  *     live-migration ──route priority──┬─┘
  *                                      └──> reachability
+ *     pod-discovery, routes ──stale addresses──> released-addresses ──flows to judge──> flow-recheck
  *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
  *     vxlan, ipip ──devices──> checksum-offload
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
@@ -72,10 +74,11 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, set) =>
     domainNames.isResolved(flow, set),
   );
-  const pods = new PodAttachments(host, discovery, policy);
+  const released = new ReleasedAddresses(host, recheck);
+  const pods = new PodAttachments(host, discovery, policy, released);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
-  const routes = new RoutesManager(host, migrations);
+  const routes = new RoutesManager(host, migrations, released);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
   const underlay = new Underlay(config, interfaces);
   const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, config, interfaces, underlay)]));
@@ -94,12 +97,13 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
+    { name: "address-purge", reconciler: { apply: (context) => released.purge(context) } },
     { name: "domain-names", reconciler: domainNames },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
     { name: "policy", reconciler: policy, refresh: "nftables" },
-    { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
+    { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     { name: "domain-names-restore", reconciler: { apply: (context) => domainNames.restore(context) } },
     { name: "startup-block", reconciler: new StartupBlockRemoval() },
 
@@ -110,6 +114,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
     { name: "flow-recheck", reconciler: recheck },
+    { name: "released-addresses", reconciler: released },
     { name: "live-migration", reconciler: migrations },
     { name: "ipip", reconciler: ipip },
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },

@@ -1,17 +1,17 @@
-import type { Flow } from "@bulrush/netlink";
+import type { Flow, FlowEntry } from "@bulrush/netlink";
 import type { FlowAccess } from "../kernel/kernel.ts";
 import type { FakeRoutes } from "./fake-routes.ts";
 
-/** Fake conntrack table. Records the addresses whose entries were deleted, and the routes at each deletion. */
+/** Fake conntrack table. Records the addresses whose entries were listed for deletion, and the routes at that time. */
 export class FakeFlows implements FlowAccess {
-  /** The conntrack entries that `deleteFlowsWhere` filters. */
+  /** The conntrack entries in the table. */
   tracked: Flow[] = [];
   /** Number of conntrack dumps. */
   dumpCount = 0;
   readonly deleted: string[] = [];
-  /** Snapshot of the routing table at each `deleteFlowsOf` call. */
+  /** Snapshot of the routing table at each `flowsOf` call. */
   readonly routesAtDeletion: (readonly string[])[] = [];
-  /** Address for which `deleteFlowsOf` fails, or "*" to make `deleteFlowsWhere` fail. */
+  /** Address for which `flowsOf` fails, or "*" to make `deleteFlowsWhere` fail. */
   failing: string | undefined;
   readonly #routes: FakeRoutes;
 
@@ -19,10 +19,17 @@ export class FakeFlows implements FlowAccess {
     this.#routes = routes;
   }
 
-  deleteFlowsOf(addresses: readonly string[]): void {
-    if (this.failing !== undefined && addresses.includes(this.failing)) throw new Error("EBUSY");
-    this.deleted.push(...addresses);
+  *flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
+    const wanted = new Set(addresses);
+    if (this.failing !== undefined && wanted.has(this.failing)) throw new Error("EBUSY");
+    this.deleted.push(...wanted);
     this.routesAtDeletion.push(this.#routes.listing());
+    yield this.tracked
+      .filter(({ original, reply }) => wanted.has(original.source) || wanted.has(reply.source))
+      .map((flow) => ({
+        flow,
+        delete: () => this.tracked.length > (this.tracked = this.tracked.filter((other) => other !== flow)).length,
+      }));
   }
 
   deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {

@@ -7,25 +7,28 @@ import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { addressText } from "../route/text-codec.ts";
-import { CTA, decodeFlow } from "./flow-codec.ts";
+import { CTA } from "./flow-codec.ts";
 import { createConntrack } from "./open-conntrack.ts";
 
 /** ctnetlink message types (nfnetlink subsystem 1), and errno values from asm-generic/errno-base.h. */
 const NEW = 0x100;
 const DELETE = 0x102;
 const ENOENT = 2;
+const EPERM = 1;
 const EBUSY = 16;
 
-/** Fake conntrack socket with one flow per source address. Like kernels before 6.9, it has no filtered delete. */
+/**
+ * Fake conntrack socket of a kernel before 6.4, with one flow per source address. Its filter inverts the comparison of
+ * IPv6 addresses, and it refuses to delete an offloaded flow (EBUSY) unless the flow has expired.
+ */
 class FakeConntrackSocket {
   readonly sources: Set<string>;
-  readonly attempted: string[] = [];
   /** The errno with which deleting a flow fails, by source address. */
-  readonly #errnos: ReadonlyMap<string, number>;
+  readonly #errnos: Map<string, number>;
 
-  constructor(sources: readonly string[], errnos: ReadonlyMap<string, number>) {
+  constructor(sources: readonly string[], errnos: Readonly<Record<string, number>> = {}) {
     this.sources = new Set(sources);
-    this.#errnos = errnos;
+    this.#errnos = new Map(Object.entries(errnos));
   }
 
   dump<T>(
@@ -36,24 +39,34 @@ class FakeConntrackSocket {
   ): T[] {
     const request = buildMessage(build);
     const isIPv6 = request.u8(0) === 10;
-    const listed = [...this.sources].filter((source) => source.includes(":") === isIPv6);
-    return listed.flatMap((source) => decode(buildMessage((writer) => writeFlow(writer, source))) ?? []);
+    const wanted = readSource(request);
+    const isFiltered = hasAttribute(request, CTA.FILTER);
+    return [...this.sources]
+      .filter((source) => source.includes(":") === isIPv6 && (!isFiltered || (source === wanted) !== isIPv6))
+      .flatMap((source) => decode(buildMessage((writer) => writeFlow(writer, source))) ?? []);
+  }
+
+  *dumpInParts<T>(...request: Parameters<typeof this.dump<T>>): Generator<T[]> {
+    yield this.dump(...request);
   }
 
   request(op: string, type: number, _flags: number, build: (writer: MessageWriter) => void): void {
-    assert.equal(type, DELETE);
     const message = buildMessage(build);
-    const attributes = message.attributes(NFGEN_BYTES);
-    while (attributes.next()) assert.notEqual(attributes.type, CTA.FILTER, "flows must be deleted individually");
-    // A delete request identifies its flow by the original tuple only.
-    const source = decodeFlow(buildMessage((writer) => writeFlow(writer, readSource(message))))?.original.source ?? "";
-    this.attempted.push(source);
+    const source = readSource(message) ?? assert.fail("The request has no original tuple");
+    if (type === NEW && hasAttribute(message, CTA.TIMEOUT)) return void this.#errnos.set(source, ENOENT);
+    assert.equal(type, DELETE);
     const errno = this.#errnos.get(source) ?? 0;
+    if (errno === 0 || errno === ENOENT) this.sources.delete(source);
     if (errno !== 0) throw errorFromAck(op, { seq: 1, errno });
-    this.sources.delete(source);
   }
 
   close(): void {}
+}
+
+function hasAttribute(message: MessageReader, type: number): boolean {
+  const attributes = message.attributes(NFGEN_BYTES);
+  while (attributes.next()) if (attributes.type === type) return true;
+  return false;
 }
 
 function buildMessage(build: (writer: MessageWriter) => void): MessageReader {
@@ -90,7 +103,7 @@ function writeFlow(writer: MessageWriter, source: string): void {
   }
 }
 
-function readSource(message: MessageReader): string {
+function readSource(message: MessageReader): string | undefined {
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {
     if (attributes.type !== CTA.TUPLE_ORIG) continue;
@@ -100,64 +113,36 @@ function readSource(message: MessageReader): string {
     assert.ok(source.next() && (source.type === 1 || source.type === 3));
     return addressText(source.bytes()) ?? assert.fail("The tuple has no source address");
   }
-  return assert.fail("The request has no original tuple");
+  return undefined;
 }
 
-describe("createConntrack() when some deletions fail", () => {
-  const SOURCES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"];
+describe("createConntrack() on an older kernel", () => {
+  const SOURCES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "fd00::1", "fd00::2"];
+  const deleteAll = (socket: FakeConntrackSocket): number => createConntrack(() => socket).deleteFlowsWhere(() => true);
 
-  for (const [method, run] of [
-    ["deleteFlowsOf()", (flows: FakeConntrackSocket) => createConntrack(flows, "listed").deleteFlowsOf(SOURCES)],
-    [
-      "deleteFlowsWhere()",
-      (flows: FakeConntrackSocket) => createConntrack(flows, "listed").deleteFlowsWhere(() => true),
-    ],
-  ] as const) {
-    it(`${method} deletes the other flows, then throws EBUSY for an offloaded flow`, () => {
-      const flows = new FakeConntrackSocket(
-        SOURCES,
-        new Map([
-          ["10.0.0.2", EBUSY],
-          ["10.0.0.3", EBUSY],
-        ]),
-      );
-      assert.throws(
-        () => void run(flows),
-        (error) => hasErrno(error, "EBUSY"),
-      );
-      assert.deepEqual([...flows.sources], ["10.0.0.2", "10.0.0.3"]);
-      assert.deepEqual(flows.attempted, SOURCES, "each deletion is attempted once");
-    });
+  it("deletes the other flows of both families before it reports a failure", () => {
+    const socket = new FakeConntrackSocket(SOURCES, { "10.0.0.2": EPERM });
+    assert.throws(
+      () => deleteAll(socket),
+      (error) => hasErrno(error, "EPERM"),
+    );
+    assert.deepEqual([...socket.sources], ["10.0.0.2"]);
+  });
 
-    it(`${method} ignores a flow that has already expired (ENOENT)`, () => {
-      const flows = new FakeConntrackSocket(SOURCES, new Map([["10.0.0.2", ENOENT]]));
-      run(flows);
-      assert.deepEqual(flows.attempted, SOURCES);
-    });
-  }
+  it("does not count a flow that has already expired", () => {
+    assert.equal(deleteAll(new FakeConntrackSocket(SOURCES, { "10.0.0.2": ENOENT })), 4);
+  });
 
-  for (const [method, run] of [
-    [
-      "deleteFlowsOf()",
-      (flows: FakeConntrackSocket) => createConntrack(flows, "listed").deleteFlowsOf(["10.0.0.2", "fd00::2"]),
-    ],
-    [
-      "deleteFlowsWhere()",
-      (flows: FakeConntrackSocket) => createConntrack(flows, "listed").deleteFlowsWhere(() => true),
-    ],
-  ] as const)
-    it(`${method} deletes IPv6 flows even if an IPv4 deletion fails`, () => {
-      const flows = new FakeConntrackSocket(["10.0.0.2", "fd00::2"], new Map([["10.0.0.2", EBUSY]]));
-      assert.throws(
-        () => void run(flows),
-        (error) => hasErrno(error, "EBUSY"),
-      );
-      assert.deepEqual([...flows.sources], ["10.0.0.2"]);
-    });
+  it("removes an offloaded flow by letting it expire", () => {
+    const socket = new FakeConntrackSocket(SOURCES, { "10.0.0.2": EBUSY });
+    assert.equal(deleteAll(socket), 5);
+    assert.deepEqual([...socket.sources], []);
+  });
 
-  it("deleteFlowsOf() leaves the flows of other addresses", () => {
-    const flows = new FakeConntrackSocket(SOURCES, new Map());
-    createConntrack(flows, "listed").deleteFlowsOf(["10.0.0.2"]);
-    assert.deepEqual([...flows.sources], ["10.0.0.1", "10.0.0.3", "10.0.0.4"]);
+  it("finds exactly the flows of an IPv6 address although the kernel inverts the filter", () => {
+    const socket = new FakeConntrackSocket(SOURCES);
+    for (const part of createConntrack(() => socket, 0).flowsOf(["10.0.0.2", "fd00::2"]))
+      for (const entry of part) entry.delete();
+    assert.deepEqual([...socket.sources], ["10.0.0.1", "10.0.0.3", "fd00::1"]);
   });
 });

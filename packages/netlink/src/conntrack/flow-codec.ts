@@ -1,15 +1,23 @@
-import { type Address, addressBytes, formatAddress, parseAddress } from "@bulrush/ip";
-import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
+import { addressBytes } from "@bulrush/ip";
 import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES } from "../message/nfgen.ts";
-import type { Flow, FlowFilter, FlowTuple } from "./flow.ts";
+import type { Flow, FlowTuple } from "./flow.ts";
 import { AF_INET, AF_INET6 } from "../route/constants.ts";
-import { addressText } from "../route/text-codec.ts";
+import { addressText, mustAddress } from "../route/text-codec.ts";
 
 /** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
-export const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, MARK: 8, ZONE: 18, FILTER: 25 } as const;
+export const CTA = {
+  TUPLE_ORIG: 1,
+  TUPLE_REPLY: 2,
+  STATUS: 3,
+  PROTOINFO: 4,
+  TIMEOUT: 7,
+  MARK: 8,
+  ZONE: 18,
+  FILTER: 25,
+} as const;
 const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;
 const CTA_IP = { V4_SRC: 1, V4_DST: 2, V6_SRC: 3, V6_DST: 4 } as const;
 const CTA_PROTO = {
@@ -28,84 +36,28 @@ const TCP_STATE = { TIME_WAIT: 7, CLOSE: 8 } as const;
 /** IP_CT_TCP_FLAG_* bits of the same header. */
 const TCP_FLAG = { WINDOW_SCALE: 0x01, BE_LIBERAL: 0x08 } as const;
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
-const FILTER_SOURCE = 1;
-const FILTER_DESTINATION = 2;
+const FILTER_FLAG = { source: 1, destination: 2 } as const;
 
-/** A conntrack filter with parsed and validated addresses. */
-export interface ParsedFilter {
-  readonly family: 4 | 6;
-  readonly originalSource: Address | undefined;
-  readonly originalDestination: Address | undefined;
-  readonly replySource: Address | undefined;
-  readonly replyDestination: Address | undefined;
+/** Selects the flows that have an address at one end of one direction. */
+export interface FlowFilter {
+  readonly direction: "original" | "reply";
+  readonly end: "source" | "destination";
+  readonly address: string;
 }
 
-/** Parses a conntrack filter. Throws NETLINK_ARGUMENT if it is empty, has an invalid address or mixes IP families. */
-export function parseFilter(filter: FlowFilter): ParsedFilter {
-  let family: 4 | 6 | undefined;
-  const read = (field: keyof FlowFilter): Address | undefined => {
-    const text = filter[field];
-    if (text === undefined) return undefined;
-    const address = parseAddress(text);
-    if (address === undefined || (family !== undefined && address.family !== family))
-      throw badFilter(`${field} '${text}'`);
-    family = address.family;
-    return address;
-  };
-  const originalSource = read("originalSource");
-  const originalDestination = read("originalDestination");
-  const replySource = read("replySource");
-  const replyDestination = read("replyDestination");
-  if (family === undefined) throw badFilter("at least one address is required");
-  return { family, originalSource, originalDestination, replySource, replyDestination };
-}
-
-function badFilter(reason: string): NetlinkError {
-  return new NetlinkError(`Invalid conntrack filter: ${reason}`, {
-    code: NETLINK_ERROR_CODES.argument,
-    op: "Filter conntrack",
-  });
-}
-
-/** Encodes the tuples and the CTA_FILTER attribute of a conntrack dump or delete request. */
-export function writeFilter(writer: MessageWriter, filter: ParsedFilter): void {
-  writeTuple(writer, CTA.TUPLE_ORIG, filter.originalSource, filter.originalDestination);
-  writeTuple(writer, CTA.TUPLE_REPLY, filter.replySource, filter.replyDestination);
-  const flags = (source: Address | undefined, destination: Address | undefined): number =>
-    (source === undefined ? 0 : FILTER_SOURCE) | (destination === undefined ? 0 : FILTER_DESTINATION);
-  const nest = writer.nest(CTA.FILTER);
-  writer.attrU32(CTA_FILTER.ORIG_FLAGS, flags(filter.originalSource, filter.originalDestination));
-  writer.attrU32(CTA_FILTER.REPLY_FLAGS, flags(filter.replySource, filter.replyDestination));
-  writer.endNest(nest);
-}
-
-function writeTuple(
-  writer: MessageWriter,
-  type: number,
-  source: Address | undefined,
-  destination: Address | undefined,
-): void {
-  if (source === undefined && destination === undefined) return;
-  const tuple = writer.nest(type);
+/** Encodes the tuple and the CTA_FILTER attribute of a dump request. Throws NETLINK_ARGUMENT for an invalid address. */
+export function writeFilter(writer: MessageWriter, { address: text, direction, end }: FlowFilter): void {
+  const address = mustAddress(text);
+  const isOriginal = direction === "original";
+  const tuple = writer.nest(isOriginal ? CTA.TUPLE_ORIG : CTA.TUPLE_REPLY);
   const ip = writer.nest(CTA_TUPLE.IP);
-  if (source !== undefined) writer.attrBytes(source.family === 4 ? CTA_IP.V4_SRC : CTA_IP.V6_SRC, addressBytes(source));
-  if (destination !== undefined)
-    writer.attrBytes(destination.family === 4 ? CTA_IP.V4_DST : CTA_IP.V6_DST, addressBytes(destination));
+  writer.attrBytes(CTA_IP[`V${address.family}_${end === "source" ? "SRC" : "DST"}`], addressBytes(address));
   writer.endNest(ip);
   writer.endNest(tuple);
-}
-
-/** Returns true if the flow matches every address of the filter. Kernels before 5.8 do not filter dumps themselves. */
-export function flowMatches(flow: Flow, filter: ParsedFilter): boolean {
-  const matches = (address: Address | undefined, text: string): boolean =>
-    address === undefined || formatAddress(address) === text;
-  return (
-    flow.family === filter.family &&
-    matches(filter.originalSource, flow.original.source) &&
-    matches(filter.originalDestination, flow.original.destination) &&
-    matches(filter.replySource, flow.reply.source) &&
-    matches(filter.replyDestination, flow.reply.destination)
-  );
+  const filter = writer.nest(CTA.FILTER);
+  writer.attrU32(CTA_FILTER.ORIG_FLAGS, isOriginal ? FILTER_FLAG[end] : 0);
+  writer.attrU32(CTA_FILTER.REPLY_FLAGS, isOriginal ? 0 : FILTER_FLAG[end]);
+  writer.endNest(filter);
 }
 
 /** Decodes a conntrack entry. Returns `undefined` if it is not IPv4 or IPv6, or lacks a tuple. */
@@ -163,19 +115,17 @@ interface DecodedTuple {
   readonly tuple: FlowTuple;
 }
 
-/** Recently formatted IPv4 addresses. They repeat throughout a dump, and formatting is half of the decoding time. */
-const ipv4Texts = new Map<number, string | undefined>();
-const MAX_IPV4_TEXTS = 4096;
+/** Recently formatted addresses, by hash. They repeat throughout a dump, and formatting is half of the decoding time. */
+const addressTexts = new Map<number, { readonly bytes: Uint8Array; readonly text: string | undefined }>();
+const ADDRESS_TEXT_SLOTS = 8192;
 
 function decodeAddress(attribute: AttributeReader): string | undefined {
-  if (attribute.length !== 4) return addressText(attribute.bytes());
-  const word = attribute.u32be();
-  let text = ipv4Texts.get(word);
-  if (text === undefined) {
-    if (ipv4Texts.size >= MAX_IPV4_TEXTS) ipv4Texts.clear();
-    text = addressText(attribute.bytes());
-    ipv4Texts.set(word, text);
-  }
+  const slot = attribute.hash() % ADDRESS_TEXT_SLOTS;
+  const cached = addressTexts.get(slot);
+  if (cached !== undefined && attribute.equals(cached.bytes)) return cached.text;
+  const bytes = attribute.bytes().slice();
+  const text = addressText(bytes);
+  addressTexts.set(slot, { bytes, text });
   return text;
 }
 

@@ -29,35 +29,28 @@ export interface Flow {
   };
 }
 
-/**
- * Selects conntrack entries that match all specified addresses. Requires at least one address, all of one IP family.
- */
-export interface FlowFilter {
-  readonly originalSource?: string;
-  readonly originalDestination?: string;
-  readonly replySource?: string;
-  readonly replyDestination?: string;
+/** A listed conntrack entry that can be deleted. */
+export interface FlowEntry {
+  readonly flow: Flow;
+  /** Deletes the entry. Returns false if it had already expired. Throws a NetlinkError. */
+  readonly delete: () => boolean;
 }
 
 /** Synchronous access to the conntrack table of one network namespace. Not thread-safe. */
 export interface ConntrackConnection {
-  /** Returns the flows that match the filter, or all IPv4 and IPv6 flows if there is no filter. */
-  flows(filter?: FlowFilter): Flow[];
+  /** Returns the flows that were opened to a canonical address, or all IPv4 and IPv6 flows. */
+  flows(filter?: { readonly originalDestination: string }): Flow[];
   /** Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. */
   forEachFlow(visit: (flow: Flow) => void): void;
   /**
-   * Deletes the flows that match the filter.
+   * Lists the flows that have one of the canonical `addresses` at either end: as the original source or the reply
+   * source, which are the addresses before source NAT and after destination NAT. A flow can be listed twice.
    *
-   * @throws NetlinkError NETLINK_ARGUMENT for an empty filter, which would flush the whole table.
+   * Each step reads at most 32 KiB from a socket of its own, which is opened in the calling thread's network namespace.
+   * The caller may use this connection between steps, and must finish the iterator or call its `return`. A batch of
+   * addresses costs no more than reading the table once.
    */
-  deleteFlows(filter: FlowFilter): void;
-  /**
-   * Deletes every flow whose original source or reply source is in `addresses`. A batch of addresses costs little more
-   * than a single address.
-   *
-   * @throws NetlinkError NETLINK_ARGUMENT if an address is invalid. Nothing is deleted in that case.
-   */
-  deleteFlowsOf(addresses: readonly string[]): void;
+  flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]>;
   /**
    * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
    * For each IP family, `beforeDelete` runs after its flows have been matched and before any of them is deleted.

@@ -1,153 +1,175 @@
-import { formatAddress } from "@bulrush/ip";
+import type { Family } from "@bulrush/ip";
 import { hasErrno } from "../errors.ts";
 import { NETLINK_NETFILTER, NLA_F_NESTED } from "../message/header.ts";
 import type { MessageReader } from "../message/message-reader.ts";
+import type { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
-import { kernelFamily, mustAddress } from "../route/text-codec.ts";
+import { kernelFamily } from "../route/text-codec.ts";
 import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
-import { CTA, decodeFlow, flowMatches, type ParsedFilter, parseFilter, writeFilter } from "./flow-codec.ts";
-import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
+import { CTA, decodeFlow, type FlowFilter, writeFilter } from "./flow-codec.ts";
+import type { ConntrackConnection, Flow, FlowEntry } from "./flow.ts";
 
 /** ctnetlink message types: the high byte is the nfnetlink subsystem (1) and the low byte is the command. */
+const CT_NEW = 1 << 8;
 const CT_GET = (1 << 8) | 1;
 const CT_DELETE = (1 << 8) | 2;
 
 /**
- * Maximum number of addresses for which to use filtered conntrack deletes. Each delete scans the kernel's table, so for
- * more addresses it is cheaper to dump the table.
+ * The kernel's filter takes one address and one direction, and each filtered dump walks the whole hash table. It is
+ * cheaper than listing an IP family only for a few addresses, and only if that family has this many flows per address.
  */
-const MAX_FILTERED_DELETE_ADDRESSES = 4;
+const MAX_FILTERED_ADDRESSES = 3;
+const FLOWS_PER_FILTER = 15_000;
 
 interface ConntrackOptions extends ConnectionOptions {
-  /** "auto" (the default) tries the kernel's filtered delete (Linux 6.9). "listed" always deletes flow by flow. */
-  readonly deletion?: "auto" | "listed";
+  /** Overrides {@link FLOWS_PER_FILTER}. */
+  readonly flowsPerFilter?: number;
 }
 
 /** Opens a conntrack connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openConntrack(options: ConntrackOptions = {}): ConntrackConnection {
-  return createConntrack(NetlinkSocket.open(NETLINK_NETFILTER, options), options.deletion);
+  return createConntrack(() => NetlinkSocket.open(NETLINK_NETFILTER, options), options.flowsPerFilter);
 }
 
-/** Creates a conntrack connection that takes ownership of `socket`. */
+/** Creates a conntrack connection that owns the sockets that `openSocket` returns. */
 export function createConntrack(
-  socket: Pick<NetlinkSocket, "dump" | "request" | "close">,
-  deletion: ConntrackOptions["deletion"] = "auto",
+  openSocket: () => Pick<NetlinkSocket, "dump" | "dumpInParts" | "request" | "close">,
+  flowsPerFilter: number = FLOWS_PER_FILTER,
 ): ConntrackConnection {
-  let filteredDelete = deletion !== "listed";
+  const socket = openSocket();
+  /** The number of flows of each IP family when `flowsOf` last listed all of them. */
+  const sizes = { 4: 0, 6: 0 };
+  /**
+   * Cleared once a filtered dump has returned a flow that does not match. Kernels before 5.8 ignore the filter, and
+   * ctnetlink_filter_match_tuple() of many later ones inverts the comparison of IPv6 addresses.
+   */
+  const canFilter = { 4: true, 6: true };
 
   function dump<T>(
     family: number,
-    filter: ParsedFilter | undefined,
-    decode: (message: MessageReader) => T | undefined,
+    decode: (flow: Flow, message: MessageReader) => T | undefined,
+    filter?: FlowFilter,
   ): T[] {
-    return socket.dump(
-      "List flows",
-      CT_GET,
-      (writer) => {
-        writeNfgen(writer, family);
-        if (filter !== undefined && kernelCanFilter(filter)) writeFilter(writer, filter);
-      },
-      decode,
-    );
+    return socket.dump("List flows", CT_GET, dumpRequest(family, filter), withFlow(decode));
   }
 
-  function flows(filter?: FlowFilter): Flow[] {
-    const parsed = filter === undefined ? undefined : parseFilter(filter);
-    return dump(parsed === undefined ? AF_UNSPEC : kernelFamily(parsed.family), parsed, (message) => {
-      const flow = decodeFlow(message);
-      return flow === undefined || (parsed !== undefined && !flowMatches(flow, parsed)) ? undefined : flow;
-    });
+  function flows({ originalDestination: address }: { originalDestination?: string } = {}): Flow[] {
+    if (address === undefined) return dump(AF_UNSPEC, (flow) => flow);
+    const family = familyOf(address);
+    // An inverted IPv6 filter could return nothing, which looks like a correct answer.
+    const filter = family === 4 ? ({ direction: "original", end: "destination", address } as const) : undefined;
+    return dump(kernelFamily(family), (flow) => (flow.original.destination === address ? flow : undefined), filter);
   }
 
-  function forEachFlow(visit: (flow: Flow) => void): void {
-    dump(AF_UNSPEC, undefined, (message) => {
-      const flow = decodeFlow(message);
-      if (flow !== undefined) visit(flow);
-    });
-  }
-
-  function deleteFlows(filter: FlowFilter): void {
-    const parsed = parseFilter(filter);
-    if (filteredDelete && kernelCanFilter(parsed)) {
-      try {
-        socket.request("Delete flows", CT_DELETE, 0, (writer) => {
-          writeNfgen(writer, kernelFamily(parsed.family));
-          writeFilter(writer, parsed);
-        });
-        return;
-      } catch (error) {
-        // Older kernels cannot delete conntrack entries by filter. They read the filter as the incomplete tuple of a
-        // single flow, and fail without deleting anything.
-        if (!hasErrno(error, "EINVAL", "EOPNOTSUPP", "ENOENT")) throw error;
-        filteredDelete = false;
+  function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
+    const wanted = new Set(addresses);
+    const dumps = openSocket();
+    const list = (family: number, filter: FlowFilter | undefined, onFlow: (flow: Flow) => void) =>
+      dumps.dumpInParts(
+        "List flows",
+        CT_GET,
+        dumpRequest(family, filter),
+        withFlow((flow, message) => {
+          onFlow(flow);
+          return wanted.has(flow.original.source) || wanted.has(flow.reply.source) ? entryOf(flow, message) : undefined;
+        }),
+      );
+    try {
+      const unfiltered: Family[] = [];
+      for (const [family, sources] of Map.groupBy(wanted, familyOf)) {
+        const isFiltered = sources.length <= MAX_FILTERED_ADDRESSES && sizes[family] >= sources.length * flowsPerFilter;
+        for (const source of isFiltered ? sources : [])
+          for (const direction of ["original", "reply"] as const)
+            if (canFilter[family])
+              yield* list(kernelFamily(family), { direction, end: "source", address: source }, (flow) => {
+                canFilter[family] &&= flow[direction].source === source;
+              });
+        if (!isFiltered || !canFilter[family]) unfiltered.push(family);
       }
+      const [first, second] = unfiltered;
+      if (first === undefined) return;
+      for (const family of unfiltered) sizes[family] = 0;
+      yield* list(second === undefined ? kernelFamily(first) : AF_UNSPEC, undefined, ({ family }) => sizes[family]++);
+    } finally {
+      dumps.close();
     }
-    dumpAndDelete(parsed.family, parsed, (flow) => flowMatches(flow, parsed));
   }
 
-  /** Dumps the flows of one IP family, deletes each match and returns the count. `filter` can narrow the dump. */
-  function dumpAndDelete(
-    family: 4 | 6,
-    filter: ParsedFilter | undefined,
-    matches: (flow: Flow) => boolean,
-    beforeDelete?: () => void,
-  ): number {
-    let deleted = 0;
-    let failure: unknown;
-    const matched = dump(kernelFamily(family), filter, (message) => decodeIdentity(message, matches));
-    beforeDelete?.();
-    for (const flow of matched) {
-      try {
-        socket.request("Delete flow", CT_DELETE, 0, (writer) => {
-          writeNfgen(writer, kernelFamily(family));
-          writer.attrBytes(CTA.TUPLE_ORIG | NLA_F_NESTED, flow.tuple);
-          if (flow.zone !== undefined) writer.attrBytes(CTA.ZONE, flow.zone);
-        });
-        deleted++;
-      } catch (error) {
-        // ENOENT means that the flow already expired. Other errors, such as EBUSY for an offloaded flow, must not
-        // prevent the remaining deletions.
-        if (!hasErrno(error, "ENOENT")) failure ??= error;
-      }
+  function entryOf(flow: Flow, message: MessageReader): FlowEntry {
+    const identity: [type: number, value: Uint8Array][] = [];
+    const attributes = message.attributes(NFGEN_BYTES);
+    while (attributes.next()) {
+      if (attributes.type === CTA.TUPLE_ORIG)
+        identity.push([CTA.TUPLE_ORIG | NLA_F_NESTED, attributes.bytes().slice()]);
+      else if (attributes.type === CTA.ZONE) identity.push([CTA.ZONE, attributes.bytes().slice()]);
     }
-    if (failure !== undefined) throw failure;
-    return deleted;
+    const identify = (writer: MessageWriter): void => {
+      writeNfgen(writer, kernelFamily(flow.family));
+      for (const [type, value] of identity) writer.attrBytes(type, value);
+    };
+    return { flow, delete: () => deleteEntry(identify) };
+  }
+
+  function deleteEntry(identify: (writer: MessageWriter) => void, mustExpire = false): boolean {
+    try {
+      if (mustExpire)
+        socket.request("Expire flow", CT_NEW, 0, (writer) => {
+          identify(writer);
+          writer.attrU32be(CTA.TIMEOUT, 0);
+        });
+      socket.request("Delete flow", CT_DELETE, 0, identify);
+      return true;
+    } catch (error) {
+      if (hasErrno(error, "ENOENT")) return mustExpire;
+      // Kernels before 6.4 refuse to delete an offloaded flow, but any lookup removes an entry that has expired.
+      if (hasErrno(error, "EBUSY") && !mustExpire) return deleteEntry(identify, true);
+      throw error;
+    }
   }
 
   function deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
     let deleted = 0;
     const steps = ([4, 6] as const).map((family) => () => {
-      deleted += dumpAndDelete(family, undefined, matches, beforeDelete);
+      const entries = dump(kernelFamily(family), (flow, message) =>
+        matches(flow) ? entryOf(flow, message) : undefined,
+      );
+      beforeDelete?.();
+      runAll(entries.map((entry) => () => (deleted += Number(entry.delete()))));
     });
     runAll(steps);
     return deleted;
   }
 
-  function deleteFlowsOf(addresses: readonly string[]): void {
-    const byFamily = { 4: new Set<string>(), 6: new Set<string>() };
-    for (const text of addresses) {
-      const address = mustAddress(text);
-      byFamily[address.family].add(formatAddress(address));
-    }
-    const steps: (() => void)[] = [];
-    for (const family of [4, 6] as const) {
-      const targets = byFamily[family];
-      if (family === 4 && filteredDelete && targets.size <= MAX_FILTERED_DELETE_ADDRESSES)
-        for (const address of targets) {
-          steps.push(() => deleteFlows({ originalSource: address }));
-          steps.push(() => deleteFlows({ replySource: address }));
-        }
-      else if (targets.size > 0) {
-        const matches = ({ original, reply }: Flow): boolean =>
-          targets.has(original.source) || targets.has(reply.source);
-        steps.push(() => void dumpAndDelete(family, undefined, matches));
-      }
-    }
-    runAll(steps);
-  }
+  return {
+    flows,
+    forEachFlow: (visit) =>
+      void dump(AF_UNSPEC, (flow): undefined => {
+        visit(flow);
+      }),
+    flowsOf,
+    deleteFlowsWhere,
+    close: () => socket.close(),
+  };
+}
 
-  return { flows, forEachFlow, deleteFlows, deleteFlowsOf, deleteFlowsWhere, close: () => socket.close() };
+function familyOf(address: string): Family {
+  return address.includes(":") ? 6 : 4;
+}
+
+function dumpRequest(family: number, filter: FlowFilter | undefined): (writer: MessageWriter) => void {
+  return (writer) => {
+    writeNfgen(writer, family);
+    if (filter !== undefined) writeFilter(writer, filter);
+  };
+}
+
+/** Returns a message decoder that passes IPv4 and IPv6 flows to `decode`, and skips other entries. */
+function withFlow<T>(decode: (flow: Flow, message: MessageReader) => T): (message: MessageReader) => T | undefined {
+  return (message) => {
+    const flow = decodeFlow(message);
+    return flow && decode(flow, message);
+  };
 }
 
 /** Runs every step even if some fail, then throws the first error. */
@@ -160,29 +182,4 @@ function runAll(steps: readonly (() => void)[]): void {
       failure ??= error;
     }
   if (failure !== undefined) throw failure;
-}
-
-/**
- * Returns false for IPv6, whose flows must be filtered in user space. The kernel's ctnetlink_filter_match_tuple()
- * inverts the IPv6 address comparison, so it would list or delete exactly the flows that do not match.
- */
-function kernelCanFilter(filter: ParsedFilter): boolean {
-  return filter.family === 4;
-}
-
-/** Returns the encoded original tuple and zone that identify a flow, or `undefined` if the flow does not match. */
-function decodeIdentity(
-  message: MessageReader,
-  matches: (flow: Flow) => boolean,
-): { tuple: Uint8Array; zone: Uint8Array | undefined } | undefined {
-  const flow = decodeFlow(message);
-  if (flow === undefined || !matches(flow)) return undefined;
-  let tuple: Uint8Array | undefined;
-  let zone: Uint8Array | undefined;
-  const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) {
-    if (attributes.type === CTA.TUPLE_ORIG) tuple = attributes.bytes().slice();
-    else if (attributes.type === CTA.ZONE) zone = attributes.bytes().slice();
-  }
-  return tuple === undefined ? undefined : { tuple, zone };
 }

@@ -277,6 +277,42 @@ export class NetlinkSocket {
     });
   }
 
+  /**
+   * Dumps kernel objects one datagram at a time, so that the caller can do other work in between. It does not detect
+   * concurrent changes. The socket must serve nothing else, and must be closed unless the dump ran to its end.
+   */
+  *dumpInParts<T>(
+    op: string,
+    type: number,
+    build: (writer: MessageWriter) => void,
+    decode: (message: MessageReader) => T | undefined,
+  ): Generator<T[]> {
+    this.#requestDump(op, type, build);
+    for (let isDone = false; !isDone; ) {
+      const part: T[] = [];
+      this.#receiveUntil(op, Infinity, (message) => {
+        isDone = message.type === NLMSG.ERROR || message.type === NLMSG.DONE;
+        const ack = isDone ? decodeDumpEnd(message) : undefined;
+        if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
+        const item = isDone ? undefined : decode(message);
+        if (item !== undefined) part.push(item);
+        return true;
+      });
+      yield part;
+    }
+  }
+
+  /** Sends a dump request and returns its sequence number. */
+  #requestDump(op: string, type: number, build: (writer: MessageWriter) => void): number {
+    const seq = this.nextSeq();
+    this.writer.reset();
+    this.writer.message(type, NLM_F.REQUEST | NLM_F.DUMP, seq);
+    build(this.writer);
+    this.writer.endMessage();
+    this.send(op, this.writer.bytes);
+    return seq;
+  }
+
   #dumpOnce<T>(
     op: string,
     type: number,
@@ -284,12 +320,7 @@ export class NetlinkSocket {
     decode: (message: MessageReader) => T | undefined,
     { deadlineMs, limit }: { readonly deadlineMs: number; readonly limit: number },
   ): T[] | undefined {
-    const seq = this.nextSeq();
-    this.writer.reset();
-    this.writer.message(type, NLM_F.REQUEST | NLM_F.DUMP, seq);
-    build(this.writer);
-    this.writer.endMessage();
-    this.send(op, this.writer.bytes);
+    const seq = this.#requestDump(op, type, build);
     const list: T[] = [];
     let interrupted = false;
     let firstError: unknown;

@@ -68,6 +68,8 @@ export class DomainNames implements Reconciler {
   #podsByAddress = new Map<string, Pod>();
   /** Elements whose pod no longer has the address or the pattern, and that must be deleted from the kernel. */
   #orphans: LearnedAddress[] = [];
+  /** Addresses that have stopped belonging to a pod since the last apply. */
+  readonly #released = new Set<string>();
   #isStale = false;
   #hasAdopted = false;
   #restoredCreations = 0;
@@ -90,6 +92,7 @@ export class DomainNames implements Reconciler {
 
   onUpdate(message: ToDataplane): void {
     if (this.#patterns.onUpdate(message)) this.#isStale = true;
+    if (message.msg === "AddressesReleased") for (const address of message.addresses) this.#released.add(address);
     if (message.msg !== "ServiceUpdate" && message.msg !== "ServiceRemove") return;
     const server = `${SERVICE_PREFIX}${message.namespace}/${message.name}`;
     if (!this.#resolvers.has(server)) return;
@@ -103,6 +106,8 @@ export class DomainNames implements Reconciler {
     this.#isStale = false;
     if (isStale) this.#selectPods();
     this.#adopt(context);
+    if (this.#released.size > 0) for (const { learned } of this.#pods.values()) this.#release(learned);
+    this.#released.clear();
     this.#deleteOrphans(context);
     if (this.#pods.size === 0) {
       if (isStale) this.#table.clear();
@@ -187,12 +192,13 @@ export class DomainNames implements Reconciler {
     for (const { learned } of previous.values()) this.#release(learned);
   }
 
-  /** Turns the entries that their pod may no longer use into orphans. */
+  /** Turns the entries that their pod may no longer use, and those with a released address at either end, into orphans. */
   #release(learned: PodAddresses): void {
     let sets: ReadonlySet<string> | undefined;
     for (const entry of learned.entries) {
       const pod = this.#podsByAddress.get(entry.podAddress);
-      if (pod?.learned === learned && (sets ??= new Set(pod.sets.values())).has(entry.set)) continue;
+      const isReleased = this.#released.has(entry.podAddress) || this.#released.has(entry.address);
+      if (!isReleased && pod?.learned === learned && (sets ??= new Set(pod.sets.values())).has(entry.set)) continue;
       learned.withdraw(entry);
       this.#orphans.push(entry);
     }

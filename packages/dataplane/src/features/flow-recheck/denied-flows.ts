@@ -11,8 +11,11 @@ import { type FirstPacket, type Outcome, PacketEvaluator, type Trace } from "./p
 const EXPECTED = 1;
 /** Conntrack status bits IPS_SRC_NAT and IPS_DST_NAT. */
 const TRANSLATED = 0x30;
-/** IANA protocol number of TCP. */
+/** Conntrack status bit IPS_ASSURED. A connection has it once its handshake is complete. */
+const ASSURED = 4;
+/** IANA protocol numbers. */
 const TCP = 6;
+const SCTP = 132;
 /** Maximum number of outcomes that one flow evaluator caches per IP family. */
 const MAX_CACHED_OUTCOMES = 20_000;
 
@@ -128,6 +131,11 @@ function outcomeOf(flow: Flow, context: EvaluationContext, isResolved: RecheckIn
       if (outcome !== "drop") return outcome;
     }
   return "drop";
+}
+
+/** Returns true for an established TCP connection or SCTP association. */
+export function isOpenConnection({ protocol, status, tcp }: Flow): boolean {
+  return (protocol === TCP || protocol === SCTP) && (status & ASSURED) !== 0 && tcp?.isClosed !== true;
 }
 
 /** Returns true for a flow whose first packet policy does not see: a RELATED flow, or one in another conntrack zone. */

@@ -164,6 +164,18 @@ export class FlowBlocklist {
     for (const [element, flow] of this.#flows) if (!isDenied(flow)) this.#remove(flow.family, element);
   }
 
+  /**
+   * Unblocks the UDP flows of released addresses as of the next {@link write}, because the next owner may be allowed to
+   * use the same ports in the other direction. Connections stay blocked, so that their remaining end is reset.
+   */
+  unblockAddresses(addresses: Pick<ReadonlySet<string>, "has">): void {
+    for (const family of [4, 6] as const)
+      for (const element of this.#expiries[family].keys()) {
+        const [protocol, source = "", , destination = ""] = element.split(" . ");
+        if (protocol === "udp" && (addresses.has(source) || addresses.has(destination))) this.#remove(family, element);
+      }
+  }
+
   #remove(family: Family, element: string): void {
     this.#flows.delete(element);
     this.#expiries[family].delete(element);

@@ -1,11 +1,11 @@
-import type { Flow } from "@bulrush/netlink";
+import type { Flow, FlowEntry } from "@bulrush/netlink";
 import type { NftOperation } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { createFlowEvaluator, type RecheckInputs } from "./denied-flows.ts";
+import { createFlowEvaluator, isOpenConnection, type RecheckInputs } from "./denied-flows.ts";
 import { FlowBlocklist } from "./flow-blocklist.ts";
 import { RevocationScope } from "./revocation-scope.ts";
 
@@ -88,6 +88,24 @@ export class FlowRecheck implements Reconciler {
     if (this.#isDue) this.#recheckAfterGap(context);
     else this.#unblockAllowed(context);
     this.#pacer.record(startMs, clock.monotonicMs());
+  }
+
+  /**
+   * Deletes the `entries` that policy denies. Only open connections are blocked, because rewriting the blocklist drops
+   * the packets that wait in a queue. Throws if routes cannot be listed or an entry cannot be deleted.
+   */
+  deleteDenied(context: ApplyContext, entries: readonly FlowEntry[]): void {
+    const evaluate = createFlowEvaluator(this.#inputs());
+    const denied = entries.filter(({ flow }) => evaluate(flow) !== "keep");
+    this.#blocklist.add(denied.map(({ flow }) => flow).filter(isOpenConnection), context.nowMs);
+    this.#writeBlocklist(context);
+    for (const entry of denied) entry.delete();
+  }
+
+  /** See {@link FlowBlocklist.unblockAddresses}. */
+  unblockAddresses(context: ApplyContext, addresses: Pick<ReadonlySet<string>, "has">): void {
+    this.#blocklist.unblockAddresses(addresses);
+    this.#writeBlocklist(context);
   }
 
   /** Terminates the denied flows in `scope` and clears it, unless it is too early or an operation fails. */

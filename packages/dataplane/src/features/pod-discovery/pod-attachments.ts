@@ -4,6 +4,7 @@ import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { Link } from "@bulrush/netlink";
 import type { MatchedSandbox, ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
+import type { AddressCleanup } from "../../core/address-cleanup.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf, type Attachment, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
@@ -12,7 +13,6 @@ import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
 import { singleAddress } from "../routes/address-owners.ts";
-import { FlowCleanup } from "../routes/flow-cleanup.ts";
 import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
 import * as notice from "./pod-notices.ts";
@@ -97,9 +97,7 @@ export class PodAttachments implements Reconciler {
   /** The pod that the runtime named for each veth, by interface index. It outlasts the runtime's record. */
   readonly #recordedPods = new Map<number, string>();
   readonly #notices = new notice.LastingNotices();
-  readonly #flows = new FlowCleanup();
-  /** Addresses that lost their interface or endpoint since the last apply. */
-  readonly #released = new Set<string>();
+  readonly #cleanup: AddressCleanup;
   /** Why bridged packets bypass the IP hooks, by bridge name. */
   readonly #bridgeErrors = new Map<string, string>();
   #node = { podCidrs: [] as readonly string[], nodeAddresses: [] as readonly string[] };
@@ -114,7 +112,8 @@ export class PodAttachments implements Reconciler {
   #knowsRunningPods = false;
   #dirty = true;
 
-  constructor(host: Host, inputs: DiscoveryInputs, policy: PolicyReconciler) {
+  constructor(host: Host, inputs: DiscoveryInputs, policy: PolicyReconciler, cleanup: AddressCleanup) {
+    this.#cleanup = cleanup;
     this.#host = host;
     this.#inputs = inputs;
     this.#policy = policy;
@@ -194,25 +193,18 @@ export class PodAttachments implements Reconciler {
     }
     this.#notices.set(this.#listNotices(this.#discovery), nowMs);
     this.#knowsRunningPods = true;
-    this.#flows.run(context);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
     const polls =
       states.has("delayed") ||
-      this.#bridgeErrors.size + this.#flows.size > 0 ||
+      this.#bridgeErrors.size > 0 ||
       (awaitsPort && this.#unboundVeths(links).some((link) => links.isBridgedVeth(link)));
     this.#dirty = polls || states.has("detached");
     if (this.#dirty) context.requeueAt(nowMs + (polls ? POLL_MS : DETACHED_GRACE_MS));
   }
 
-  /**
-   * Deletes the conntrack entries of released addresses and reports unprotected pods. Call it after the rules are
-   * written.
-   */
-  release(context: ApplyContext): void {
-    this.#flows.add(this.#released);
-    this.#released.clear();
-    this.#flows.run(context);
+  /** Reports unprotected pods. Call it after the rules are written. */
+  report(context: ApplyContext): void {
     const hasBridgeTable = this.#policy.programmer.isSupported(this.#policy.managers.pods.bridgeTable);
     const bridgeError = (bridge: string): string | undefined =>
       hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family";
@@ -235,8 +227,6 @@ export class PodAttachments implements Reconciler {
   }
 
   #remove(key: string): void {
-    const pod = this.#pods.get(key);
-    if (pod?.binding.state === "bound") for (const address of pod.addresses) this.#released.add(address);
     this.#pods.delete(key);
     this.#dirty = true;
   }
@@ -367,7 +357,6 @@ export class PodAttachments implements Reconciler {
     // endpoint before its interface exists.
     if (binding.state === "detached" || (binding.state === "missing" && this.#host.config.kubernetesDatastore))
       pod.mayBeStale = true;
-    if (wasBound) for (const address of pod.addresses) this.#released.add(address);
     if (binding.state === "bound") {
       const { attachment, index } = binding.veth;
       const bridge = attachment.kind === "bridged" ? links.byName.get(attachment.bridge) : undefined;
@@ -375,8 +364,7 @@ export class PodAttachments implements Reconciler {
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
-      if (this.#knowsRunningPods) this.#flows.add(pod.addresses);
-      for (const address of pod.addresses) this.#released.delete(address);
+      if (this.#knowsRunningPods) this.#cleanup.markStale(pod.addresses);
     }
     if (wasBound || binding.state === "bound") this.#publish(pod);
   }

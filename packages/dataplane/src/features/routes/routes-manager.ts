@@ -1,13 +1,13 @@
 import { canonicalCidr, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { AddressCleanup } from "../../core/address-cleanup.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import { floatingIpsOf } from "../policy/managers/floating-ips-manager.ts";
-import { FlowCleanup } from "./flow-cleanup.ts";
 import type { LiveMigrations } from "./live-migrations.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
@@ -25,14 +25,15 @@ export class RoutesManager implements Reconciler {
   readonly #endpoints: WorkloadEndpoints;
   readonly #migrations: LiveMigrations;
   readonly #neighbors: StaticNeighbors;
-  readonly #cleanup = new FlowCleanup();
+  readonly #cleanup: AddressCleanup;
   readonly #dirty = new Set<string>();
   /** IP families whose routes could not be listed in the current apply. */
   readonly #unlisted = new Set<Family>();
   /** Interfaces whose workloads were BGP peers of this host when their routes were last computed. */
   readonly #bgpPeers = new Set<string>();
 
-  constructor({ config, endpoints, interfaces }: Host, migrations: LiveMigrations) {
+  constructor({ config, endpoints, interfaces }: Host, migrations: LiveMigrations, cleanup: AddressCleanup) {
+    this.#cleanup = cleanup;
     this.#migrations = migrations;
     migrations.onChange.add((name) => this.#dirty.add(name));
     this.#config = config;
@@ -97,8 +98,8 @@ export class RoutesManager implements Reconciler {
   }
 
   /**
-   * Deletes the routes and conntrack entries of addresses that their workloads no longer own. A family whose routes
-   * cannot be listed is skipped for this apply, because a failed listing is not an empty one.
+   * Deletes the routes of addresses that their workloads no longer own, and marks their flows as stale. A family whose
+   * routes cannot be listed is skipped for this apply, because a failed listing is not an empty one.
    */
   release(context: ApplyContext): void {
     this.#updateDesired();
@@ -106,13 +107,12 @@ export class RoutesManager implements Reconciler {
     this.#unlisted.clear();
     for (const [family, table] of this.tables)
       try {
-        this.#cleanup.add(table.release(context));
+        this.#cleanup.markStale(table.release(context));
       } catch (error) {
         this.#unlisted.add(family);
         table.queueResync();
         context.fail(`list IPv${family} routes`, error);
       }
-    this.#cleanup.run(context);
   }
 
   /** Returns the drift of routes and static neighbors. Writes nothing to the kernel. Throws if a listing fails. */
@@ -128,7 +128,7 @@ export class RoutesManager implements Reconciler {
     if (this.#config.RouteSyncDisabled) return;
     for (const [family, table] of this.tables)
       try {
-        if (!this.#unlisted.has(family)) table.apply(context, (address) => this.#cleanup.isPending(address));
+        if (!this.#unlisted.has(family)) table.apply(context, (address) => this.#cleanup.isBlocked(address));
       } catch (error) {
         context.fail(`write IPv${family} routes`, error);
       }
@@ -138,7 +138,6 @@ export class RoutesManager implements Reconciler {
       this.#neighbors.queueResync();
       context.fail("update workload neighbors", error);
     }
-    if (this.#cleanup.hasMore) context.requeueAt(context.nowMs);
     context.counters.routes = { ip: this.tables.get(4)?.size ?? 0, ip6: this.tables.get(6)?.size ?? 0 };
   }
 

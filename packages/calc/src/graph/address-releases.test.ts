@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { WorkloadEndpoint } from "@bulrush/model";
+import { labelMap, workload } from "../testing/fixtures.ts";
+import { GraphHarness, HOST, type KV, type State } from "../testing/harness.ts";
+
+const [X, Y, X6] = ["10.65.0.1", "10.65.0.2", "fd65::1"];
+
+function pod(name: string, address: string, fields: Partial<WorkloadEndpoint> = {}, host = "far"): KV {
+  return workload(name, { name: `cali${name}`, ipv4_nets: [`${address}/32`], uid_hash: 2 ** 32 - 1, ...fields }, host);
+}
+
+function start(state: State): GraphHarness {
+  const harness = new GraphHarness();
+  harness.setState(state);
+  harness.inSync();
+  return harness;
+}
+
+/** Flushes, and returns the released and the reassigned addresses. */
+function flush(harness: GraphHarness): (readonly string[])[] {
+  harness.flush();
+  return harness.messages.flatMap((sent) =>
+    sent.msg === "AddressesReleased" ? [sent.addresses, sent.reassigned] : [],
+  );
+}
+
+describe("released addresses", () => {
+  const A = pod("a", X);
+  const CASES: readonly (readonly [title: string, before: State, batch: readonly State[], expected: string[][]])[] = [
+    ["a deleted pod", [pod("a", X, { ipv6_nets: ["fd65:0::1/128"] })], [[]], [[X, X6], []]],
+    ["a deleted local pod", [pod("a", X, {}, HOST)], [[]], [[X], []]],
+    ["a pod that loses its address", [A], [[pod("a", X, { ipv4_nets: [] })]], [[X], []]],
+    ["a changed address", [A], [[pod("a", Y)]], [[X], []]],
+    ["a new UID", [A], [[pod("a", X, { uid_hash: 2 })]], [[X], [X]]],
+    ["an address that moves to another pod", [A], [[pod("b", X)]], [[X], [X]]],
+    ["an address that another pod already has", [A, pod("b", X)], [[pod("b", X)]], [[X], [X]]],
+    ["an address that returns after another pod had it", [A], [[pod("b", X)], [A]], [[X], [X]]],
+    ["a label change", [A], [[pod("a", X, { labels: labelMap({ app: "x" }) })]], []],
+    ["an added address", [A], [[pod("a", X, { ipv6_nets: [`${X6}/128`] })]], []],
+    ["a pod that is sent again after its deletion", [A], [[], [A]], []],
+    ["a pod whose UID becomes known", [workload("a", { ipv4_nets: [`${X}/32`] }, "far")], [[A]], []],
+  ];
+  for (const [title, before, batch, expected] of CASES) {
+    it(`reports ${expected.length === 0 ? "nothing for " : ""}${title}`, () => {
+      const harness = start(before);
+      assert.deepEqual(flush(harness), []);
+      for (const state of batch) harness.setState(state);
+      assert.deepEqual(flush(harness), expected);
+      assert.deepEqual(flush(harness), []);
+    });
+
+    it(`reports the same for ${title} if the graph is replaced before its flush`, () => {
+      const old = start(before);
+      flush(old);
+      for (const state of batch) old.setState(state);
+      const next = start(batch.at(-1) ?? []);
+      next.graph.inheritAddressHolders(old.graph.addressHolders());
+      assert.deepEqual(flush(next), expected);
+    });
+  }
+
+  it("reports the next owner of a released address once", () => {
+    const harness = start([A]);
+    harness.setState([]);
+    flush(harness);
+    harness.setState([pod("b", X)]);
+    assert.deepEqual(flush(harness), [[], [X]]);
+    harness.setState([pod("b", X, { labels: labelMap({ app: "x" }) })]);
+    assert.deepEqual(flush(harness), []);
+  });
+});

@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { beforeEach, describe, it } from "node:test";
+import type { Flow } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { InspectableDataplane } from "../../api/handle.ts";
+import { FakeHost } from "../../testing/fake-host.ts";
+import { IN_SYNC, ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+
+const [LOCAL, X, Y] = ["10.65.0.2", "10.65.1.2", "10.65.1.3"];
+const P = policyId("np/default/p");
+/** The local pod allows ingress from the remote pods X and Y, and all egress. */
+const INITIAL_MESSAGES = [
+  ipSet("friends", "NET", `${X}/32`, `${Y}/32`),
+  policy(P, [rule("allow", { src_ip_set_ids: ["friends"] })]),
+  profile("open", [], [rule("allow")]),
+  workload("a", { ipv4_nets: [`${LOCAL}/32`], profile_ids: ["open"], tiers: [tier("default", [P])] }),
+  IN_SYNC,
+] as const;
+const UNFRIEND = ipSetDelta("friends", [], [`${X}/32`]);
+
+function released(addresses: string[], reassigned: string[] = []): ToDataplane {
+  return { msg: "AddressesReleased", addresses, reassigned };
+}
+
+/** Returns an established flow to the local pod. */
+function flow(protocol: "tcp" | "udp", source: string): Flow {
+  return {
+    family: 4,
+    protocol: protocol === "tcp" ? 6 : 17,
+    original: { source, destination: LOCAL, sourcePort: 40_000, destinationPort: 80 },
+    reply: { source: LOCAL, destination: source, sourcePort: 80, destinationPort: 40_000 },
+    status: 6,
+    mark: 0,
+    zone: 0,
+    ...(protocol === "tcp" && { tcp: { sawHandshake: true, isClosed: false } }),
+  };
+}
+
+describe("released addresses", () => {
+  const [TCP, UDP, BYSTANDER] = [flow("tcp", X), flow("udp", X), flow("udp", Y)];
+  let host: FakeHost;
+  let dataplane: InspectableDataplane;
+  const blockedProtocols = (): string[] => {
+    const elements = host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [];
+    return [...new Set([...elements].map((element) => element.slice(0, 3)))].sort();
+  };
+  const start = async (settings = {}): Promise<void> => {
+    dataplane = host.start(settings);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    await host.advance(1000);
+    host.flows.tracked = [TCP, UDP, BYSTANDER];
+  };
+
+  beforeEach(async () => {
+    host = new FakeHost();
+    host.routes.setLink(2, "eth0");
+    host.routes.setLink(5, "calia");
+    host.routes.putRoute({ destination: "0.0.0.0/0", device: 2, via: "192.168.7.9", metric: 0 });
+    await start();
+  });
+
+  it("deletes all flows of an address without an owner, after the sets have changed", async () => {
+    const { flows, nft } = host;
+    const [list, before] = [flows.flowsOf.bind(flows), nft.generation()];
+    let generation = before;
+    flows.flowsOf = (addresses) => {
+      generation = nft.generation();
+      return list(addresses);
+    };
+    await host.send(dataplane, UNFRIEND, released([X]));
+    assert.ok(generation > before);
+    assert.deepEqual([flows.tracked, blockedProtocols()], [[BYSTANDER], []]);
+  });
+
+  it("keeps only the connections that policy allows for the next owner", async () => {
+    await host.send(dataplane, released([X], [X]));
+    assert.deepEqual(host.flows.tracked, [TCP, BYSTANDER]);
+  });
+
+  it("blocks a connection that policy denies for the next owner, so that the server cannot resume it", async () => {
+    await host.send(dataplane, UNFRIEND, released([X], [X]));
+    assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
+  });
+
+  it("judges every connection of an address that has more than one batch of them", async () => {
+    host.flows.tracked = Array.from({ length: 2500 }, () => flow("tcp", X));
+    await host.send(dataplane, UNFRIEND, released([X], [X]));
+    await host.advance(1000);
+    assert.equal(host.flows.tracked.length, 0);
+  });
+
+  it("coalesces releases, until one of the addresses gets a new owner", async () => {
+    await host.send(dataplane, released(["10.65.9.1"]));
+    for (const message of [released([X]), released([Y]), released([], [X])]) await host.send(dataplane, message);
+    assert.deepEqual([host.flows.tracked, host.flows.routesAtDeletion.length], [[TCP], 2]);
+  });
+
+  it("deletes only the denied flows when an address that is already clean gets an owner", async () => {
+    await host.send(dataplane, released([], [X]));
+    assert.deepEqual(host.flows.tracked, [TCP, UDP, BYSTANDER]);
+    await host.send(dataplane, UNFRIEND, released([], [X]));
+    await host.advance(1000);
+    assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
+  });
+
+  it("lifts the UDP blocks of a released address", async () => {
+    await dataplane.stop();
+    await start({ TerminateDeniedConnections: "true" });
+    await host.send(dataplane, UNFRIEND);
+    assert.deepEqual(blockedProtocols(), ["tcp", "udp"]);
+    await host.send(dataplane, released([X]));
+    assert.deepEqual(blockedProtocols(), ["tcp"]);
+  });
+
+  it("completes the postponed work when it stops", async () => {
+    await host.send(dataplane, released([Y]));
+    await host.send(dataplane, released([X]));
+    assert.deepEqual(host.flows.tracked, [TCP, UDP]);
+    await dataplane.stop();
+    assert.deepEqual(host.flows.tracked, []);
+  });
+
+  it("retries a failure, and gives up with a warning if it persists", async () => {
+    host.flows.failing = X;
+    await host.send(dataplane, released([X]));
+    assert.equal(host.status?.phase, "retrying");
+    host.flows.failing = Y;
+    await host.advance(1000);
+    assert.deepEqual(host.flows.tracked, [BYSTANDER]);
+    await host.send(dataplane, released([Y]));
+    await host.advance(10_000);
+    assert.equal(host.logs.filter((line) => line.includes("Gave up deleting conntrack entries")).length, 1);
+    assert.equal(host.status?.phase, "in-sync");
+  });
+});

@@ -1,0 +1,259 @@
+import { messageOf } from "@bulrush/base";
+import type { Flow, FlowEntry } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { AddressCleanup } from "../../core/address-cleanup.ts";
+import { ApplyContext, type Host, type Reconciler } from "../../core/reconciler.ts";
+import { addressesOf } from "../../core/workload-endpoints.ts";
+import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
+import { isOpenConnection } from "./denied-flows.ts";
+import type { FlowRecheck } from "./flow-recheck.ts";
+
+/** Maximum number of consecutive attempts. A kernel that cannot list its flows must not keep pods off the network. */
+const MAX_ATTEMPTS = 4;
+/** Maximum number of addresses that wait for a sweep. It exceeds the addresses of 250,000 dual-stack pods. */
+const MAX_QUEUED = 524_288;
+/** The pause after a sweep is this many times as long as the sweep, so that sustained churn takes a tenth of the time. */
+const IDLE_RATIO = 9;
+/** The maximum keeps a node that is short of CPU time from postponing the cleanup for minutes. */
+const PAUSE_MS = { min: 500, max: 5000 } as const;
+/** How long a sweep runs before it yields to updates and DNS packets. */
+const TURN_MS = 2;
+/** Number of flows awaiting a policy verdict at which a sweep pauses until the next apply. */
+const MAX_UNDECIDED = 2000;
+
+/**
+ * Which flows of a released address may be its next owner's. These stay if policy allows them, and all others go.
+ *
+ * - `none`: the address has no owner.
+ * - `connections`: it has one, so open TCP and SCTP connections may be the new owner's. Deleting their entries would
+ *   break them if they are translated or if the server sends next, whereas the next datagram recreates any other flow.
+ *   A connection of the previous owner is reset by its next packet.
+ * - `all`: the previous owner's flows are already gone.
+ */
+type Spared = "none" | "connections" | "all";
+
+/** One pass over the conntrack table. */
+interface Sweep {
+  readonly addresses: Map<string, Spared>;
+  readonly parts: Generator<readonly FlowEntry[]>;
+  readonly undecided: FlowEntry[];
+  busyMs: number;
+  isListed: boolean;
+  error?: unknown;
+}
+
+/**
+ * Deletes the conntrack entries of addresses that have stopped belonging to a workload, on this host or any other.
+ *
+ *     AddressesReleased ──> queued ──the new sets are in the kernel──> sweep, in turns between applies
+ *     markStale() ────┬───────^
+ *                     └──a local workload has the address──> purge(), before the rules change
+ *
+ * A sweep follows the rules, so that a packet cannot recreate an entry under the previous owner's policy. All addresses
+ * that are released during a sweep or the pause after it share the next one. Only a running sweep with a handover
+ * delays acknowledgments.
+ *
+ * Invariant: while `#sweep` is set, either `#turn` is scheduled or an apply has been requested.
+ */
+export class ReleasedAddresses implements Reconciler, AddressCleanup {
+  readonly #host: Host;
+  readonly #recheck: FlowRecheck;
+  /** Limits the sweeps that skip the pause because of a handover. */
+  readonly #handoverPacer = new ReadBackPacer({ idleRatio: IDLE_RATIO, minPauseMs: 0 });
+  readonly #stale = new Set<string>();
+  readonly #attempts = { purge: 0, sweep: 0 };
+  #blocked: ReadonlySet<string> = new Set();
+  #queued = new Map<string, Spared>();
+  #overflow = 0;
+  #sweep: Sweep | undefined;
+  #turn: NodeJS.Immediate | undefined;
+  #pauseUntilMs = -Infinity;
+  #hasApplied = false;
+
+  constructor(host: Host, recheck: FlowRecheck) {
+    this.#host = host;
+    this.#recheck = recheck;
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg !== "AddressesReleased") return;
+    for (const address of message.addresses) this.#enqueue(address, "none");
+    this.#spare(message.reassigned, "connections");
+    // While an address had no owner, packets sent to it may have created entries that no policy of its next owner saw.
+    for (const address of message.reassigned) if (!this.#queued.has(address)) this.#enqueue(address, "all");
+  }
+
+  markStale(addresses: Iterable<string>): void {
+    for (const address of addresses) this.#stale.add(address);
+  }
+
+  isBlocked(address: string): boolean {
+    return this.#blocked.has(address);
+  }
+
+  /** Deletes all flows of the stale addresses that local workloads have. Call it before the rules change. */
+  purge(context: ApplyContext): void {
+    this.#blocked = new Set();
+    if (this.#stale.size === 0) return;
+    const local = new Set([...this.#host.endpoints.all()].flatMap(({ endpoint }) => addressesOf(endpoint)));
+    const taken = this.#stale.intersection(local);
+    for (const address of this.#stale.difference(local))
+      if (!awaitsDeletion(this.#queued, address) && !awaitsDeletion(this.#sweep?.addresses, address))
+        this.#enqueue(address, "none");
+    if (taken.size === 0) return;
+    for (const address of taken) if (!awaitsDeletion(this.#queued, address)) this.#queued.delete(address);
+    this.#spare(taken, "connections");
+    let error: unknown;
+    try {
+      for (const part of context.kernel.conntrack.flowsOf(taken))
+        for (const entry of part) error = tryDelete(entry) ?? error;
+    } catch (cause) {
+      error = cause;
+    }
+    if (error === undefined) this.#spare(taken, "all");
+    if (this.#mustRetry("purge", error, context)) this.#blocked = taken;
+    else for (const address of taken) this.#stale.delete(address);
+  }
+
+  /** Starts, continues or completes a sweep. Call it after the rules and routes are written. */
+  apply(context: ApplyContext): void {
+    this.#hasApplied = true;
+    if (this.#overflow > 0)
+      context.log("warn", "Too many released addresses; some keep their flows", { addresses: this.#overflow });
+    this.#overflow = 0;
+    if (this.#sweep !== undefined) this.#advance(this.#sweep, context, TURN_MS);
+    // A pending revocation goes first, because it resets the denied connections and needs their entries to find them.
+    if (this.#sweep === undefined && this.#queued.size > 0 && !this.#recheck.hasPendingWork && !context.hasFailed) {
+      const nowMs = this.#host.clock.monotonicMs();
+      const handoverWaitMs = hasHandover(this.#queued) ? this.#handoverPacer.waitMs(nowMs) : Infinity;
+      const waitMs = Math.min(this.#pauseUntilMs - nowMs, handoverWaitMs);
+      if (waitMs > 0) context.requeueAt(nowMs + waitMs);
+      else this.#advance(this.#startSweep(), context, TURN_MS);
+    }
+    context.delaysMark = this.#sweep !== undefined && hasHandover(this.#sweep.addresses);
+  }
+
+  /** Completes the remaining work, because the next dataplane will not hear of these addresses. */
+  stop(): void {
+    const context = new ApplyContext(this.#host, this.#host.clock.monotonicMs());
+    while (this.#hasApplied && (this.#sweep !== undefined || this.#queued.size > 0))
+      this.#advance(this.#sweep ?? this.#startSweep(), context, Infinity);
+  }
+
+  #enqueue(address: string, spared: Spared): void {
+    if (this.#queued.size < MAX_QUEUED) this.#queued.set(address, spared);
+    else this.#overflow++;
+  }
+
+  #spare(addresses: Iterable<string>, spared: Spared): void {
+    for (const address of addresses)
+      for (const pending of [this.#queued, this.#sweep?.addresses])
+        if (pending?.has(address) && pending.get(address) !== "all") pending.set(address, spared);
+  }
+
+  #startSweep(): Sweep {
+    const addresses = this.#queued;
+    this.#queued = new Map();
+    const parts = this.#host.kernel.conntrack.flowsOf(addresses.keys());
+    return (this.#sweep = { addresses, parts, undecided: [], busyMs: 0, isListed: false });
+  }
+
+  /** Runs one turn, and the steps that need the rules to be consistent, which they are only during an apply. */
+  #advance(sweep: Sweep, context: ApplyContext, durationMs: number): void {
+    const { clock } = this.#host;
+    this.#read(sweep, durationMs);
+    if (isReading(sweep)) return this.#schedule(sweep);
+    const startMs = clock.monotonicMs();
+    try {
+      if (sweep.undecided.length > 0) this.#recheck.deleteDenied(context, sweep.undecided.splice(0));
+    } catch (error) {
+      sweep.error = error;
+    }
+    const endMs = clock.monotonicMs();
+    sweep.busyMs += endMs - startMs;
+    if (!sweep.isListed) return this.#schedule(sweep);
+    this.#sweep = undefined;
+    if (hasHandover(sweep.addresses)) this.#handoverPacer.record(endMs - sweep.busyMs, endMs);
+    this.#pauseUntilMs = endMs + Math.min(Math.max(IDLE_RATIO * sweep.busyMs, PAUSE_MS.min), PAUSE_MS.max);
+    this.#recheck.unblockAddresses(context, { has: (address) => awaitsDeletion(sweep.addresses, address) });
+    const mustRetry = this.#mustRetry("sweep", sweep.error, context);
+    for (const [address, spared] of sweep.addresses) {
+      if (awaitsDeletion(this.#queued, address)) continue;
+      if (mustRetry) this.#enqueue(address, spared);
+      else if (spared !== "all" && !this.#blocked.has(address)) this.#stale.delete(address);
+    }
+  }
+
+  #schedule(sweep: Sweep): void {
+    this.#turn = setImmediate(() => {
+      this.#read(sweep, TURN_MS);
+      if (isReading(sweep)) this.#schedule(sweep);
+      else this.#host.requestApply();
+    });
+  }
+
+  /** Lists and deletes flows for about `durationMs`. Never throws. */
+  #read(sweep: Sweep, durationMs: number): void {
+    const { clock } = this.#host;
+    const startMs = clock.monotonicMs();
+    clearImmediate(this.#turn);
+    try {
+      while (isReading(sweep) && clock.monotonicMs() - startMs < durationMs) {
+        const part = sweep.parts.next();
+        if (part.done) sweep.isListed = true;
+        else
+          for (const entry of part.value)
+            if (isSpared(entry.flow, sweep.addresses)) sweep.undecided.push(entry);
+            else sweep.error = tryDelete(entry) ?? sweep.error;
+      }
+    } catch (error) {
+      sweep.error = error;
+      sweep.isListed = true;
+    }
+    sweep.busyMs += clock.monotonicMs() - startMs;
+  }
+
+  /** Reports the outcome of an attempt. Returns true if it failed and attempts remain. */
+  #mustRetry(step: "purge" | "sweep", error: unknown, context: ApplyContext): boolean {
+    if (error !== undefined) {
+      context.fail("delete the conntrack entries of released addresses", error);
+      if (++this.#attempts[step] < MAX_ATTEMPTS) return true;
+      context.log("warn", "Gave up deleting conntrack entries; the next workload may inherit them", {
+        error: messageOf(error),
+      });
+    }
+    this.#attempts[step] = 0;
+    return false;
+  }
+}
+
+function isReading({ isListed, undecided }: Sweep): boolean {
+  return !isListed && undecided.length < MAX_UNDECIDED;
+}
+
+/** Returns true if `addresses` stands for the deletion of flows that a previous owner of the address left. */
+function awaitsDeletion(addresses: ReadonlyMap<string, Spared> | undefined, address: string): boolean {
+  return (addresses?.get(address) ?? "all") !== "all";
+}
+
+/** Returns true if an address has a new owner, which can use the previous owner's flows until they are deleted. */
+function hasHandover(addresses: ReadonlyMap<string, Spared>): boolean {
+  return addresses.values().some((spared) => spared === "connections");
+}
+
+function isSpared(flow: Flow, addresses: ReadonlyMap<string, Spared>): boolean {
+  return [flow.original.source, flow.reply.source].every((address) => {
+    const spared = addresses.get(address) ?? "all";
+    return spared === "all" || (spared === "connections" && isOpenConnection(flow));
+  });
+}
+
+/** Deletes an entry, and returns the error if that fails, so that one entry cannot protect the rest. */
+function tryDelete(entry: FlowEntry): unknown {
+  try {
+    entry.delete();
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
