@@ -2,11 +2,11 @@ import { parseArgs } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
+import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
 import { processesBench, scaleBench } from "./processes/bench.ts";
-import { revocationBench } from "./revocation/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
@@ -21,6 +21,7 @@ const BENCHES: readonly Bench[] = [
   churnBench,
   largeHostBench,
   revocationBench,
+  podDeletionsBench,
   agentMemoryBench,
   dnsBench,
 ];
@@ -35,7 +36,7 @@ Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?
 
 processes records BULRUSH_CALICO_COMMIT in its first row. See "Publish benchmark results" in e2e/README.md.
 
-${BENCHES.map(({ name, summary }) => `  ${name.padEnd(14)}${summary}`).join("\n")}
+${BENCHES.map(({ name, summary }) => `  ${name.padEnd(15)}${summary}`).join("\n")}
 `;
 
 function readArgs(): { readonly name: string | undefined; readonly quick: boolean; readonly help: boolean } | string {

@@ -7,26 +7,23 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
-import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { type Flow, openConntrack } from "@bulrush/netlink";
 import { type BenchRow, median } from "@bulrush/testkit/bench";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../../harness/lab/enter.ts";
 import { guardedResources, startGuardedSession, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
-import { bindAny, closeSocket, openSocket, sendTo } from "../../harness/lab/posix.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { calico } from "../../harness/resources.ts";
 import { Connection } from "../../scenarios/revocation/connection.ts";
+import { SERVER_PORTS, track } from "./track.ts";
 
 const TRACKED = 100_000;
 const DENIED = 1000;
 const LIMIT_MS = 1000;
 /** The agent paces consecutive checks. After this pause, a round measures an isolated change. */
 const PAUSE_MS = 5000;
-/** The flows of a client are spread over this many server ports. */
-const SERVER_PORTS = 100;
 const SERVER = "10.65.1.10";
 const FILE = join(WORK_DIR, "manifests", "world.json");
 
@@ -47,19 +44,6 @@ const CHANGES: Readonly<Record<string, readonly Resource[]>> = {
   ],
 };
 
-/** Creates `count` conntrack entries by sending one datagram for each. */
-function track(client: NetNamespace, count: number): void {
-  const server = must(parseAddress(SERVER), "an address");
-  client.run(() => {
-    for (let i = 0; i < count / SERVER_PORTS; i++) {
-      const fd = openSocket(4, "datagram");
-      bindAny(fd, 4, 30_000 + i);
-      for (let port = 0; port < SERVER_PORTS; port++) sendTo(fd, Buffer.of(0), server, 1000 + port);
-      closeSocket(fd);
-    }
-  });
-}
-
 function countFlows(host: NetNamespace): { readonly near: number; readonly far: number } {
   const conntrack = host.run(() => openConntrack());
   const counts = { near: 0, far: 0 };
@@ -79,7 +63,7 @@ async function measure(session: LabSession, changed: readonly Resource[], port: 
   writeManifest(FILE, guardedResources());
   await session.refresh();
   await sleep(PAUSE_MS);
-  track(pod("friend-far"), DENIED);
+  track(pod("friend-far"), SERVER, DENIED);
   const ends = { client: pod("friend-far"), server: pod("server"), address: SERVER };
   const connection = await Connection.open({ ...ends, name: "a connection", protocol: "tcp", port, clientPort: port });
   assert.deepEqual(countFlows(host), { near: TRACKED - DENIED, far: DENIED + 1 });
@@ -101,7 +85,7 @@ async function main(rounds: number): Promise<void> {
     must(network.host("host-a"), "host-a").namespace.run(() =>
       writeFileSync("/proc/sys/net/netfilter/nf_conntrack_udp_timeout", "3600"),
     );
-    track(must(network.pod("world/friend-near"), "a pod").namespace, TRACKED - DENIED);
+    track(must(network.pod("world/friend-near"), "a pod").namespace, SERVER, TRACKED - DENIED);
     let port = 20_000;
     for (const [change, resources] of Object.entries(CHANGES)) {
       const durations: number[] = [];
