@@ -286,6 +286,8 @@ export interface HostMetadataUpdate {
   /** The node's IPv4 address in CIDR notation, or "" if it has none. */
   readonly ipv4_addr: string;
   readonly ipv6_addr: string;
+  /** The other addresses that the Node lists, in canonical form without a prefix length. Absent if it has none. */
+  readonly other_addrs?: readonly string[];
   /** The node's BGP AS number, or "" to use the cluster default. */
   readonly asnumber: string;
   readonly labels: ReadonlyMap<string, string>;

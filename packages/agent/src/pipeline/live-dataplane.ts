@@ -68,6 +68,8 @@ export class LiveDataplane implements DataplaneHandle {
    */
   #replacement: DataplaneInstance | undefined;
   #nextId = 0;
+  /** The settings of the most recently started instance. */
+  #settings: DataplaneConfig | undefined;
   /**
    * Endpoints whose status a restarted dataplane has reported. Tracked from the time that it replaces the old instance
    * until it is first in sync.
@@ -144,7 +146,7 @@ export class LiveDataplane implements DataplaneHandle {
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
-      const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true });
+      const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true, tunnels: this.#settings });
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
@@ -253,6 +255,7 @@ export class LiveDataplane implements DataplaneHandle {
 
   async #startNext(settings: DataplaneConfig): Promise<DataplaneInstance> {
     const id = this.#nextId++;
+    this.#settings = settings;
     return { id, handle: await this.#start(settings, this.#eventsOf(id)) };
   }
 

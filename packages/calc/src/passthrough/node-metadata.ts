@@ -1,5 +1,5 @@
-import { canonicalCidr, cidrOf, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import type { NodeBgpSpec, NodeResource } from "@bulrush/model";
+import { canonicalCidr, cidrOf, formatAddress, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import { nodeAddresses, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
 
 /**
@@ -13,11 +13,18 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
   const bgp = node.spec?.bgp;
   if (bgp !== undefined && bgp !== null && isUnset(bgp)) return undefined;
   const podCidrs = podCidrsOf(node);
+  const ipv4 = networkOf(bgp?.ipv4Address, 4) ?? fallbackAddress(node, 4);
+  const ipv6 = networkOf(bgp?.ipv6Address, 6) ?? fallbackAddress(node, 6);
+  const main = [ipv4, ipv6].flatMap((text) => parseCidr(text) ?? []).map(formatAddress);
+  const others = nodeAddresses(node)
+    .hosts.map(formatAddress)
+    .filter((address) => !main.includes(address));
   return {
     msg: "HostMetadataUpdate",
     hostname,
-    ipv4_addr: networkOf(bgp?.ipv4Address, 4) ?? fallbackAddress(node, 4),
-    ipv6_addr: networkOf(bgp?.ipv6Address, 6) ?? fallbackAddress(node, 6),
+    ipv4_addr: ipv4,
+    ipv6_addr: ipv6,
+    ...(others.length > 0 && { other_addrs: others }),
     asnumber: bgp?.asNumber === undefined || bgp.asNumber === null ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(node.metadata.labels ?? {})),
     ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),

@@ -232,8 +232,11 @@ const ENFORCEMENT = settings(
       reload: "restart",
       doc: "Whether workloads may request additional source addresses.",
     },
-    AllowVXLANPacketsFromWorkloads: { type: bool(), doc: "Allow workloads to send VXLAN packets." },
-    AllowIPIPPacketsFromWorkloads: { type: bool(), doc: "Allow workloads to send IPIP packets." },
+    AllowVXLANPacketsFromWorkloads: {
+      type: bool(),
+      doc: "Allow workloads to send packets to the VXLAN ports of nodes.",
+    },
+    AllowIPIPPacketsFromWorkloads: { type: bool(), doc: "Allow workloads to send IPIP packets to nodes." },
     VXLANPort: { type: port, default: 4789, doc: "UDP port of VXLAN." },
     VXLANVNI: { type: felix.positive(0xffffff), default: 4096, doc: "VXLAN network identifier." },
     ExternalNodesCIDRList: {

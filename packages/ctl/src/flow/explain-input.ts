@@ -3,7 +3,6 @@ import { loadFelixConfig } from "@bulrush/config";
 import {
   Explainer as FlowExplainer,
   type ExplainerOptions,
-  type FailsafePorts,
   type Flow,
   type FlowText,
   type FlowVerdict,
@@ -43,7 +42,7 @@ type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
 /** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
 export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
   const options: ExplainerOptions = {
-    failsafe: failsafePortsOf(updates),
+    ...agentSettingsOf(updates),
     deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
   };
   const explainer = new FlowExplainer(options);
@@ -85,8 +84,9 @@ function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string
   return notes;
 }
 
-/** Returns the failsafe ports of the global FelixConfiguration. */
-function failsafePortsOf(updates: readonly Update[]): FailsafePorts {
+/** Returns the failsafe ports and tunnel settings of the global FelixConfiguration. */
+function agentSettingsOf(updates: readonly Update[]): ExplainerOptions {
   const { values } = loadFelixConfig({ layers: probeSettings(updates, "").layers });
-  return { inbound: values.FailsafeInboundHostPorts, outbound: values.FailsafeOutboundHostPorts };
+  const failsafe = { inbound: values.FailsafeInboundHostPorts, outbound: values.FailsafeOutboundHostPorts };
+  return { failsafe, tunnels: values };
 }

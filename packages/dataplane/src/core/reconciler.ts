@@ -1,4 +1,5 @@
 import { type Clock, CodedError, messageOf } from "@bulrush/base";
+import type { Neighbor } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../api/drift-report.ts";
 import type { Log } from "../api/handle.ts";
@@ -48,6 +49,8 @@ export interface Reconciler {
    * response.
    */
   onRouteEvent?(event: RouteChange | AddressRemoval): boolean;
+  /** Like `onRouteEvent`, for an FDB entry that was added, changed or removed. */
+  onForwardingEvent?(entry: Neighbor): boolean;
   /** Makes the next apply read the kernel's state instead of trusting a cached copy. */
   queueResync?(): void;
   /**

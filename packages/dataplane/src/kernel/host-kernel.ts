@@ -52,7 +52,8 @@ export function openHostKernel(options: ConnectionOptions = {}): Kernel {
       wireguard: { open: () => openWireguard(options), newKey: newWireguardKey },
       openAnnouncementWatch,
       openNeighborResponder,
-      openMonitor: (callbacks) => openRouteMonitor({ groups: ["links", "addresses", "routes"], ...callbacks }),
+      openMonitor: (callbacks) =>
+        openRouteMonitor({ groups: ["links", "addresses", "routes", "neighbors"], ...callbacks }),
       openNftWatch,
       openLogMonitor,
       openPacketQueue,

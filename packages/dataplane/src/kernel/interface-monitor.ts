@@ -1,5 +1,5 @@
 import { type CancelTimer, type Clock, unreachable } from "@bulrush/base";
-import type { InterfaceAddress, Link, RouteEvent, RouteMonitor } from "@bulrush/netlink";
+import type { InterfaceAddress, Link, Neighbor, RouteEvent, RouteMonitor } from "@bulrush/netlink";
 import type { Interface, Interfaces } from "./interfaces.ts";
 import type { Kernel } from "./kernel.ts";
 
@@ -25,6 +25,8 @@ export interface InterfaceMonitorOptions {
   readonly onAddressRemoved: (address: InterfaceAddress) => void;
   /** Called when a route is added, changed or removed. */
   readonly onRoute: (event: RouteChange) => void;
+  /** Called when an FDB entry is added, changed or removed. */
+  readonly onForwardingEntry?: (entry: Neighbor) => void;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -139,6 +141,7 @@ export class InterfaceMonitor {
           break;
         case "neighbor":
         case "neighbor-removed":
+          if (event.neighbor.forwarding === true) this.#options.onForwardingEntry?.(event.neighbor);
           break;
         default:
           unreachable(event);

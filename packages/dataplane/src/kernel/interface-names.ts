@@ -4,6 +4,10 @@ import type { DataplaneConfig } from "../config/dataplane-config.ts";
 export const IPIP_DEVICE = "tunl0";
 export const VXLAN_DEVICE = { 4: "vxlan.calico", 6: "vxlan-v6.calico" } as const;
 
+export function isOwnTunnel(name: string): boolean {
+  return name === IPIP_DEVICE || name === VXLAN_DEVICE[4] || name === VXLAN_DEVICE[6];
+}
+
 /** Maximum interface name length: IFNAMSIZ (linux/if.h) minus the terminating NUL. */
 const MAX_BYTES = 15;
 

@@ -76,7 +76,7 @@ export interface Kernel {
    * Opens a proxy ARP and NDP responder on a device. Absent if unsupported. Throws on failure.
    */
   openNeighborResponder?(options: NeighborResponderOptions): NeighborResponder;
-  /** Subscribes to links, addresses and routes. Callbacks never run from inside this call. */
+  /** Subscribes to links, addresses, routes and neighbors. Callbacks never run from inside this call. */
   openMonitor(callbacks: Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">): RouteMonitor;
   /** Subscribes to nftables changes by other processes. Callbacks never run from inside this call. */
   openNftWatch(callbacks: Pick<NftWatchOptions, "onChange" | "onLost" | "onError">): NftWatch;

@@ -67,6 +67,9 @@ export class Pipeline {
       onEventsLost: () => this.resync("routes"),
       onAddressRemoved: (address) => this.#onRouteEvent({ kind: "address-removed", address }),
       onRoute: (event) => this.#onRouteEvent(event),
+      onForwardingEntry: (entry) => {
+        for (const { reconciler } of this.#steps) if (reconciler.onForwardingEvent?.(entry)) this.#host.requestApply();
+      },
       onFatal: (error) => onFatal(monitorError(error)),
     });
     interfaces.onChange.add((name) => this.#onInterfaceEvent(name));

@@ -18,6 +18,7 @@ import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
+import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
 import { LocalReachability } from "../features/reachability/local-reachability.ts";
@@ -48,7 +49,7 @@ export interface Step {
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
  *       └──> packet-hold ──table──────┘      ├─ tables <──DNS queue, sets─> domain-names
- *                                            ├─ bridge table support ──────> pod-release
+ *     tunnel-discovery ──devices──> policy   ├─ bridge table support ──────> pod-release
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
@@ -72,6 +73,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   );
   const pods = new PodAttachments(host, discovery, policy);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery);
+  const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) => policy.managers.setTunnelDevices(devices));
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
@@ -87,6 +89,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // before that cleanup, because removing an address can delete routes.
     { name: "pod-discovery", reconciler: pods },
     { name: "packet-hold", reconciler: hold },
+    { name: "tunnel-discovery", reconciler: tunnels },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },

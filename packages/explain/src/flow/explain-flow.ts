@@ -7,6 +7,7 @@ import { type HostPath, evaluateHosts } from "./host-path.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type Packet, resolveFlow } from "./packet.ts";
+import { type TunnelConfig, tunnelDrop } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
@@ -24,6 +25,8 @@ export interface ExplainDetails {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
+  /** The settings of the built-in rules for tunnel endpoints. Defaults to the agent's defaults. */
+  readonly tunnels?: TunnelConfig | undefined;
   /** Enables host endpoint evaluation with these failsafe ports. If unset, host endpoints are ignored. */
   readonly hosts?: FailsafePorts;
 }
@@ -44,8 +47,10 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
   const context: MatchContext = { state, packet, describeIpSet, describeMember };
   const isHairpin = source.workload !== undefined && source.workload === destination.workload;
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
-  const egress = source.workload && evaluate(context, source.workload, "egress", details);
-  const ingress = destination.workload && evaluate(context, destination.workload, "ingress", details);
+  const dropped = tunnelDrop(state, resolved, details.tunnels);
+  const egress = dropped.egress ?? (source.workload && evaluate(context, source.workload, "egress", details));
+  const ingress =
+    dropped.ingress ?? (destination.workload && evaluate(context, destination.workload, "ingress", details));
   const path: HostPath =
     details.hosts === undefined
       ? { verdicts: [], notes: [] }

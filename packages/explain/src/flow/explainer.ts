@@ -11,6 +11,7 @@ export interface ExplainerOptions {
   readonly config?: Partial<CalcGraphConfig>;
   /** Ports that host endpoints always allow. Defaults to no ports. */
   readonly failsafe?: FailsafePorts;
+  readonly tunnels?: ExplainDetails["tunnels"];
   /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
 }
@@ -29,11 +30,13 @@ export class Explainer {
   readonly #graph: CalcGraph;
   readonly #directory = new LabelDirectory();
   readonly #deletedByStaged: ReadonlySet<string>;
+  readonly #tunnels: ExplainDetails["tunnels"];
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
     const { config, failsafe } = options;
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
+    this.#tunnels = options.tunnels;
     this.failsafe = failsafe ?? { inbound: [], outbound: [] };
     this.#graph = new CalcGraph({
       hostname: "*",
@@ -70,7 +73,11 @@ export class Explainer {
    * @throws FlowError if the flow is malformed or names an unknown endpoint.
    */
   explain(flow: Flow, full = false): FlowVerdict {
-    const details: ExplainDetails = { hosts: this.failsafe, describeIpSet: (id) => this.#graph.describeIpSet(id) };
+    const details: ExplainDetails = {
+      tunnels: this.#tunnels,
+      hosts: this.failsafe,
+      describeIpSet: (id) => this.#graph.describeIpSet(id),
+    };
     if (!full) return explainFlow(this.state, flow, details);
     return explainFlow(this.state, flow, {
       ...details,

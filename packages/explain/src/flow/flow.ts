@@ -122,7 +122,7 @@ export interface FlowVerdict {
   readonly ipVersion: 4 | 6;
   /** The source's egress verdict. Absent if the source is not a known workload. */
   readonly egress?: SideVerdict;
-  /** The destination's ingress verdict. Absent if the destination is not a known workload. */
+  /** The destination's ingress verdict. Absent unless it is a known workload, or a built-in rule of its node denies. */
   readonly ingress?: SideVerdict;
   /** Host endpoint verdicts in path order. Absent if no host endpoint was evaluated. */
   readonly hosts?: readonly HostVerdict[];

@@ -67,7 +67,8 @@ export function hostWithAddress(
 ): { readonly name: string; readonly endpoint?: string } | undefined {
   for (const [id, endpoint] of state.hostEndpoints)
     if (expectedAddresses(endpoint).has(address)) return { name: hostEndpointNode(id), endpoint: id };
-  for (const name of state.hostMetadata.keys()) if (nodeAddresses(state, name).has(address)) return { name };
+  for (const [name, node] of state.hostMetadata)
+    if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return { name };
   return undefined;
 }
 

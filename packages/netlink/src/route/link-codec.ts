@@ -4,6 +4,7 @@ import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_UNSPEC, LINK_BODY_BYTES } from "./constants.ts";
 import type { BridgeOptions, Link, LinkChange, PlainLink, VethPair } from "./link.ts";
 import { badArgument, macBytes, macText } from "./text-codec.ts";
+import { decodeTunnelData } from "./tunnel-codec.ts";
 import type { VxlanLink } from "./vxlan.ts";
 import { decodeVxlanData, writeVxlanData } from "./vxlan-codec.ts";
 
@@ -151,6 +152,10 @@ export function decodeLink(message: MessageReader): Link {
           else if (info.type === IFLA_INFO.DATA && link.kind === "vxlan") link.vxlan = decodeVxlanData(info.nested());
           else if (info.type === IFLA_INFO.DATA && link.kind === "bridge")
             link.bridge = decodeBridgeOptions(info.nested());
+          else if (info.type === IFLA_INFO.DATA) {
+            const tunnel = decodeTunnelData(link.kind ?? "", info.nested());
+            if (tunnel !== undefined) link.tunnel = tunnel;
+          }
         break;
       }
     }

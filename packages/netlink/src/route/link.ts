@@ -19,12 +19,21 @@ export interface Link {
   readonly parent?: number;
   /** Tunnel settings. Present only for VXLAN devices. */
   readonly vxlan?: VxlanInfo;
+  /** Tunnel settings of Geneve, BareUDP, GRE, ERSPAN and IP-in-IP devices. */
+  readonly tunnel?: TunnelInfo;
   /** Index of the bridge or bond that the interface belongs to. */
   readonly master?: number;
   /** ID of the network namespace that holds `parent`, if that is another namespace (IFLA_LINK_NETNSID). */
   readonly parentNamespaceId?: number;
   /** The bridge options that affect packet filtering. Present only for bridges. */
   readonly bridge?: BridgeOptions;
+}
+
+/** The outer addresses and UDP port of a tunnel device. Each is absent if the device has none. */
+export interface TunnelInfo {
+  readonly local?: string;
+  readonly remote?: string;
+  readonly port?: number;
 }
 
 /** The options of a Linux bridge that affect packet filtering. */

@@ -21,7 +21,12 @@ const RTA = {
   MULTIPATH: 9,
   TABLE: 15,
   VIA: 18,
+  ENCAP_TYPE: 21,
+  ENCAP: 22,
 } as const;
+/** LWTUNNEL_ENCAP_IP and LWTUNNEL_ENCAP_IP6, and the attribute that holds their destination (linux/lwtunnel.h). */
+const IP_ENCAPSULATIONS = [2, 4];
+const LWTUNNEL_IP_DST = 2;
 const RTAX_MTU = 2;
 const RTNH_F_ONLINK = 4;
 const RTNH_BYTES = 8;
@@ -166,6 +171,7 @@ export function decodeRoute(message: MessageReader): Route | undefined {
   };
   if (tos !== 0) route.tos = tos;
   if ((flags & RTNH_F_ONLINK) !== 0) route.onlink = true;
+  let encapsulation: AttributeReader | undefined;
   const attributes = message.attributes(ROUTE_BODY_BYTES);
   while (attributes.next()) {
     switch (attributes.type) {
@@ -197,6 +203,15 @@ export function decodeRoute(message: MessageReader): Route | undefined {
         while (metrics.next()) if (metrics.type === RTAX_MTU) route.mtu = metrics.u32();
         break;
       }
+      case RTA.ENCAP:
+        encapsulation = attributes.nested();
+        break;
+      // The kernel sends the type after the data.
+      case RTA.ENCAP_TYPE:
+        while (IP_ENCAPSULATIONS.includes(attributes.u16()) && encapsulation?.next() === true)
+          if (encapsulation.type === LWTUNNEL_IP_DST)
+            route.tunnelDestination = addressText(encapsulation.bytes()) ?? "";
+        break;
       case RTA.MULTIPATH:
         route.hops = decodeHops(message.view, attributes.start, attributes.start + attributes.length);
         break;

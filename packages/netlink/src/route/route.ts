@@ -50,6 +50,8 @@ export interface Route {
   readonly metric?: number;
   readonly mtu?: number;
   readonly tos?: number;
+  /** The outer destination of a route with `encap ip` or `encap ip6`. Ignored in writes. */
+  readonly tunnelDestination?: string;
   readonly hops?: readonly NextHop[];
   /** Next hop flags (RTNH_F_*): dead 1, pervasive 2, onlink 4, linkdown 16. Ignored in writes. */
   readonly flags?: number;

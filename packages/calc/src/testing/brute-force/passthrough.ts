@@ -50,9 +50,12 @@ function hostMetadata({ spec, metadata }: NodeResource): object | undefined {
     const address = ofType("InternalIP") ?? ofType("ExternalIP");
     return address === undefined ? "" : `${address}/${family === 4 ? 32 : 128}`;
   };
+  const main = { ipv4_addr: bgp?.ipv4Address ?? fallback(4), ipv6_addr: bgp?.ipv6Address ?? fallback(6) };
+  const others = new Set(spec?.addresses?.map(({ address }) => address));
+  for (const cidr of Object.values(main)) others.delete(cidr.split("/")[0] ?? "");
   return {
-    ipv4_addr: bgp?.ipv4Address ?? fallback(4),
-    ipv6_addr: bgp?.ipv6Address ?? fallback(6),
+    ...main,
+    ...(others.size > 0 && { other_addrs: [...others] }),
     asnumber: bgp?.asNumber === undefined ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(metadata.labels ?? {})),
   };

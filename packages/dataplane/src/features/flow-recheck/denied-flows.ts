@@ -3,6 +3,7 @@ import type { Flow } from "@bulrush/netlink";
 import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
+import { EARLY_INPUT } from "../policy/render/ipvs-chains.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 import { type FirstPacket, type Outcome, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
@@ -172,7 +173,8 @@ export function traceBetween(
     return evaluator.trace(packet, [output, filter("output"), postrouting]);
   }
   const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), preDnat] as const;
-  const rest = [prerouting, filter(to === LOCAL ? "input" : "forward")];
+  const rest =
+    to === LOCAL ? [prerouting, [EARLY_INPUT, preDnat] as const, filter("input")] : [prerouting, filter("forward")];
   // Skip the raw chain for workloads: do-not-track policy applies only to host endpoints, and the evaluator cannot
   // model the chain's reverse path check.
   const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), preDnat] as const, ...rest];

@@ -8,6 +8,7 @@ import { addressesOf, WorkloadEndpoints } from "../../core/workload-endpoints.ts
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
+import { readTunnelDevices } from "../../kernel/tunnel-devices.ts";
 import { isExempt, LOCAL, RouteLookup, traceBetween } from "../flow-recheck/denied-flows.ts";
 import { PacketEvaluator, type Trace } from "../flow-recheck/packet-evaluator.ts";
 import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
@@ -40,12 +41,12 @@ export class ShadowRuleset {
   readonly #workloadInterfaces = new Map<string, string>();
   readonly #uplinks: readonly string[];
 
-  /** Renders the rules for `messages`, which must describe a complete state. Throws if routes cannot be listed. */
+  /** Renders the rules for `messages`, which must describe a complete state. Throws if the kernel cannot be read. */
   constructor(
     messages: Iterable<ToDataplane>,
     config: DataplaneConfig,
     interfaces: Interfaces,
-    routes: Pick<RouteAccess, "routes">,
+    routes: Pick<RouteAccess, "links" | "neighbors" | "routes">,
   ) {
     // With the flow log enabled, each deny is preceded by an NFLOG rule that names its tier, policy and rule. With
     // DROP, the trace ends at the rule that denies, and not at the shared rule that rejects.
@@ -58,6 +59,7 @@ export class ShadowRuleset {
       if (message.msg === "ActivePolicyUpdate") this.usesSourcePorts ||= matchesSourcePorts(message.policy);
       if (message.msg === "ActiveProfileUpdate") this.usesSourcePorts ||= matchesSourcePorts(message.profile);
     }
+    this.#managers.setTunnelDevices(readTunnelDevices(routes.links(), routes));
     this.#managers.completeDeferredWork();
     for (const [family, table] of this.#managers.tables)
       this.#families.set(family, {

@@ -1,12 +1,18 @@
-import { type Family, parseCidr } from "@bulrush/ip";
+import { isDeepStrictEqual } from "node:util";
+import { type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
+import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { AMBIENT_SET } from "../render/ambient-dscp.ts";
 import { DSCP_SET } from "../render/dscp-chain.ts";
 import { fixedChains } from "../render/fixed-chains.ts";
 import { POOL_SETS } from "../render/nat-chains.ts";
+import { addressKey } from "../render/statements.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
+import { tunnelGuard } from "../render/tunnel-guard.ts";
 import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
 import type { DscpManager } from "./dscp-manager.ts";
 import type { FloatingIpsManager } from "./floating-ips-manager.ts";
@@ -20,9 +26,18 @@ import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 type Pool = IPAMPoolUpdate["pool"];
 
+/** The canonical addresses and the pod CIDRs of a Node. */
+interface NodeNetwork {
+  /** The main address of each IP family. */
+  readonly main: readonly string[];
+  readonly all: readonly string[];
+  readonly podCidrs: readonly string[];
+}
+
 /** Dependencies of `FixedChainsManager`. These managers must complete their deferred work before it does. */
 export interface FixedChainsInputs {
   readonly config: DataplaneConfig;
+  readonly interfaces: Interfaces;
   readonly tables: DesiredTables;
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
@@ -51,24 +66,31 @@ const LOAD_BALANCER = "LoadBalancer";
  */
 export class FixedChainsManager implements Manager {
   readonly #config: DataplaneConfig;
+  readonly #interfaces: Interfaces;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #pools = new Map<string, Pool>();
   /** Addresses of remote hosts that have a VXLAN tunnel endpoint, by node name. */
   readonly #tunnelHosts = new Map<string, readonly string[]>();
-  /** Addresses of all hosts, by node. */
-  readonly #hosts = new Map<string, readonly string[]>();
+  readonly #hosts = new Map<string, NodeNetwork>();
   /** This host's IPIP tunnel addresses, as CIDRs. */
   readonly #ipipAddresses = new Set<string>();
   readonly #baseChainNames = new Map<Family, ReadonlySet<string>>();
+  #devices: readonly TunnelDevice[] = [];
+  /** The main addresses of this host's Node that were on an interface when the chains were rendered. */
+  #assigned: readonly string[] = [];
+  /** The names of the sets of the tunnel guard. */
+  #tunnelSets: string[] = [];
   #topology: Topology = EMPTY_TOPOLOGY;
   #stale = true;
   #poolsStale = true;
   #hostsStale = true;
+  #devicesStale = false;
 
   constructor(inputs: FixedChainsInputs) {
     const { config, dscp, floatingIps, hostEndpoints, ipSets, packetRates, tables, workloads } = inputs;
     this.#config = config;
+    this.#interfaces = inputs.interfaces;
     this.#tables = tables;
     this.#ipSets = ipSets;
     hostEndpoints.onMatchChange.add(({ byInterface, wildcard }) =>
@@ -105,7 +127,11 @@ export class FixedChainsManager implements Manager {
       case "VXLANTunnelEndpointUpdate":
         if (message.node === this.#config.FelixHostname)
           this.#setTopology({ tunnelAddress: { 4: message.ipv4_addr !== "", 6: message.ipv6_addr !== "" } });
-        else this.#tunnelHosts.set(message.node, [message.parent_device_ip, message.parent_device_ipv6]);
+        else
+          this.#tunnelHosts.set(
+            message.node,
+            [message.parent_device_ip, message.parent_device_ipv6].flatMap(addressIn),
+          );
         this.#hostsStale = true;
         return;
       case "VXLANTunnelEndpointRemove":
@@ -119,10 +145,13 @@ export class FixedChainsManager implements Manager {
       case "RouteRemove":
         this.#trackIpipAddress(message.dst, false);
         return;
-      case "HostMetadataUpdate":
-        this.#hosts.set(message.hostname, [message.ipv4_addr, message.ipv6_addr].map(stripPrefixLength));
-        this.#hostsStale = true;
+      case "HostMetadataUpdate": {
+        const main = [message.ipv4_addr, message.ipv6_addr].flatMap(addressIn);
+        const node = { main, all: [...main, ...(message.other_addrs ?? [])], podCidrs: message.pod_cidrs ?? [] };
+        this.#hostsStale ||= !isDeepStrictEqual(node, this.#hosts.get(message.hostname));
+        this.#hosts.set(message.hostname, node);
         return;
+      }
       case "HostMetadataRemove":
         this.#hostsStale = this.#hosts.delete(message.hostname) || this.#hostsStale;
         return;
@@ -141,9 +170,16 @@ export class FixedChainsManager implements Manager {
     }
   }
 
+  setTunnelDevices(devices: readonly TunnelDevice[]): void {
+    this.#devicesStale ||= !isDeepStrictEqual(devices, this.#devices);
+    this.#devices = devices;
+  }
+
   completeDeferredWork(): void {
+    const isGuardStale = this.#stale || this.#poolsStale || this.#hostsStale || this.#devicesStale;
     if (this.#poolsStale) this.#updatePools();
     if (this.#hostsStale) this.#updateHosts();
+    this.#updateTunnelGuard(isGuardStale);
     if (!this.#stale) return;
     this.#stale = false;
     for (const [family, table] of this.#tables) {
@@ -154,6 +190,50 @@ export class FixedChainsManager implements Manager {
       for (const name of this.#baseChainNames.get(family) ?? []) if (!names.has(name)) table.unregisterBaseChain(name);
       this.#baseChainNames.set(family, names);
     }
+  }
+
+  #updateTunnelGuard(isStale: boolean): void {
+    const own = this.#hosts.get(this.#config.FelixHostname);
+    const assigned = (own?.main ?? []).filter((ip) =>
+      [...this.#interfaces.all()].some(({ addresses }) => addresses.has(ip)),
+    );
+    if (!isStale && isDeepStrictEqual(assigned, this.#assigned)) return;
+    this.#assigned = assigned;
+    this.#devicesStale = false;
+    const hosts = [...this.#hosts.values()];
+    const inputs = {
+      devices: this.#withOwnDevices(),
+      nodes: hosts.flatMap(({ all }) => all),
+      own: own?.all,
+      assigned,
+      podCidrs: [...hosts.flatMap(({ podCidrs }) => podCidrs), ...[...this.#pools.values()].map(({ cidr }) => cidr)],
+    };
+    const previous = this.#tunnelSets;
+    this.#tunnelSets = [];
+    for (const [family, table] of this.#tables) {
+      const { chains, sets } = tunnelGuard(inputs, this.#config, this.#topology, family);
+      for (const name of previous) if (!sets.some((set) => set.name === name)) table.removeSet(name);
+      for (const { elements, interval, name } of sets) table.replaceSet(name, addressKey(family), interval, elements);
+      for (const chain of chains) table.registerChain(chain.name, () => chain);
+      for (const { name } of sets) this.#tunnelSets.push(name);
+    }
+  }
+
+  /** Returns the tunnel devices, including those that the agent creates only after the rules are in place. */
+  #withOwnDevices(): TunnelDevice[] {
+    const { ipip, vxlan } = this.#topology;
+    const peers = [...this.#tunnelHosts.values()].flat();
+    const own: TunnelDevice[] = ([4, 6] as const)
+      .filter((family) => vxlan[family])
+      .map((family) => ({
+        name: VXLAN_DEVICE[family],
+        type: "VXLAN",
+        protocol: 17,
+        port: this.#config.VXLANPort,
+        peers,
+      }));
+    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [] });
+    return [...own, ...this.#devices.filter((device) => !own.some(({ name }) => name === device.name))];
   }
 
   /** Tracks this host's IPIP tunnel addresses. Runs for every route update, so the no-op case is one set lookup. */
@@ -180,13 +260,11 @@ export class FixedChainsManager implements Manager {
   #updateHosts(): void {
     this.#hostsStale = false;
     const { ExternalNodesCIDRList } = this.#config;
-    for (const [id, hosts] of [
-      [HOST_SETS.vxlan, this.#tunnelHosts],
-      [HOST_SETS.all, this.#hosts],
-    ] as const) {
-      const addresses = [...hosts.values()].flat().filter((address) => address !== "");
+    for (const [id, addresses] of [
+      [HOST_SETS.vxlan, [...this.#tunnelHosts.values()].flat()],
+      [HOST_SETS.all, [...this.#hosts.values()].flatMap(({ main }) => main)],
+    ] as const)
       this.#ipSets.replace(id, "NET", withoutOverlaps([...addresses, ...ExternalNodesCIDRList]));
-    }
   }
 
   #setTopology(change: Partial<Topology>): void {
@@ -195,7 +273,8 @@ export class FixedChainsManager implements Manager {
   }
 }
 
-function stripPrefixLength(cidr: string): string {
-  const slash = cidr.indexOf("/");
-  return slash < 0 ? cidr : cidr.slice(0, slash);
+/** Returns the canonical address in an address or CIDR, or nothing if the text is empty or invalid. */
+function addressIn(text: string): string[] {
+  const cidr = parseCidr(text);
+  return cidr === undefined ? [] : [formatAddress(cidr)];
 }

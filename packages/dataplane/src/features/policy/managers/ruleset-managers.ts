@@ -2,6 +2,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
+import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
 import { FixedChainsManager } from "./fixed-chains-manager.ts";
@@ -38,6 +39,7 @@ export class RulesetManagers implements Manager {
   /** The table that queues the packets of starting pods. Pod discovery fills it. */
   readonly holdTable: DesiredTable = new DesiredTable("inet", "calico-hold", { onDemand: true });
   readonly #arp: ArpManager;
+  readonly #fixed: FixedChainsManager;
   readonly #managers: readonly Manager[];
 
   constructor({ config, endpoints, interfaces, log }: Pick<Host, "config" | "endpoints" | "interfaces" | "log">) {
@@ -55,8 +57,9 @@ export class RulesetManagers implements Manager {
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
     const { hostEndpoints, ipSets, tables } = this;
     const exceptions = config.flowOffload ? [new OffloadExceptions(this.tables, endpoints)] : [];
-    const fixed = new FixedChainsManager({
+    this.#fixed = new FixedChainsManager({
       config,
+      interfaces,
       tables,
       ipSets,
       hostEndpoints,
@@ -75,7 +78,7 @@ export class RulesetManagers implements Manager {
       floatingIps,
       dscp,
       ...exceptions,
-      fixed,
+      this.#fixed,
       new PolicyManager(config, this.tables, this.ipSets),
       groups,
       this.#arp,
@@ -85,6 +88,11 @@ export class RulesetManagers implements Manager {
   /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS and hold tables. */
   get allTables(): readonly DesiredTable[] {
     return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable, this.holdTable];
+  }
+
+  /** Replaces the host's tunnel devices, which the rules restrict to their peers. */
+  setTunnelDevices(devices: readonly TunnelDevice[]): void {
+    this.#fixed.setTunnelDevices(devices);
   }
 
   onUpdate(message: ToDataplane): void {

@@ -10,22 +10,16 @@ import { sanitizeComment } from "./rule/comment.ts";
 import {
   clearMark,
   COUNTER,
-  equals,
   established,
   invalid,
   jump,
   marked,
-  meta,
-  port,
   RETURN,
   setMark,
   unmarked,
   verdict,
 } from "./statements.ts";
 import { allow, deny } from "./verdicts.ts";
-
-/** The IANA protocol number of IP-in-IP. Its name differs between nft versions. */
-const IPIP_PROTOCOL = 4;
 
 /** The input for rendering one chain of a workload or host endpoint. */
 export interface EndpointChainInput {
@@ -109,7 +103,6 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
     ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
     ...hairpinRules(input),
     getCommonRules(input.layer, config).clearVerdict,
-    ...tunnelRules(input, config),
     ...tierRules(input, config),
     ...endRules(input, config),
   ]);
@@ -131,30 +124,6 @@ function conntrackRules({ kind, layer }: EndpointChainInput, config: DataplaneCo
 function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
   if (hairpin === undefined) return [];
   return [commented("Service hairpin", ...hairpin, COUNTER, decide(layer, "accepted"))];
-}
-
-/** Renders the rules that stop a workload from injecting VXLAN or IPIP packets into the cluster's tunnels. */
-function tunnelRules({ kind, direction, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
-  if (kind !== "workload" || direction !== "egress") return [];
-  const rules: RuleState[] = [];
-  if (!config.AllowVXLANPacketsFromWorkloads)
-    rules.push(
-      commented(
-        "Drop VXLAN encapped packets originating in workloads",
-        equals(meta("l4proto"), "udp"),
-        equals(port("dst"), config.VXLANPort),
-        ...deny(layer, config),
-      ),
-    );
-  if (!config.AllowIPIPPacketsFromWorkloads)
-    rules.push(
-      commented(
-        "Drop IPinIP encapped packets originating in workloads",
-        equals(meta("l4proto"), IPIP_PROTOCOL),
-        ...deny(layer, config),
-      ),
-    );
-  return rules;
 }
 
 /**

@@ -30,6 +30,7 @@ import {
   withoutFlow,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
+import { checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
 import { allow, deny, denyImmediately, dropMarked, REJECT, rejectMarked } from "./verdicts.ts";
 import { isPodBridge, type PacketSide, workloadMatches } from "./workload-match.ts";
@@ -50,7 +51,7 @@ const jumpTo = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, na
  */
 export function inputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [];
+  const rules: RuleState[] = [checkTunnelInput(CHAIN.tunnelInput)];
   if (topology.ipip && family === 4) pushAll(rules, ipipInput(config, sets));
   if (topology.vxlan[family]) pushAll(rules, vxlanInput(config, family, sets));
   pushAll(rules, wireguardInput(config, family));
@@ -93,7 +94,7 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
 /** Renders `cali-FORWARD`, which applies workload and apply-on-forward policy to forwarded packets. */
 export function forwardChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { drop, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [rule(clearMark(pass + drop + scratch0 + scratch1))];
+  const rules: RuleState[] = [rule(clearMark(pass + drop + scratch0 + scratch1)), checkTunnelTransit(family)];
   if (topology.podBridges && family === 6)
     rules.push(
       commented(
@@ -114,6 +115,7 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
 export function relayChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { pass, relay, scratch0, scratch1 } = config.marks;
   return chain(LAYER, CHAIN.relay, [
+    checkTunnelTransit(family),
     rule(clearMark(pass + relay + scratch0 + scratch1)),
     ...transitRules(config, topology, family, dropMarked(config), []),
   ]);

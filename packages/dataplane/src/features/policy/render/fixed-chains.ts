@@ -13,7 +13,7 @@ import {
   relayChain,
   workloadToHostChain,
 } from "./filter-chains.ts";
-import { afterIpvs, beforeIpvs, filterRelayed } from "./ipvs-chains.ts";
+import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains.ts";
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natOutputChain, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
@@ -62,13 +62,13 @@ const PRIORITY = {
 export function fixedChains(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): FixedChains {
   const base: ChainState[] = [
     baseChain("raw", "prerouting", PRIORITY.raw, CHAIN.prerouting),
-    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: "filter-INPUT-EARLY" },
+    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: EARLY_INPUT },
     hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
     baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
     hookChain("filter", "postrouting", PRIORITY.filter, filterRelayed(config)),
   ];
   const others: ChainState[] = [
-    rawPreroutingChain(config, topology, family),
+    rawPreroutingChain(config, topology, family, sets),
     inputChain(config, topology, family, sets),
     workloadToHostChain(config, topology, family),
     forwardChain(config, topology, family),
@@ -97,7 +97,7 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
   }
   if (topology.hostEndpoints || topology.vxlan[family]) {
     base.push(baseChain("raw", "output", PRIORITY.raw, CHAIN.output));
-    others.push(rawOutputChain(config, topology, family));
+    others.push(rawOutputChain(config, topology, family, sets));
   }
   const natPrerouting = natPreroutingChain(config, topology, family);
   if (natPrerouting.rules.length > 0) {

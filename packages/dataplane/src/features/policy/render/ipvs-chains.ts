@@ -15,7 +15,11 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, layered, rule } from "./layer.ts";
 import { clearMark, goto, inDirection, jump, marked, match, meta, RETURN, setMark, verdict } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
+import { checkTunnelInput } from "./tunnel-guard.ts";
 import { isPodBridge } from "./workload-match.ts";
+
+/** The base chain of the input hook that precedes IPVS. */
+export const EARLY_INPUT: string = layered("filter", "INPUT-EARLY");
 
 const INPUT = layered("filter", CHAIN.input);
 
@@ -30,7 +34,11 @@ const HAS_SOCKET = match(meta("skuid"), "!=", { kind: "value", value: 0xffff_fff
 
 /** Renders the rules of the input hook that precede IPVS. */
 export function beforeIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
-  return [...(podBridges ? [rule(...BRIDGED_REPLY, goto(INPUT))] : []), rule(setMark(marks.relay))];
+  return [
+    checkTunnelInput(CHAIN.tunnelPeers),
+    ...(podBridges ? [rule(...BRIDGED_REPLY, goto(INPUT))] : []),
+    rule(setMark(marks.relay)),
+  ];
 }
 
 /** Renders the rules of the input hook that follow IPVS. Packets that reach them are for this host. */

@@ -5,6 +5,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dhcpRequest } from "./openstack-rules.ts";
+import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
   address,
@@ -39,12 +40,17 @@ const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
  * Renders the raw prerouting chain, which runs before conntrack. It drops workload packets that fail the reverse path
  * check and applies untracked host endpoint policy.
  */
-export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
+export function rawPreroutingChain(
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+  sets: SetLookup,
+): ChainState {
   const { accept, drop, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [
     rule(clearMark(accept + pass + drop + scratch0 + scratch1)),
     ...(marksUnencryptedPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
-    ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
+    ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : []),
     ...workloadMatches("in", config, topology, family).map((from) => rule(...from, setMark(scratch0))),
   ];
   // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
@@ -107,7 +113,12 @@ export function wireguardIncomingChain(config: DataplaneConfig, topology: Topolo
 }
 
 /** Renders the raw output chain, which applies untracked egress policy and exempts VXLAN packets from conntrack. */
-export function rawOutputChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
+export function rawOutputChain(
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+  sets: SetLookup,
+): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
   if (topology.hostEndpoints)
@@ -116,7 +127,7 @@ export function rawOutputChain(config: DataplaneConfig, topology: Topology, fami
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jump(layered(LAYER, CHAIN.toHost))),
     ]);
-  if (topology.vxlan[family]) rules.push(vxlanUntracked(config));
+  if (topology.vxlan[family]) pushAll(rules, vxlanUntracked("dst", config, family, sets));
   if (topology.hostEndpoints) rules.push(rule(marked(accept), COUNTER, verdict(ACCEPT)));
   return chain(LAYER, CHAIN.output, rules);
 }

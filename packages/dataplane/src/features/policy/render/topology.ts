@@ -76,6 +76,9 @@ export const CHAIN = {
   fromHostForward: "cali-from-hep-forward",
   toHostForward: "cali-to-hep-forward",
   cidrBlock: "cali-cidr-block",
+  tunnelPeers: "cali-tunnel-peers",
+  tunnelInput: "cali-tunnel-input",
+  tunnelTransit: "cali-tunnel-transit",
   failsafeIn: "cali-failsafe-in",
   failsafeOut: "cali-failsafe-out",
 } as const;

@@ -6,8 +6,8 @@ import { commented, rule } from "./layer.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, equals, fibType, isPort, isProtocol, meta, outInterface, port } from "./statements.ts";
-import { allow, denyImmediately } from "./verdicts.ts";
+import { address, COUNTER, equals, fibType, inSet, isPort, isProtocol, outInterface, type Side } from "./statements.ts";
+import { allow } from "./verdicts.ts";
 
 /** IDs of the IP sets that contain host addresses. */
 export const HOST_SETS = {
@@ -23,35 +23,26 @@ const HIGHEST_PORT = 65_535;
 
 const UDP = { name: "udp" } as const;
 
-/** Matches UDP packets to the VXLAN port. */
-function tunnelPackets(config: DataplaneConfig): Statement[] {
-  return [equals(meta("l4proto"), "udp"), equals(port("dst"), config.VXLANPort)];
-}
-
-/** Renders the rule that exempts VXLAN packets from conntrack, which would add an outer entry for every inner flow. */
-export function vxlanUntracked(config: DataplaneConfig): RuleState {
-  return rule(...tunnelPackets(config), { kind: "notrack" });
+/**
+ * Renders the rules that exempt VXLAN packets between this host and its peers from conntrack, which would add an outer
+ * entry for every inner flow. Other packets to the port stay tracked, because policy and Services apply to them.
+ */
+export function vxlanUntracked(peer: Side, config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
+  const toHost = peer === "src" ? [equals(fibType("daddr"), "local")] : [];
+  return sets(HOST_SETS.vxlan).names.map((name) =>
+    rule(isProtocol("udp"), isPort("dst", config.VXLANPort), inSet(address(peer, family), name), ...toHost, {
+      kind: "notrack",
+    }),
+  );
 }
 
 /** The IANA protocol number of IP-in-IP. */
 const IPIP = { number: 4 } as const;
 
-/** Renders the rules that allow incoming IPIP packets from cluster hosts and deny all other IPIP packets. */
+/** Renders the rules that exempt incoming IPIP packets of cluster hosts from host endpoint policy. */
 export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[] {
-  return [
-    ...allowTunnel(
-      { protocol: IPIP, src_ip_set_ids: [HOST_SETS.all] },
-      "IPIP packets from Calico hosts",
-      config,
-      4,
-      sets,
-    ),
-    commented(
-      "Drop IPIP packets from non-Calico hosts",
-      equals(meta("l4proto"), IPIP.number),
-      ...denyImmediately(config),
-    ),
-  ];
+  const from = { protocol: IPIP, src_ip_set_ids: [HOST_SETS.all] };
+  return allowTunnel(from, "IPIP packets from Calico hosts", config, 4, sets);
 }
 
 /** Renders the rules that allow IPIP packets from this host to cluster hosts. */
@@ -65,19 +56,10 @@ export function ipipOutput(config: DataplaneConfig, sets: SetLookup): RuleState[
   );
 }
 
-/** Renders the rules that allow incoming VXLAN packets from known peers and deny them from other sources. */
+/** Renders the rules that exempt incoming VXLAN packets of known peers from host endpoint policy. */
 export function vxlanInput(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
   const from = { ...vxlanMatch(config), src_ip_set_ids: [HOST_SETS.vxlan] };
-  const allowRules = allowTunnel(from, `IPv${family} VXLAN packets from allowed hosts`, config, family, sets);
-  return [
-    ...allowRules,
-    commented(
-      `Drop IPv${family} VXLAN packets from non-allowed hosts`,
-      ...tunnelPackets(config),
-      equals(fibType("daddr"), "local"),
-      ...denyImmediately(config),
-    ),
-  ];
+  return allowTunnel(from, `IPv${family} VXLAN packets from allowed hosts`, config, family, sets);
 }
 
 /** Renders the rules that allow VXLAN packets from this host to known peers. */

@@ -1,0 +1,231 @@
+/**
+ * The rules that keep tunnel endpoints to their peers. A tunnel endpoint believes the inner source address, so whoever
+ * reaches one can send as any pod. NAT gives other senders a peer's address, so both ends take part:
+ *
+ *     sending or relaying node                       receiving node
+ *     forward, IPVS relay ─> cali-tunnel-transit     input ─> cali-tunnel-peers ─> IPVS ─> cali-tunnel-input
+ *     drops what it would pass on to a node's        marks packets from a peer            drops packets of workloads, DNATed
+ *     tunnel port, after DNAT and before SNAT        to an address that senders guard     packets and unmarked packets
+ */
+import { must } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
+import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
+import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { isOwnTunnel } from "../../../kernel/interface-names.ts";
+import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
+import { chain, commented, layered, rule } from "./layer.ts";
+import { protocolLiteral } from "./rule/protocol.ts";
+import {
+  address,
+  clearMark,
+  COUNTER,
+  destinationTranslated,
+  DROP,
+  equals,
+  goto,
+  inDirection,
+  inNet,
+  inSet,
+  isPort,
+  isProtocol,
+  jump,
+  marked,
+  match,
+  meta,
+  notInSet,
+  RETURN,
+  setElements,
+  setMark,
+  unmarked,
+  verdict,
+} from "./statements.ts";
+import { CHAIN, type Topology } from "./topology.ts";
+import { withoutOverlaps } from "./without-overlaps.ts";
+import { workloadMatches } from "./workload-match.ts";
+
+const LAYER = "filter";
+const FROM_WORKLOAD = "cali-tunnel-from-wl";
+const NOT_FROM_PEER = "cali-tunnel-not-peer";
+
+const SETS = {
+  nodes: "cali-tunnel-nodes",
+  /** The nodes and the peers of all endpoints. */
+  hosts: "cali-tunnel-hosts",
+  pods: "cali-tunnel-pod-cidrs",
+} as const;
+
+/** IPv4 and IPv6 multicast addresses, in canonical form. */
+const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
+
+/** What the agent knows about tunnel endpoints and their peers. All lists mix both IP families. */
+export interface TunnelInputs {
+  readonly devices: readonly TunnelDevice[];
+  /** The addresses that all Nodes list. */
+  readonly nodes: readonly string[];
+  /** The addresses that this host's Node lists, or `undefined` if the host has no Node. */
+  readonly own: readonly string[] | undefined;
+  /** The main addresses of this host's Node that are on an interface. */
+  readonly assigned: readonly string[];
+  /** The cluster's pod CIDRs and IP pools. */
+  readonly podCidrs: readonly string[];
+}
+
+/** The chains and address sets of one IP family. */
+export interface TunnelGuard {
+  readonly chains: readonly ChainState[];
+  readonly sets: readonly { readonly name: string; readonly interval: boolean; readonly elements: readonly string[] }[];
+}
+
+/** A protocol or UDP port that is closed to workloads. */
+interface Endpoint {
+  readonly traffic: TunnelTraffic;
+  readonly matches: readonly Statement[];
+  /** The local devices that receive the traffic. Empty for a standard tunnel that only other nodes may have. */
+  readonly devices: readonly TunnelDevice[];
+  /** Whether every node guards the traffic, even without a device. */
+  readonly isStandard: boolean;
+  readonly peers: readonly string[];
+  readonly peerSet: string;
+}
+
+/** Renders the rule that sends packets which this host passes on to `cali-tunnel-transit`. */
+export function checkTunnelTransit(family: Family): RuleState {
+  return rule(inSet(address("dst", family), SETS.hosts), jump(layered(LAYER, CHAIN.tunnelTransit)));
+}
+
+/** Renders the rule that sends packets for this host to `cali-tunnel-peers` or `cali-tunnel-input`. */
+export function checkTunnelInput(name: typeof CHAIN.tunnelPeers | typeof CHAIN.tunnelInput): RuleState {
+  return rule(match(meta("l4proto"), "!=", { kind: "value", value: "tcp" }), jump(layered(LAYER, name)));
+}
+
+export function tunnelGuard(
+  inputs: TunnelInputs,
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+): TunnelGuard {
+  const endpoints = endpointsOf(inputs.devices, config, family);
+  const local = endpoints.filter(({ devices }) => devices.length > 0);
+  const closed = endpoints.filter(({ traffic }) => !isOpenToWorkloads(traffic, config));
+  const fromWorkload = workloadMatches("in", config, topology, family);
+  const [source, destination] = [address("src", family), address("dst", family)];
+  const external = setElements(config.ExternalNodesCIDRList, family).map((cidr) =>
+    cidr.includes("/") ? inNet(source, cidr) : equals(source, cidr),
+  );
+  const notFromPeer = goto(layered(LAYER, NOT_FROM_PEER));
+  const nodes = setElements(inputs.nodes, family);
+  const chains = [
+    chain(LAYER, CHAIN.tunnelPeers, [
+      ...(local.length > 0 ? [rule(clearMark(config.marks.scratch1))] : []),
+      ...local.flatMap((endpoint) =>
+        [[equals(meta("iifname"), "lo")], ...external.map((net) => [net]), ...senders(endpoint, inputs, family)].map(
+          (sender) => rule(...endpoint.matches, ...sender, setMark(config.marks.scratch1), verdict(RETURN)),
+        ),
+      ),
+    ]),
+    chain(LAYER, CHAIN.tunnelInput, [
+      ...fromWorkload.map((from) => rule(...from, goto(layered(LAYER, FROM_WORKLOAD)))),
+      ...local.flatMap((endpoint) => [
+        drop(endpoint, "after DNAT", destinationTranslated()),
+        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1)),
+      ]),
+    ]),
+    chain(
+      LAYER,
+      FROM_WORKLOAD,
+      closed.map((endpoint) => drop(endpoint, "from workloads")),
+    ),
+    chain(LAYER, CHAIN.tunnelTransit, [
+      ...endpoints
+        .filter((endpoint) => !closed.includes(endpoint))
+        .flatMap(({ matches }) => fromWorkload.map((from) => rule(...matches, ...from, verdict(RETURN)))),
+      // A reply gets a node's address as its source if the request was DNATed.
+      rule(destinationTranslated(), notFromPeer),
+      rule(marked(config.marks.relay), notFromPeer),
+      // Another node's masquerade can pick a standard port as the source port of a request.
+      ...endpoints
+        .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
+        .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN))),
+      ...fromWorkload.map((from) => rule(...from, notFromPeer)),
+      // This host may be a router between two ends of a tunnel.
+      ...[inSet(source, SETS.hosts), ...external].map((from) => rule(from, verdict(RETURN))),
+      rule(notFromPeer),
+    ]),
+    chain(
+      LAYER,
+      NOT_FROM_PEER,
+      endpoints.flatMap((endpoint) =>
+        [SETS.nodes, ...(endpoint.peers.length > 0 ? [endpoint.peerSet] : [])].map((set) =>
+          drop(endpoint, "on their way to a node", inSet(destination, set)),
+        ),
+      ),
+    ),
+  ];
+  const sets = [
+    { name: SETS.nodes, interval: false, elements: nodes },
+    { name: SETS.hosts, interval: false, elements: [...nodes, ...local.flatMap(({ peers }) => peers)] },
+    ...local.map(({ peers, peerSet }) => ({ name: peerSet, interval: false, elements: peers })),
+  ];
+  if (local.some(({ devices }) => devices.some((device) => acceptsAnyHost(device, inputs))))
+    sets.push({ name: SETS.pods, interval: true, elements: setElements(withoutOverlaps(inputs.podCidrs), family) });
+  return { chains, sets };
+}
+
+/** Merges the devices and the standard tunnels by protocol and port. Rules cannot tell the devices on one port apart. */
+function endpointsOf(all: readonly TunnelDevice[], config: DataplaneConfig, family: Family): Endpoint[] {
+  const idOf = ({ port, protocol }: TunnelTraffic): string => (port === undefined ? `ip${protocol}` : `udp${port}`);
+  const standard = new Map(standardTunnels(config).map((traffic) => [idOf(traffic), traffic]));
+  const present = all.filter((device) => (device.family ?? family) === family);
+  return [...Map.groupBy([...present, ...standard.values()], idOf)].map(([id, [first]]) => {
+    const traffic = must(first, id);
+    const devices = present.filter((device) => idOf(device) === id);
+    const peers = devices.flatMap((device) => setElements(device.peers, family));
+    const matches = [isProtocol(protocolLiteral({ number: traffic.protocol }))];
+    if (traffic.port !== undefined) matches.push(isPort("dst", traffic.port));
+    return { traffic, matches, devices, isStandard: standard.has(id), peers, peerSet: `cali-tunnel-peers-${id}` };
+  });
+}
+
+/**
+ * Returns the alternative matches for a packet from a peer of a local endpoint. A node's address proves the origin only
+ * if that node drops what it would pass on, so it counts only for the ports and destinations that the node knows.
+ */
+function senders(
+  { devices, isStandard, peers, peerSet }: Endpoint,
+  inputs: TunnelInputs,
+  family: Family,
+): Statement[][] {
+  const source = address("src", family);
+  const toOneOf = (addresses: readonly string[]): Statement[] => [
+    match(address("dst", family), "==", { kind: "anonymous", elements: [...new Set(setElements(addresses, family))] }),
+  ];
+  const { own = [], assigned } = inputs;
+  // A host whose main address is translated receives its tunnel packets at an unknown address.
+  const isListed = setElements(assigned, family).length > 0;
+  const outer = [
+    ...own,
+    ...devices.flatMap(({ local }) => local ?? []),
+    ...peers.filter((peer) => MULTICAST.test(peer)),
+  ];
+  const isBound = devices.every(({ local }) => local?.includes(":") === (family === 6));
+  const fromDevicePeer = (from: Statement): Statement[][] => {
+    if (!isListed && !isBound) return [[from]];
+    return [[from, ...toOneOf(outer)], ...(isBound ? [] : [[from, notInSet(source, SETS.nodes)]])];
+  };
+  const trustsNodes = isStandard || devices.some((device) => device.peers.length === 0);
+  return [
+    ...(peers.length > 0 ? fromDevicePeer(inSet(source, peerSet)) : []),
+    ...(trustsNodes ? [[inSet(source, SETS.nodes), ...(isListed ? toOneOf(own) : [])]] : []),
+    ...(devices.some((device) => acceptsAnyHost(device, inputs)) ? fromDevicePeer(notInSet(source, SETS.pods)) : []),
+  ];
+}
+
+/** Returns true if nothing lists the device's peers: it uses a multicast group, or has no peers outside a cluster. */
+function acceptsAnyHost({ name, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
+  return peers.length === 0 ? own === undefined && !isOwnTunnel(name) : peers.some((peer) => MULTICAST.test(peer));
+}
+
+function drop({ matches, traffic }: Endpoint, which: string, ...conditions: readonly Statement[]): RuleState {
+  return commented(`Drop ${traffic.type} packets ${which}`, ...matches, ...conditions, COUNTER, verdict(DROP));
+}
