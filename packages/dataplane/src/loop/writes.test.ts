@@ -62,7 +62,7 @@ describe("nftables writes", () => {
 
   it("removes a policy's chain and sets once unused, and an endpoint's state when it is deleted", async () => {
     await host.send(dataplane, workload("a", { profile_ids: ["kns.default"] }));
-    assert.equal(host.table()?.sets.size, 0);
+    assert.deepEqual([...(host.table()?.sets.keys() ?? [])].sort(), ["cali-tunnel-hosts", "cali-tunnel-nodes"]);
     assert.equal(host.table()?.chains.has("filter-cali-pi-np/default/p"), false);
     await host.send(dataplane, workloadRemove("a"));
     await host.advance(100);

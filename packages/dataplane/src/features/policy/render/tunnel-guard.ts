@@ -41,6 +41,7 @@ import {
   verdict,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
+import { denyImmediately } from "./verdicts.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
 import { workloadMatches } from "./workload-match.ts";
 
@@ -114,6 +115,8 @@ export function tunnelGuard(
     cidr.includes("/") ? inNet(source, cidr) : equals(source, cidr),
   );
   const notFromPeer = goto(layered(LAYER, NOT_FROM_PEER));
+  // Only the input chains can reject, because the postrouting hook also uses the transit chains.
+  const deny = denyImmediately(config);
   const nodes = setElements(inputs.nodes, family);
   const chains = [
     chain(LAYER, CHAIN.tunnelPeers, [
@@ -127,14 +130,14 @@ export function tunnelGuard(
     chain(LAYER, CHAIN.tunnelInput, [
       ...fromWorkload.map((from) => rule(...from, goto(layered(LAYER, FROM_WORKLOAD)))),
       ...local.flatMap((endpoint) => [
-        drop(endpoint, "after DNAT", destinationTranslated()),
-        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1)),
+        drop(endpoint, "after DNAT", destinationTranslated(), ...deny),
+        drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...deny),
       ]),
     ]),
     chain(
       LAYER,
       FROM_WORKLOAD,
-      closed.map((endpoint) => drop(endpoint, "from workloads")),
+      closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
     ),
     chain(LAYER, CHAIN.tunnelTransit, [
       ...endpoints
@@ -157,7 +160,7 @@ export function tunnelGuard(
       NOT_FROM_PEER,
       endpoints.flatMap((endpoint) =>
         [SETS.nodes, ...(endpoint.peers.length > 0 ? [endpoint.peerSet] : [])].map((set) =>
-          drop(endpoint, "on their way to a node", inSet(destination, set)),
+          drop(endpoint, "on their way to a node", inSet(destination, set), COUNTER, verdict(DROP)),
         ),
       ),
     ),
@@ -226,6 +229,6 @@ function acceptsAnyHost({ name, peers }: TunnelDevice, { own }: TunnelInputs): b
   return peers.length === 0 ? own === undefined && !isOwnTunnel(name) : peers.some((peer) => MULTICAST.test(peer));
 }
 
-function drop({ matches, traffic }: Endpoint, which: string, ...conditions: readonly Statement[]): RuleState {
-  return commented(`Drop ${traffic.type} packets ${which}`, ...matches, ...conditions, COUNTER, verdict(DROP));
+function drop({ matches, traffic }: Endpoint, which: string, ...statements: readonly Statement[]): RuleState {
+  return commented(`Drop ${traffic.type} packets ${which}`, ...matches, ...statements);
 }
