@@ -48,8 +48,8 @@ export interface Step {
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
- *       └──> packet-hold ──table──────┘      ├─ tables <──DNS queue, sets─> domain-names
- *     tunnel-discovery ──devices──> policy   ├─ bridge table support ──────> pod-release
+ *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
+ *     tunnel-discovery ──devices──────┘      ├─ bridge table support ──────> pod-release
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
