@@ -45,12 +45,19 @@ function syncedHarness(config: ConstructorParameters<typeof GraphHarness>[1] = {
   return harness;
 }
 
-const meta = (ipv4: string, ipv6 = "", asnumber = "", labels: Record<string, string> = {}): unknown => ({
+const meta = (
+  ipv4: string,
+  ipv6 = "",
+  asnumber = "",
+  labels: Record<string, string> = {},
+  other?: string,
+): unknown => ({
   h: {
     msg: "HostMetadataUpdate",
     hostname: "h",
     ipv4_addr: ipv4,
     ipv6_addr: ipv6,
+    ...(other !== undefined && { other_addrs: [other] }),
     asnumber,
     labels: new Map(Object.entries(labels)),
   },
@@ -70,7 +77,7 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
   {
     name: "internal before external",
     kvs: [node("h", { addresses: [EXTERNAL, INTERNAL, { address: "fd00::1", type: "InternalIP" }] })],
-    expect: { others: { hostMetadata: meta("10.1.0.1/32", "fd00::1/128") } },
+    expect: { others: { hostMetadata: meta("10.1.0.1/32", "fd00::1/128", "", {}, "10.2.0.1") } },
   },
   {
     name: "external only",
@@ -85,12 +92,12 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
   {
     name: "a bare BGP address",
     kvs: [node("h", { bgp: { ipv4Address: "10.0.0.1" } })],
-    expect: { others: { hostMetadata: meta("") } },
+    expect: { others: { hostMetadata: meta("", "", "", {}, "10.0.0.1") } },
   },
   {
     name: "an address without a type",
     kvs: [node("h", { addresses: [{ address: "10.1.0.1" }] })],
-    expect: { others: { hostMetadata: meta("") } },
+    expect: { others: { hostMetadata: meta("", "", "", {}, "10.1.0.1") } },
   },
   {
     name: "only a tunnel address in BGP",
@@ -106,7 +113,7 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
 
 test("Passthrough sends a node again only when its metadata changed", () => {
   const harness = syncedHarness();
-  assert.equal(messagesOf(harness, [node("h", { addresses: [INTERNAL] })]).length, 1);
+  assert.equal(messagesOf(harness, [node("h", { addresses: [EXTERNAL, INTERNAL] })]).length, 1);
   assert.deepEqual(messagesOf(harness, [node("h", { addresses: [INTERNAL, EXTERNAL] })]), []);
 });
 
