@@ -83,8 +83,8 @@ function randomProtocol(
         icmp: { type: choices.pick([0, 8, 3]), ...(choices.chance(0.7) && { code: choices.pick([0, 3]) }) },
       }),
     };
-  // The oracle knows only policy, and a built-in rule drops GRE to nodes.
-  if (choices.chance(0.1)) return { protocol: 136 };
+  // ESP has no ports, and no built-in rule drops it.
+  if (choices.chance(0.1)) return { protocol: 50 };
   return {
     protocol: choices.pick(["tcp", "tcp", "tcp", 6, 6, "udp", 17, "sctp"]),
     port: choices.pick([...PORT_NUMBERS, 9]),

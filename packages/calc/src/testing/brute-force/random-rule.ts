@@ -92,7 +92,7 @@ const PAIRS = [
 
 /** Adds a random protocol to the rule, with ports or an ICMP type as appropriate. */
 function randomProtocol(d: Choices, p: number, rule: Draft): void {
-  if (d.chance(p)) rule["!protocol"] = d.pick(["tcp", "udp", "icmp", "udplite", 6, 47]);
+  if (d.chance(p)) rule["!protocol"] = d.pick(["tcp", "udp", "icmp", "udplite", 6, 50]);
   switch (d.below(5)) {
     case 0:
       // Named ports need no protocol in the rule because the endpoint defines it.
@@ -104,7 +104,7 @@ function randomProtocol(d: Choices, p: number, rule: Draft): void {
       for (const field of PORT_FIELDS) if (d.chance(2 * p)) rule[field] = d.subset(PORTS, 3);
       return;
     case 3:
-      rule.protocol = d.pick(["icmp", "icmpv6", "udplite", 47]);
+      rule.protocol = d.pick(["icmp", "icmpv6", "udplite", 50]);
       if (rule.protocol !== "icmp" && rule.protocol !== "icmpv6") return;
       rule.ip_version = rule.protocol === "icmp" ? 4 : 6;
       if (d.chance(0.5)) delete rule.ip_version;
