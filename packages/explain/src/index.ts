@@ -4,7 +4,6 @@ export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";
 export { targetsOf } from "./flow/service-backends.ts";
 export { Explainer, type ExplainerOptions } from "./flow/explainer.ts";
-export type { FailsafePorts } from "./flow/failsafe.ts";
 export type {
   ExplainStep,
   Flow,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type KV, profileRules, update, workload } from "@bulrush/calc/testing";
-import type { IpPool, NodeResource } from "@bulrush/model";
+import type { NodeResource } from "@bulrush/model";
 import { Explainer, type ExplainerOptions } from "./explainer.ts";
 
 function node(name: string, ...addresses: readonly string[]): KV {
@@ -24,7 +24,7 @@ const CLUSTER: readonly KV[] = [
 ];
 const VXLAN_POOL: KV = {
   key: { type: "IPPool", cidr: "10.0.0.0/16" },
-  value: { cidr: "10.0.0.0/16", vxlan_mode: "always", ipip_mode: "", allowed_uses: [] } as unknown as IpPool,
+  value: { cidr: "10.0.0.0/16", vxlan_mode: "always", ipip_mode: "", allowed_uses: [] },
 };
 
 /** Returns "allow", or the reason for the denial. A `target` below 256 is an IP protocol, and otherwise a UDP port. */
