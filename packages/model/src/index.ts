@@ -83,6 +83,7 @@ export {
 export type { BGPConfigurationResource } from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";
 export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
+export { canonicalSpelling } from "./v3/legacy-addresses.ts";
 export type {
   EndpointPortSpec,
   HostEndpointSpec,
@@ -121,7 +122,14 @@ export type {
   KubernetesPolicyPort,
   LabelSelector,
 } from "./v3/kubernetes-policy.ts";
-export { type NodeAddresses, nodeAddresses, TUNNEL_KINDS, type TunnelKind } from "./v3/node-addresses.ts";
+export {
+  allNodeAddresses,
+  type NodeAddresses,
+  nodeAddresses,
+  podNetworkAddresses,
+  TUNNEL_KINDS,
+  type TunnelKind,
+} from "./v3/node-addresses.ts";
 export type { NodeAddressSpec, NodeBgpSpec, NodeResource, NodeSpec } from "./v3/node.ts";
 export { BUILT_IN_TIERS, calicoPolicyTypes, kubernetesPolicyTypes } from "./v3/policy-defaults.ts";
 export type {

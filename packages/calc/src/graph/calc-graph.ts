@@ -389,11 +389,11 @@ export class CalcGraph {
     this.#endpointData.onEndpointsChanged();
   }
 
-  #indexNode(path: string, node: NodeResource | undefined): void {
+  #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
       const labels = this.#keys.makeSet(new Map(Object.entries(node.metadata.labels ?? {})));
-      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node), NO_PORTS);
+      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node, name === this.#hostname), NO_PORTS);
     }
   }
 
@@ -417,7 +417,7 @@ export class CalcGraph {
         this.#passthrough.setService(namespace, name, value as ServiceResource | undefined);
         return;
       case "Node":
-        this.#indexNode(path, value as NodeResource | undefined);
+        this.#indexNode(path, name, value as NodeResource | undefined);
         this.#passthrough.setNode(name, value as NodeResource | undefined);
         this.#stats.setNode(name, value !== undefined);
         this.#pools.setNode(name, value as NodeResource | undefined);
@@ -474,11 +474,10 @@ export class CalcGraph {
   }
 }
 
+/** Every tunnel needs routes, whoever programs them, because they also carry this node's tunnel addresses. */
 function needsRoutes(config: CalcGraphConfig): boolean {
-  const { programClusterRoutes: mode } = config;
-  const programsIpip = config.ipipEnabled && (mode === "Enabled" || mode === "EnabledIPIPOnly");
-  const programsVxlan = config.vxlanEnabled || config.vxlanEnabledV6;
-  return programsIpip || programsVxlan || config.wireguardEnabled || config.noEncapNeeded;
+  const { ipipEnabled, noEncapNeeded, vxlanEnabled, vxlanEnabledV6, wireguardEnabled } = config;
+  return ipipEnabled || vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded;
 }
 
 function profileLabels(profile: ProfileResource | undefined): LabelMap | undefined {

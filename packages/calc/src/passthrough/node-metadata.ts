@@ -1,5 +1,5 @@
 import { canonicalCidr, cidrOf, formatAddress, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import { nodeAddresses, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
+import { allNodeAddresses, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
 
 /**
@@ -15,10 +15,8 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
   const podCidrs = podCidrsOf(node);
   const ipv4 = networkOf(bgp?.ipv4Address, 4) ?? fallbackAddress(node, 4);
   const ipv6 = networkOf(bgp?.ipv6Address, 6) ?? fallbackAddress(node, 6);
-  const main = [ipv4, ipv6].flatMap((text) => parseCidr(text) ?? []).map(formatAddress);
-  const others = nodeAddresses(node)
-    .hosts.map(formatAddress)
-    .filter((address) => !main.includes(address));
+  const primary = [ipv4, ipv6].flatMap((text) => parseCidr(text) ?? []).map(formatAddress);
+  const others = allNodeAddresses(node).filter((address) => !primary.includes(address));
   return {
     msg: "HostMetadataUpdate",
     hostname,

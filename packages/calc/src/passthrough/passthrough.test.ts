@@ -50,14 +50,14 @@ const meta = (
   ipv6 = "",
   asnumber = "",
   labels: Record<string, string> = {},
-  other?: string,
+  ...others: string[]
 ): unknown => ({
   h: {
     msg: "HostMetadataUpdate",
     hostname: "h",
     ipv4_addr: ipv4,
     ipv6_addr: ipv6,
-    ...(other !== undefined && { other_addrs: [other] }),
+    ...(others.length > 0 && { other_addrs: others }),
     asnumber,
     labels: new Map(Object.entries(labels)),
   },
@@ -102,7 +102,7 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
   {
     name: "only a tunnel address in BGP",
     kvs: [node("h", { bgp: { ipv4IPIPTunnelAddr: "10.9.0.1", asNumber: 5 }, addresses: [INTERNAL] })],
-    expect: { others: { hostMetadata: meta("10.1.0.1/32", "", "5") } },
+    expect: { others: { hostMetadata: meta("10.1.0.1/32", "", "5", {}, "10.9.0.1") } },
   },
   {
     name: "an empty BGP spec removes the metadata",
@@ -113,8 +113,8 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
 
 test("Passthrough sends a node again only when its metadata changed", () => {
   const harness = syncedHarness();
-  assert.equal(messagesOf(harness, [node("h", { addresses: [EXTERNAL, INTERNAL] })]).length, 1);
-  assert.deepEqual(messagesOf(harness, [node("h", { addresses: [INTERNAL, EXTERNAL] })]), []);
+  assert.equal(messagesOf(harness, [node("h", { addresses: [INTERNAL] })]).length, 1);
+  assert.deepEqual(messagesOf(harness, [node("h", { addresses: [INTERNAL], orchRefs: [] })]), []);
 });
 
 sequence("forwards IP pools with an ID derived from the CIDR", [

@@ -1,5 +1,5 @@
 import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
-import type { Update } from "@bulrush/model";
+import type { NodeResource, Update } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
@@ -65,6 +65,11 @@ export class Explainer {
     return this.#directory.ownerOf(id);
   }
 
+  /** Returns the Node with this name, if there is one. */
+  nodeOf(name: string): NodeResource | undefined {
+    return this.#directory.nodeOf(name);
+  }
+
   /**
    * Returns the verdict of a flow, including the host endpoints on its path.
    *
@@ -77,6 +82,7 @@ export class Explainer {
       tunnels: this.#tunnels,
       hosts: this.failsafe,
       describeIpSet: (id) => this.#graph.describeIpSet(id),
+      nodeOf: (name) => this.nodeOf(name),
     };
     if (!full) return explainFlow(this.state, flow, details);
     return explainFlow(this.state, flow, {

@@ -72,7 +72,7 @@ export function hostWithAddress(
   return undefined;
 }
 
-/** Returns the addresses of a node in canonical form, IPv4 first. */
+/** Returns the primary addresses of a node in canonical form, IPv4 first. */
 function nodeAddresses(state: DataplaneState, host: string): ReadonlySet<string> {
   const node = state.hostMetadata.get(host);
   if (node === undefined) return new Set();
