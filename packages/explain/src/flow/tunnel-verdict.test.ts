@@ -24,7 +24,7 @@ const CLUSTER: readonly KV[] = [
 ];
 const VXLAN_POOL: KV = {
   key: { type: "IPPool", cidr: "10.0.0.0/16" },
-  value: { cidr: "10.0.0.0/16", vxlan_mode: "always", ipip_mode: "", allowed_uses: [] },
+  value: { cidr: "10.0.0.0/16", vxlan_mode: "always", ipip_mode: "", allowed_uses: [] } as unknown as KV["value"],
 };
 
 /** Returns "allow", or the reason for the denial. A `target` below 256 is an IP protocol, and otherwise a UDP port. */
