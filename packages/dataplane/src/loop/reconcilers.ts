@@ -20,6 +20,7 @@ import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
+import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
 import { LocalReachability } from "../features/reachability/local-reachability.ts";
@@ -49,8 +50,8 @@ export interface Step {
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload
- *       └──> packet-hold ──table──────┘      ├─ tables <──DNS queue, sets─> domain-names
- *                                            ├─ bridge table support ──────> pod-report
+ *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
+ *     tunnel-discovery ──devices──────┘      ├─ bridge table support ──────> pod-report
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
@@ -77,6 +78,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const released = new ReleasedAddresses(host, recheck);
   const pods = new PodAttachments(host, discovery, policy, released);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery);
+  const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) => policy.managers.setTunnelDevices(devices));
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations, released);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
@@ -93,6 +95,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // before that cleanup, because removing an address can delete routes.
     { name: "pod-discovery", reconciler: pods },
     { name: "packet-hold", reconciler: hold },
+    { name: "tunnel-discovery", reconciler: tunnels },
     { name: "underlay", reconciler: underlay },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
