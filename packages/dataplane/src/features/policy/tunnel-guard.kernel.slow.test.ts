@@ -108,6 +108,32 @@ kernelTests(import.meta.filename, () => {
     });
   }
 
+  it("forwards no packet with a pod's address that arrives outside the tunnel", async () => {
+    addOverlay(8472);
+    lab.run("ip route add 10.65.1.0/24 dev t0");
+    lab.run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0.rp_filter=0");
+    lab.translate([`udp dport 30000 dnat ip to ${pod}:5000`]);
+    await lab.start();
+    await lab.expect([
+      [elmPod, pod, 5000, "dropped"],
+      [elmPod, oak, 30_000, "dropped"],
+      [elmPod, oak, 5000, "delivered"],
+      [outside, pod, 5000, "forwarded"],
+      [pod, neighborPod, 5000, "forwarded"],
+    ]);
+    await lab.stop();
+    const pool = { cidr: "10.65.0.0/16", masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] } as const;
+    await lab.start([...NODES, { msg: "IPAMPoolUpdate", id: "pool", pool }]);
+    await lab.expect([
+      [elmPod, pod, 5000, "dropped"],
+      [elmPod, oak, 30_000, "forwarded"],
+    ]);
+    // A node on the same subnet can be routed directly.
+    lab.run(`ip route replace 10.65.1.0/24 via ${elm}`);
+    await lab.expect([[elmPod, pod, 5000, "forwarded"]]);
+    lab.run("ip route del 10.65.1.0/24");
+  });
+
   it("delivers a pod's forged packet only with AllowVXLANPacketsFromWorkloads", async () => {
     lab.run("ip link add t0 address 02:00:00:00:00:01 up type vxlan id 1 dstport 8472");
     lab.run("ip addr add 10.244.0.0/32 dev t0");

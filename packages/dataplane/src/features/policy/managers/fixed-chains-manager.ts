@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Family, formatAddress, parseCidr } from "@bulrush/ip";
+import { areWithin, type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
@@ -12,7 +12,7 @@ import { fixedChains } from "../render/fixed-chains.ts";
 import { POOL_SETS } from "../render/nat-chains.ts";
 import { addressKey } from "../render/statements.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
-import { tunnelGuard } from "../render/tunnel-guard.ts";
+import { SOURCE_CHECK, tunnelGuard } from "../render/tunnel-guard.ts";
 import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
 import type { DscpManager } from "./dscp-manager.ts";
 import type { FloatingIpsManager } from "./floating-ips-manager.ts";
@@ -77,8 +77,8 @@ export class FixedChainsManager implements Manager {
   readonly #ipipAddresses = new Set<string>();
   readonly #baseChainNames = new Map<Family, ReadonlySet<string>>();
   #devices: readonly TunnelDevice[] = [];
-  /** The main addresses of this host's Node that were on an interface when the chains were rendered. */
-  #assigned: readonly string[] = [];
+  /** The main addresses of this host's Node that were on an interface when the chains were rendered, with its name. */
+  #assigned: readonly { readonly ip: string; readonly name: string }[] = [];
   /** The names of the sets of the tunnel guard. */
   #tunnelSets: string[] = [];
   #topology: Topology = EMPTY_TOPOLOGY;
@@ -194,27 +194,36 @@ export class FixedChainsManager implements Manager {
 
   #updateTunnelGuard(isStale: boolean): void {
     const own = this.#hosts.get(this.#config.FelixHostname);
-    const assigned = (own?.main ?? []).filter((ip) =>
-      [...this.#interfaces.all()].some(({ addresses }) => addresses.has(ip)),
+    const assigned = (own?.main ?? []).flatMap((ip) =>
+      [...this.#interfaces.all()].flatMap(({ addresses, name }) => (addresses.has(ip) ? { ip, name } : [])),
     );
     if (!isStale && isDeepStrictEqual(assigned, this.#assigned)) return;
     this.#assigned = assigned;
     this.#devicesStale = false;
     const hosts = [...this.#hosts.values()];
+    const pools = [...this.#pools.values()];
+    // Outgoing NAT skips destinations in a pool, so a pool that covers the nodes exempts the traffic to them.
+    const skipsNodes =
+      this.#config.NATOutgoingExclusions === "IPPoolsAndHostIPs" ||
+      assigned.some(({ ip }) => pools.some(({ cidr }) => areWithin([ip], [cidr])));
     const inputs = {
       devices: this.#withOwnDevices(),
       nodes: hosts.flatMap(({ all }) => all),
       own: own?.all,
-      assigned,
-      podCidrs: [...hosts.flatMap(({ podCidrs }) => podCidrs), ...[...this.#pools.values()].map(({ cidr }) => cidr)],
+      assigned: assigned.map(({ ip }) => ip),
+      uplinks: [...new Set(assigned.map(({ name }) => name))],
+      podCidrs: [...hosts.flatMap(({ podCidrs }) => podCidrs), ...pools.map(({ cidr }) => cidr)],
+      routedPools: pools.flatMap(({ cidr, masquerade }) => (masquerade && !skipsNodes ? [] : cidr)),
     };
     const previous = this.#tunnelSets;
     this.#tunnelSets = [];
     for (const [family, table] of this.#tables) {
-      const { chains, sets } = tunnelGuard(inputs, this.#config, this.#topology, family);
+      const { chains, sets, sourceCheck } = tunnelGuard(inputs, this.#config, this.#topology, family);
       for (const name of previous) if (!sets.some((set) => set.name === name)) table.removeSet(name);
       for (const { elements, interval, name } of sets) table.replaceSet(name, addressKey(family), interval, elements);
       for (const chain of chains) table.registerChain(chain.name, () => chain);
+      if (sourceCheck === undefined) table.unregisterBaseChain(SOURCE_CHECK);
+      else table.registerBaseChain(sourceCheck);
       for (const { name } of sets) this.#tunnelSets.push(name);
     }
   }

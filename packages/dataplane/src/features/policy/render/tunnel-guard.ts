@@ -14,7 +14,8 @@ import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { isOwnTunnel } from "../../../kernel/interface-names.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
-import { chain, commented, layered, rule } from "./layer.ts";
+import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
+import { RPF_FAILED } from "./raw-chains.ts";
 import { protocolLiteral } from "./rule/protocol.ts";
 import {
   address,
@@ -23,6 +24,7 @@ import {
   destinationTranslated,
   DROP,
   equals,
+  fibType,
   goto,
   inDirection,
   inNet,
@@ -54,7 +56,11 @@ const SETS = {
   /** The nodes and the peers of all endpoints. */
   hosts: "cali-tunnel-hosts",
   pods: "cali-tunnel-pod-cidrs",
+  routedPods: "cali-tunnel-routed-cidrs",
 } as const;
+
+/** The base chain that drops pods' source addresses outside the tunnels. */
+export const SOURCE_CHECK: string = layered(LAYER, HOOK_CHAIN.prerouting);
 
 /** IPv4 and IPv6 multicast addresses, in canonical form. */
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
@@ -68,13 +74,19 @@ export interface TunnelInputs {
   readonly own: readonly string[] | undefined;
   /** The main addresses of this host's Node that are on an interface. */
   readonly assigned: readonly string[];
+  /** The interfaces that have those addresses. */
+  readonly uplinks: readonly string[];
   /** The cluster's pod CIDRs and IP pools. */
   readonly podCidrs: readonly string[];
+  /** The IP pools whose pods reach other nodes' addresses without masquerading. */
+  readonly routedPools: readonly string[];
 }
 
 /** The chains and address sets of one IP family. */
 export interface TunnelGuard {
   readonly chains: readonly ChainState[];
+  /** The base chain {@link SOURCE_CHECK}, if the host has a tunnel and pod CIDRs. */
+  readonly sourceCheck: ChainState | undefined;
   readonly sets: readonly { readonly name: string; readonly interval: boolean; readonly elements: readonly string[] }[];
 }
 
@@ -170,9 +182,35 @@ export function tunnelGuard(
     { name: SETS.hosts, interval: false, elements: [...nodes, ...local.flatMap(({ peers }) => peers)] },
     ...local.map(({ peers, peerSet }) => ({ name: peerSet, interval: false, elements: peers })),
   ];
-  if (local.some(({ devices }) => devices.some((device) => acceptsAnyHost(device, inputs))))
-    sets.push({ name: SETS.pods, interval: true, elements: setElements(withoutOverlaps(inputs.podCidrs), family) });
-  return { chains, sets };
+  const cidrSet = (name: string, cidrs: readonly string[]) => ({
+    name,
+    interval: true,
+    elements: setElements(withoutOverlaps(cidrs), family),
+  });
+  const pods = cidrSet(SETS.pods, inputs.podCidrs);
+  if (local.length > 0) sets.push(pods, cidrSet(SETS.routedPods, inputs.routedPools));
+  const checksSources = local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0;
+  return { chains, sourceCheck: checksSources ? sourceCheck(inputs.uplinks, external, family) : undefined, sets };
+}
+
+/**
+ * Renders the chain that keeps other hosts from sending as a pod by going around the tunnel. It is the part of strict
+ * reverse path filtering (RFC 3704) that an overlay cannot need. It runs after DNAT, so Services are no way around it.
+ */
+function sourceCheck(uplinks: readonly string[], external: readonly Statement[], family: Family): ChainState {
+  const source = address("src", family);
+  const pass = (...matches: readonly Statement[]): RuleState => rule(...matches, verdict(RETURN));
+  const rules = [
+    pass(notInSet(source, SETS.pods)),
+    pass(match(meta("iifname"), "!=", { kind: "anonymous", elements: uplinks })),
+    // Without masquerading, a pod reaches other nodes and their node ports directly, and gets replies through the tunnel.
+    pass(inDirection("reply")),
+    pass(equals(fibType("daddr"), "local")),
+    pass(destinationTranslated(), inSet(source, SETS.routedPods)),
+    ...external.map((net) => pass(net)),
+    commented("Drop pod addresses outside the tunnel", RPF_FAILED, COUNTER, verdict(DROP)),
+  ];
+  return { name: SOURCE_CHECK, base: { type: "filter", hook: "prerouting", priority: 0, policy: "accept" }, rules };
 }
 
 /** Merges the devices and the standard tunnels by protocol and port. Rules cannot tell the devices on one port apart. */
