@@ -91,8 +91,9 @@ spec:
     # The status subresource discards changes to the spec, but accepts most of the metadata.
     - expression: >-
         !variables.isConfined || dyn(object).?status == dyn(oldObject).?status &&
-        [dyn(oldObject.metadata), dyn(object.metadata)].all(metadata, metadata.all(field,
-        field in ['annotations', 'managedFields'] || dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['annotations', 'managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
         [variables.before, variables.after].all(annotations, annotations.all(key,
         key == variables.key || variables.after[?key] == variables.before[?key]))
       message: An agent may change only the annotation bulrush.io/pod-ips of a pod
@@ -115,6 +116,124 @@ spec:
         address.matches('^[0-9a-f]{1,4}(:[0-9a-f]{1,4}){7}$') ||
         address.matches('^([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?$') && size(address.findAll('[^:]+', 8)) < 8))
       message: The annotation bulrush.io/pod-ips must be one or two IP addresses, separated by a comma
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/own-ipam.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-own-ipam
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org, crd.projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [ipamblocks, ipamhandles, blockaffinities]
+  matchConditions:
+    - name: agent
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:bulrush-agent'
+  variables:
+    - name: node
+      expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+    - name: versions
+      expression: "[dyn(oldObject), dyn(object)].filter(version, version != null)"
+    # The entries that the node's tunnel addresses have in a block.
+    - name: own
+      expression: >-
+        ['ipip', 'vxlan', 'vxlanV6', 'wireguard', 'wireguardV6'].map(kind, {
+        'handle_id': dyn(kind.replace('V6', '-v6') + '-tunnel-addr-' + variables.node),
+        'secondary': dyn({'node': variables.node, 'type': kind + 'TunnelAddress'})})
+    - name: handles
+      expression: variables.own.map(entry, entry.handle_id)
+    - name: cidrName
+      expression: variables.versions[0].spec.cidr.replace('.', '-').replace(':', '-').replace('/', '-')
+    - name: isBlock
+      expression: request.resource.resource == 'ipamblocks'
+    # The entry of each address of the block, or null if the address is free.
+    - name: after
+      expression: "object.spec.allocations.map(index, index == null ? dyn(null) : object.spec.attributes[index])"
+    - name: before
+      expression: "oldObject.spec.allocations.map(index, index == null ? dyn(null) : oldObject.spec.attributes[index])"
+    # Kubernetes 1.30 has neither lists.range() nor flatten(). A block has at most 64 * 64 addresses.
+    - name: digits
+      expression: "[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63]"
+    - name: ordinals
+      expression: >-
+        variables.digits.filter(high, high * 64 < size(variables.before))
+        .map(high, variables.digits.map(low, string(high * 64 + low)).join(',')).join(',').split(',')
+        .map(text, int(text)).filter(i, i < size(variables.before))
+    - name: changed
+      expression: >-
+        variables.ordinals.filter(i, variables.before[i] != (object == null ? dyn(null) : variables.after[i]))
+    # A live migration makes the alternate owner of an address, a pod on this node, its owner.
+    - name: migrated
+      expression: >-
+        variables.changed.filter(i, object != null &&
+        variables.before[i].?alternateOwnerAttrs.?node.orValue('') == variables.node &&
+        variables.after[i].?secondary == variables.before[i].?alternateOwnerAttrs &&
+        variables.after[i].?handle_id == variables.before[i].?handle_id)
+  validations:
+    - expression: variables.node != ''
+      message: An agent may write IPAM records only with a ServiceAccount token that is bound to a node
+      reason: Forbidden
+    # An owner reference would make the garbage collector delete the record.
+    - expression: >-
+        object == null || (oldObject == null ? !has(object.metadata.ownerReferences) && !has(object.metadata.finalizers) :
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['generation', 'managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])))
+      message: An agent may not change the metadata of an IPAM record, or give it owners or finalizers
+      reason: Forbidden
+    - expression: >-
+        request.resource.resource != 'ipamhandles' ||
+        variables.versions.all(handle, handle.metadata.name in variables.handles && handle.spec.handleID == handle.metadata.name)
+      message: An agent may write only the IPAMHandles of its own node's tunnel addresses
+      reason: Forbidden
+    # A name that would have 253 characters or more ends in a hash.
+    - expression: >-
+        request.resource.resource != 'blockaffinities' || variables.versions.all(affinity,
+        affinity.spec.node == variables.node && affinity.spec.cidr == variables.versions[0].spec.cidr &&
+        [variables.node + '-' + variables.cidrName].all(name,
+        size(name) < 253 ? affinity.metadata.name == name : affinity.metadata.name.startsWith(name.substring(0, 240))))
+      message: An agent may write only the BlockAffinities of its own node, named after the node and the CIDR
+      reason: Forbidden
+    # With another name or spelling, a second block could have the addresses of an existing one.
+    - expression: >-
+        !variables.isBlock || oldObject != null || object.metadata.name == variables.cidrName &&
+        object.spec.?affinity.orValue('') == 'host:' + variables.node && size(object.spec.attributes) == 0
+      message: An agent may create only an empty IPAMBlock for its own node, named after its CIDR
+      reason: Forbidden
+    - expression: >-
+        !variables.isBlock || object != null || oldObject.spec.?affinity.orValue('') in [dyn(''), dyn(null)]
+      message: An agent may not delete an IPAMBlock that has an affinity
+      reason: Forbidden
+    # Free addresses have no entry. Old versions of Calico gave tunnel addresses an entry without an owner.
+    - expression: >-
+        !variables.isBlock || oldObject == null || size(variables.ordinals) == size(variables.before) &&
+        variables.changed.all(i, i in variables.migrated || [variables.before[i]].all(entry,
+        entry.?handle_id.orValue('') in variables.handles || entry.?secondary.orValue(null) in variables.own.map(own, own.secondary) ||
+        !(entry.?releasedAt.orValue('') in [dyn(''), dyn(null)]) ||
+        entry.?handle_id.orValue('') in [dyn(''), dyn(null)] && entry.?secondary.orValue(null) in [dyn({}), dyn(null)]))
+      message: An agent may not take or release an address that has another owner
+      reason: Forbidden
+    - expression: >-
+        !variables.isBlock || request.operation != 'UPDATE' ||
+        [dyn(oldObject.spec), dyn(object.spec)].all(fields, fields.all(field,
+        field in ['allocations', 'unallocated', 'attributes', 'sequenceNumber', 'sequenceNumberForAllocation'] ||
+        dyn(object.spec)[?field] == dyn(oldObject.spec)[?field])) &&
+        size(variables.after) == size(variables.before) &&
+        variables.changed.all(i, i in variables.migrated || variables.after[i] == null || variables.after[i] in variables.own ||
+        variables.before[i] != null && variables.after[i].map(field, field) == ['releasedAt']) &&
+        object.spec.unallocated == (oldObject.spec.unallocated + variables.changed).filter(i, variables.after[i] == null)
+      message: An agent may change an IPAMBlock only to assign or release its own node's addresses
       reason: Forbidden
 ---
 # Source: bulrush/templates/admission/own-node.yaml
@@ -144,18 +263,32 @@ spec:
       expression: oldObject.metadata.?annotations.orValue({})
     - name: after
       expression: object.metadata.?annotations.orValue({})
+    - name: writable
+      expression: >-
+        ['BulrushNetworking', 'IPv4Address', 'IPv6Address', 'IPv4IPIPTunnelAddr', 'IPv4VXLANTunnelAddr',
+        'IPv6VXLANTunnelAddr', 'IPv4WireguardInterfaceAddr', 'IPv6WireguardInterfaceAddr', 'WireguardPublicKey',
+        'WireguardPublicKeyV6'].map(name, 'projectcalico.org/' + name)
   validations:
     - expression: object.metadata.name in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
       message: An agent may change only the Node that its ServiceAccount token is bound to
       reason: Forbidden
     # The status subresource also accepts metadata. With labels, a node could attract other nodes' workloads.
     - expression: >-
-        object.metadata.?labels == oldObject.metadata.?labels &&
-        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
-        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['annotations', 'managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
         [variables.before, variables.after].all(annotations, annotations.all(key,
-        key.startsWith('projectcalico.org/') || variables.after[?key] == variables.before[?key]))
-      message: An agent may change only the status and the projectcalico.org annotations of its Node
+        key in variables.writable || variables.after[?key] == variables.before[?key]))
+      message: An agent may change only the annotations of its Node that hold its addresses and WireGuard keys
+      reason: Forbidden
+    # The addresses in the status outrank those in annotations, so only the kubelet may report them.
+    - expression: >-
+        [dyn(oldObject.status), dyn(object.status)].all(fields, fields.all(field,
+        field in ['conditions'] ||
+        dyn(object.status)[?field] == dyn(oldObject.status)[?field])) &&
+        object.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable') ==
+        oldObject.status.?conditions.orValue([]).filter(condition, condition.type != 'NetworkUnavailable')
+      message: An agent may change only the condition NetworkUnavailable in the status of its Node
       reason: Forbidden
 ---
 # Source: bulrush/templates/admission/performance-hints.yaml
@@ -325,6 +458,21 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-early-addresses
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/own-ipam.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-own-ipam
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-own-ipam
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/own-node.yaml

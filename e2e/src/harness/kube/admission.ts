@@ -5,9 +5,11 @@ import { parseAllDocuments } from "yaml";
 import { REPOSITORY } from "../paths.ts";
 import type { KubeAdmin, KubeObject } from "./kube-admin.ts";
 
-/** Applies `deploy/manifests/admission.yaml` and waits until the API server enforces it. */
-export async function installAdmissionPolicies(admin: KubeAdmin): Promise<void> {
-  const text = readFileSync(join(REPOSITORY, "deploy/manifests/admission.yaml"), "utf8");
+/** Applies the YAML in `text`, by default the shipped admission policies, and waits until the API server enforces it. */
+export async function installAdmissionPolicies(
+  admin: KubeAdmin,
+  text: string = readFileSync(join(REPOSITORY, "deploy/manifests/admission.yaml"), "utf8"),
+): Promise<void> {
   for (const document of parseAllDocuments(text)) await admin.apply(document.toJS() as KubeObject);
 
   // The API server loads admission policies asynchronously but in order. Create a sentinel policy last: once it is

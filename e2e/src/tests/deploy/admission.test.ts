@@ -197,7 +197,7 @@ describe("admission policies", { skip: skipWithoutKube() }, () => {
     });
   }
 
-  test("lets an agent change only the status and Calico annotations of its own Node", async () => {
+  test("lets an agent change only the address annotations and the network condition of its own Node", async () => {
     const unbound = await account("bulrush-agent", [rule("", "nodes/status", "patch")]);
     const own = await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name: "n1", labels: { a: "b" } } });
     const other = await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name: "n2" } });
@@ -213,7 +213,20 @@ describe("admission policies", { skip: skipWithoutKube() }, () => {
     await agent.patch(own, { status: { conditions: [{ type: "NetworkUnavailable", status: "False" }] } }, "status");
     await forbidden(agent.patch(other, key, "status"), /token is bound to/);
     await forbidden(unbound.patch(own, key, "status"), /token is bound to/);
-    for (const patch of [{ metadata: { labels: { a: "c" } } }, annotate("note", null), annotate("new", "x")])
-      await forbidden(agent.patch(own, patch, "status"), /only the status/);
+    const calicoKeys = ["labels", "ASNumber", "RouteReflectorClusterID", "VXLANTunnelMACAddr", "Interfaces"];
+    for (const patch of [
+      { metadata: { labels: { a: "c" } } },
+      { metadata: { finalizers: ["example.com/keep"] } },
+      annotate("note", null),
+      ...["new", ...calicoKeys.map((name) => `projectcalico.org/${name}`)].map((name) => annotate(name, "x")),
+    ])
+      await forbidden(agent.patch(own, patch, "status"), /only the annotations/);
+    for (const status of [
+      { addresses: [{ type: "InternalIP", address: "192.0.2.1" }] },
+      { capacity: { pods: "1000" } },
+      { daemonEndpoints: { kubeletEndpoint: { Port: 22 } } },
+      { conditions: [{ type: "Ready", status: "True" }] },
+    ])
+      await forbidden(agent.patch(own, { status }, "status"), /only the condition/);
   });
 });

@@ -22,3 +22,10 @@ metadata:
   labels:
     {{- include "bulrush.labels" (list (first .) "bulrush-admission") | nindent 4 }}
 {{- end }}
+
+{{/* CEL that is true if an update leaves a top-level field as it was. Arguments: field, its keys that may change. */}}
+{{- define "bulrush.admission.unchanged" -}}
+[dyn(oldObject.{{ first . }}), dyn(object.{{ first . }})].all(fields, fields.all(field,
+field in [{{ last . }}] ||
+dyn(object.{{ first . }})[?field] == dyn(oldObject.{{ first . }})[?field]))
+{{- end }}

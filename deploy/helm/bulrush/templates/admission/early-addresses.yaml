@@ -53,8 +53,7 @@ spec:
     # The status subresource discards changes to the spec, but accepts most of the metadata.
     - expression: >-
         !variables.isConfined || dyn(object).?status == dyn(oldObject).?status &&
-        [dyn(oldObject.metadata), dyn(object.metadata)].all(metadata, metadata.all(field,
-        field in ['annotations', 'managedFields'] || dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        {{ include "bulrush.admission.unchanged" (list "metadata" "'annotations', 'managedFields'") | indent 8 | trim }} &&
         [variables.before, variables.after].all(annotations, annotations.all(key,
         key == variables.key || variables.after[?key] == variables.before[?key]))
       message: An agent may change only the annotation bulrush.io/pod-ips of a pod

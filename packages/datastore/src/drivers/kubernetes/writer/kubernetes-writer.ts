@@ -17,6 +17,7 @@ import {
   type NodeResource,
   objectName,
   type Resource,
+  sameValue,
 } from "@bulrush/model";
 import type { DatastoreContext } from "../../../api/context.ts";
 import { hasOriginalName } from "../../../api/original-name.ts";
@@ -102,18 +103,20 @@ export class KubernetesWriter implements DatastoreWriter {
     const found = await this.#find(target, id, signal);
     if (found === undefined) throw notFoundError(id);
     const reference = referenceTo(target, id, found.name);
+    // Admission policies limit what an agent may change, so fields that the caller kept retain their stored spelling.
+    const stored = this.#toStoredOrThrow(id, found.object).resource;
     if (isCalicoNode(id)) {
       const labels = metadataOf(found.object)["labels"];
-      const annotations = nodeAnnotations(
-        resource as NodeResource,
-        isObject(labels) ? (labels as Record<string, string>) : {},
-      );
-      const body = { metadata: { resourceVersion: revision, annotations } };
+      const annotationsOf = (node: Resource) =>
+        nodeAnnotations(node as NodeResource, isObject(labels) ? (labels as Record<string, string>) : {});
+      const before = annotationsOf(stored);
+      const changed = Object.entries(annotationsOf(resource)).filter(([key, value]) => before[key] !== value);
+      const body = { metadata: { resourceVersion: revision, annotations: Object.fromEntries(changed) } };
       // Patching nodes/status can change annotations without permission to modify the Node spec.
       const written = await this.#client.patchStatus(reference, body, signal).catch(throwAsDatastoreError);
       return this.#toStoredOrThrow(id, written);
     }
-    const existing = this.#toStored(id, found.object)?.resource.metadata ?? { name: id.name };
+    const existing = stored.metadata;
     const { uid: _, creationTimestamp: __, ...userMetadata } = resource.metadata;
     const { uid = existing.uid } = resource.metadata;
     if (uid !== existing.uid) throw uidMismatchError(id);
@@ -123,7 +126,12 @@ export class KubernetesWriter implements DatastoreWriter {
       ...(uid !== undefined && { uid }),
       ...(existing.creationTimestamp !== undefined && { creationTimestamp: existing.creationTimestamp }),
     };
-    const body = bodyOf(target, { ...resource, metadata }, found.name);
+    const body = {
+      ...bodyOf(target, { ...resource, metadata }, found.name),
+      ...(sameValue(withWriteDefaults(resource).metadata, existing) && {
+        metadata: { ...metadataOf(found.object), resourceVersion: revision },
+      }),
+    };
     const written = await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError);
     return this.#writeStatus(id, target, found.name, resource, written, signal);
   }

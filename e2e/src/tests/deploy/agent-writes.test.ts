@@ -1,0 +1,216 @@
+/**
+ * Checks on a real API server, in both API groups, that the chart's RBAC and admission policies for
+ * agent.tunnelAddresses admit the agent's writes and no writes to other nodes' IPAM records.
+ */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { type DatastoreWriter, openDatastoreWriter, publishNodeNetwork, withdrawNodeNetwork } from "@bulrush/datastore";
+import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
+import { type Block, CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
+import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import type { KubeAdmin, KubeObject } from "../../harness/kube/kube-admin.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { DEPLOY, template } from "./chart.ts";
+
+const { signal } = new AbortController();
+const clock = systemClock({ keepAlive: true });
+const TUNNEL = "projectcalico.org/IPv4VXLANTunnelAddr";
+/** Annotations that the agent does not write, in spellings that differ from Bulrush's. */
+const ANNOTATIONS = { "projectcalico.org/labels": '{ "rack": "a" }', "projectcalico.org/ASNumber": "1.10" };
+const NODE = { apiVersion: "v1", kind: "Node", metadata: { name: "n1", annotations: ANNOTATIONS } };
+
+const tunnel = (node: string): object => ({
+  handle_id: `vxlan-tunnel-addr-${node}`,
+  secondary: { node, type: "vxlanTunnelAddress" },
+});
+const podOn = (node: string): object => ({ namespace: "default", pod: `on-${node}`, node });
+const POD = { handle_id: "k8s-pod-network.1", secondary: podOn("n2") };
+
+/** Returns the allocation lists of a block of `size` addresses. `entries` are those of its first addresses. */
+function allocated(entries: readonly (object | null)[], size = 4): object {
+  const attributes = entries.filter((entry) => entry !== null);
+  const ordinals = Array.from({ length: size }, (_, ordinal) => ordinal);
+  const allocations = ordinals.map((ordinal) => (entries[ordinal] ? attributes.indexOf(entries[ordinal]) : null));
+  return { attributes, allocations, unallocated: ordinals.filter((ordinal) => allocations[ordinal] === null) };
+}
+
+for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
+  describe(`an agent's writes (${apiVersion})`, { skip: skipWithoutKube() }, () => {
+    let kube: KubeServer;
+    let admin: KubeAdmin;
+    let agent: KubeAdmin;
+    let writer: DatastoreWriter;
+    let datastore: { type: "kubernetes"; kubeconfig: string[]; qps: number };
+
+    const record = (kind: string, name: string, spec: object): KubeObject => ({
+      apiVersion,
+      kind,
+      metadata: { name },
+      spec,
+    });
+    const block = (cidr: string, affinity: string | null, lists = allocated([])): KubeObject =>
+      record("IPAMBlock", cidr.replaceAll(/[.:/]/g, "-"), { cidr, affinity, ...lists });
+    const pool = (cidr: string, blockSize: number): KubeObject =>
+      record("IPPool", `pool-${blockSize}`, { cidr, blockSize, vxlanMode: "Always", nodeSelector: "all()" });
+    const specOf = async (object: KubeObject): Promise<Block> => (await admin.get(object))["spec"] as Block;
+    const forbidden = (request: Promise<unknown>, message: RegExp): Promise<void> =>
+      assert.rejects(request, { status: 403, message });
+
+    /** Reconciles the tunnel addresses, and returns the Node's annotations. */
+    async function reconcile(releaseAll = false): Promise<Record<string, string>> {
+      await reconcileTunnelAddresses(writer, { node: "n1", signal, now: () => clock.nowMs(), releaseAll });
+      return (await admin.get(NODE)).metadata["annotations"] as Record<string, string>;
+    }
+
+    before(async () => {
+      kube = await KubeServer.start();
+      admin = kube.admin;
+      await admin.installCrds(join(DEPLOY, "crds", apiVersion.split("/")[0] ?? ""));
+      await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "kube-system" } });
+      const files = ["agent/rbac.yaml", "admission/*"].map((path) => `--show-only=templates/${path}`);
+      await installAdmissionPolicies(
+        admin,
+        await template(["--set=agent.tunnelAddresses=true", "--kube-version=1.31.0", ...files]),
+      );
+      await admin.create(NODE);
+      const { body } = await admin.request(
+        "POST",
+        "/api/v1/namespaces/kube-system/serviceaccounts/bulrush-agent/token",
+        { spec: { boundObjectRef: { apiVersion: "v1", kind: "Node", name: "n1" } } },
+      );
+      const { token } = (body as { status: { token: string } }).status;
+      agent = kube.clientFor(token);
+      await waitFor("RBAC to apply", () => agent.get(NODE));
+      datastore = { type: "kubernetes", kubeconfig: [kube.kubeconfigFor("agent", token)], qps: 1000 };
+      writer = await openDatastoreWriter(datastore, { clock });
+    });
+
+    after(async () => {
+      await writer.close();
+      agent.close();
+      await kube.stop();
+    });
+
+    test("admits publishing and withdrawing the Node's network", async () => {
+      const conditions = ["Ready", "DiskPressure"].map((type) => ({ type, status: "True" }));
+      await admin.patch(NODE, { status: { conditions, capacity: { cpu: "2" } } }, "status");
+      const target = { datastore, node: "n1", clock };
+      const addresses = [
+        { family: 4, nodeAddress: "192.0.2.1/24", tunnelAddress: "10.0.0.0" },
+        { family: 6, nodeAddress: "2001:db8::1/64", tunnelAddress: "fd00::" },
+      ] as const;
+      assert.equal(await publishNodeNetwork(target, { addresses, available: true }), true);
+      assert.equal(await withdrawNodeNetwork(target), true);
+    });
+
+    test("admits claiming blocks, and assigning and releasing every kind of tunnel address", async () => {
+      const pools = [await admin.create(pool("10.10.0.0/16", 20)), await admin.create(pool("fd00:10::/64", 122))];
+      const publish = async (publicKey: string): Promise<void> => {
+        for (const family of [4, 6] as const)
+          await publishWireguardKey(writer, { node: "n1", family, publicKey, signal });
+      };
+      await publish(Buffer.alloc(32, 1).toString("base64"));
+      assert.equal(Object.keys(await reconcile()).filter((key) => key.endsWith("Addr")).length, 4);
+      await admin.patch(pool("", 20), { spec: { vxlanMode: "Never", ipipMode: "Always" } });
+      assert.match((await reconcile())["projectcalico.org/IPv4IPIPTunnelAddr"] ?? "", /^10\.10\./);
+      for (const each of pools) await admin.delete(each);
+      await publish("");
+      assert.deepEqual(await reconcile(), ANNOTATIONS);
+      assert.deepEqual(await admin.list(apiVersion, "IPAMHandle"), []);
+      for (const { spec } of await admin.list(apiVersion, "IPAMBlock"))
+        assert.deepEqual((spec as Block).attributes, []);
+    });
+
+    test("admits borrowing, cooldowns, live migration and reclaiming in blocks that Calico wrote", async () => {
+      await admin.create(pool("10.20.0.0/30", 30));
+      const config = { strictAffinity: false, autoAllocateBlocks: true, ipCooldownSeconds: 60 };
+      const configKind = apiVersion === CALICO_V3 ? "IPAMConfiguration" : "IPAMConfig";
+      const cooldown = await admin.create(record(configKind, "default", config));
+      const vm = { handle_id: "vm", secondary: podOn("n2"), alternateOwnerAttrs: podOn("n1") };
+      const expired = { releasedAt: "2020-01-01T00:00:00Z" };
+      const other = await admin.create(block("10.20.0.0/30", "host:n2", allocated([POD, vm, expired, { ...expired }])));
+      const annotations = { "projectcalico.org/metadata": '{"creationTimestamp":null}' };
+      await admin.patch(other, { metadata: { annotations, labels: { backup: "daily" } } });
+      assert.equal((await reconcile())[TUNNEL], "10.20.0.2");
+      const pod = { namespace: "default", name: "on-n1" };
+      assert.equal(await takeOverAddress(writer, { address: "10.20.0.1", pod, signal }), true);
+      assert.equal((await reconcile(true))[TUNNEL], undefined);
+      await admin.delete(cooldown);
+
+      await admin.patch(other, { spec: { affinity: null, ...allocated([{ handle_id: null, secondary: null }]) } });
+      await admin.patch(NODE, { metadata: { annotations: { [TUNNEL]: "10.20.0.0" } } });
+      assert.equal((await reconcile())[TUNNEL], "10.20.0.0");
+      assert.deepEqual((await specOf(other)).attributes, [tunnel("n1")]);
+      await reconcile(true);
+      await assert.rejects(admin.get(other), { status: 404 });
+    });
+
+    test("rejects changes to other owners' addresses, in any block", async () => {
+      for (const [index, affinity] of ["host:n1", "host:n2", null].entries()) {
+        const stored = await admin.create(block(`10.30.${index}.0/30`, affinity, allocated([POD, tunnel("n2")])));
+        const change = async (spec: object, metadata = {}): Promise<unknown> =>
+          agent.replace({
+            ...stored,
+            metadata: { ...stored.metadata, ...metadata },
+            spec: { ...(await specOf(stored)), ...spec },
+          });
+        for (const entries of [
+          [tunnel("n1"), tunnel("n2")],
+          [POD, tunnel("n1")],
+          [null, tunnel("n2")],
+          [{ ...POD, secondary: podOn("n1") }, tunnel("n2")],
+          [{ ...POD, alternateOwnerAttrs: podOn("n1") }, tunnel("n2")],
+        ])
+          await forbidden(change(allocated(entries)), /has another owner/);
+        for (const spec of [
+          { affinity: "host:n3" },
+          { cidr: "10.31.0.0/30" },
+          { deleted: true },
+          { unallocated: [] },
+          { unallocated: [2, 2] },
+          allocated([POD, tunnel("n2")], 8),
+          ...[tunnel("n3"), { secondary: podOn("n1") }, { releasedAt: "2999-01-01T00:00:00Z" }].map((entry) =>
+            allocated([POD, tunnel("n2"), entry]),
+          ),
+        ])
+          await forbidden(change(spec), /only to assign or release/);
+        const ownerReferences = [{ apiVersion: "v1", kind: "Node", name: "gone", uid: "0" }];
+        for (const metadata of [{ ownerReferences }, { annotations: { "projectcalico.org/metadata": "{}" } }])
+          await forbidden(change({}, metadata), /metadata of an IPAM record/);
+        await forbidden(agent.delete(stored), affinity === null ? /has another owner/ : /has an affinity/);
+        await change(allocated([POD, tunnel("n2"), tunnel("n1")]));
+      }
+    });
+
+    test("rejects blocks, affinities and handles for other nodes or under other names", async () => {
+      for (const forged of [
+        block("10.40.0.0/30", "host:n2"),
+        block("10.40.0.0/30", "host:n1", allocated([POD])),
+        block("10.40.0.1/30", "host:n1"),
+        block("fd00:0::/126", "host:n1"),
+        { ...block("10.40.0.0/30", "host:n1"), metadata: { name: "other" } },
+      ])
+        await forbidden(agent.create(forged), /only an empty IPAMBlock/);
+      const deleted = apiVersion === CALICO_V3 ? false : "false";
+      const affinity = (node: string): KubeObject =>
+        record("BlockAffinity", "n2-10-40-0-0-30", { node, cidr: "10.40.0.0/30", state: "confirmed", deleted });
+      const handle = (handleID: string): KubeObject =>
+        record("IPAMHandle", "vxlan-tunnel-addr-n2", { handleID, block: {} });
+      for (const [theirs, mine] of [
+        [affinity("n2"), affinity("n1")],
+        [handle("vxlan-tunnel-addr-n2"), handle("vxlan-tunnel-addr-n1")],
+      ] as const) {
+        for (const forged of [theirs, mine]) await forbidden(agent.create(forged), /its own node/);
+        const stored = await admin.create(theirs);
+        await forbidden(agent.replace({ ...stored, spec: mine["spec"] }), /its own node/);
+        await forbidden(agent.delete(stored), /its own node/);
+      }
+      const unbound = kube.clientFor(await admin.createToken("kube-system", "bulrush-agent"));
+      await forbidden(unbound.create(block("10.40.0.0/30", "host:")), /bound to a node/).finally(() => unbound.close());
+    });
+  });
+}
