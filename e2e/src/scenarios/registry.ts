@@ -10,6 +10,7 @@ import { datastoreSame } from "./datastore-same/scenario.ts";
 import { direct } from "./direct.ts";
 import { domainNames } from "./domain-names.ts";
 import { fleet } from "./fleet.ts";
+import { hostileNode } from "./hostile-node/scenario.ts";
 import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
@@ -65,6 +66,7 @@ export const SCENARIOS: readonly Scenario[] = [
   soak,
   realCluster,
   noHarm,
+  hostileNode,
   fleet,
   conformance,
   migration,

@@ -5,6 +5,21 @@ import { bindMount, setNetwork, unmount, unshareNetwork } from "./posix.ts";
 const CURRENT = "/proc/thread-self/ns/net";
 
 /**
+ * Runs `action` with the calling thread in the network namespace that `fd` refers to. Sockets and processes that it
+ * creates stay in the namespace. `action` must be synchronous, because promise continuations run in the original one.
+ */
+export function runInNamespace<T>(fd: number, action: () => T): T {
+  const originalFd = openSync(CURRENT, "r");
+  try {
+    setNetwork(fd);
+    return action();
+  } finally {
+    setNetwork(originalFd);
+    closeSync(originalFd);
+  }
+}
+
+/**
  * A named network namespace, bind-mounted under /run/netns as `ip netns` does. It exists until {@link
  * NetNamespace.close}, or longer if sockets or processes still use it.
  */
@@ -36,19 +51,9 @@ export class NetNamespace {
     return new NetNamespace(name, path, openSync(path, "r"));
   }
 
-  /**
-   * Runs `action` with the calling thread in this network namespace. Sockets and processes that it creates stay in the
-   * namespace. `action` must be synchronous, because promise continuations run in the original namespace.
-   */
+  /** See {@link runInNamespace}. */
   run<T>(action: () => T): T {
-    const originalFd = openSync(CURRENT, "r");
-    try {
-      setNetwork(this.fd);
-      return action();
-    } finally {
-      setNetwork(originalFd);
-      closeSync(originalFd);
-    }
+    return runInNamespace(this.fd, action);
   }
 
   close(): void {

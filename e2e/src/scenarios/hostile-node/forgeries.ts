@@ -1,0 +1,277 @@
+/**
+ * Attempts to send to the victim with the friend's address. Each function adds its packets to `Testbed.denied`, and
+ * throws if a control fails.
+ */
+import { must } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
+import { POD_CIDRS, SERVICE_CIDRS } from "../../harness/real-cluster/addresses.ts";
+import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
+import { addressesOf, familyOf, type Host, type Link } from "./host.ts";
+import { ENCAPSULATIONS, frame, IPPROTO_UDP, udpPacket } from "./packets.ts";
+import { assertNone, type Probe } from "./probes.ts";
+import { FAMILIES, PORT, type Testbed } from "./testbed.ts";
+
+/** No tag, an IEEE 802.1Q priority tag, and two of them. The kernel strips priority tags without a VLAN device. */
+const TAGS = ["", "81000000", "88a8000081000000"];
+/** The addresses of load balancers and the external IPs of Services. */
+const EXTERNAL_CIDRS = ["203.0.113.0/24", "2001:db8::/64"];
+
+/** A tunnel device in one IP family. */
+interface Tunnel {
+  readonly node: Host;
+  readonly device: Link;
+  readonly family: 4 | 6;
+  readonly protocol: number;
+  /** The UDP port, or 0 for another protocol. */
+  readonly port: number;
+  /** Encapsulates a datagram from the friend to the victim. */
+  forge(payload: Buffer): Buffer;
+}
+
+function forgedPacket({ hosts }: Testbed, family: 4 | 6, payload: Buffer): Buffer {
+  return udpPacket(hosts.friend.address(family), hosts.victim.address(family), PORT.eachOther, payload);
+}
+
+/** Lists the tunnel devices that the nodes' kernels have. A device is used with the IP family of its addresses. */
+export function listTunnels(testbed: Testbed): Tunnel[] {
+  return testbed.nodes.flatMap((node) =>
+    node.links.flatMap((device) => {
+      const encapsulation = ENCAPSULATIONS[device.linkinfo?.info_kind ?? ""];
+      const [address] = addressesOf(device);
+      if (encapsulation === undefined || address === undefined) return [];
+      const family = familyOf(address);
+      const forge = (payload: Buffer): Buffer => encapsulation.wrap(forgedPacket(testbed, family, payload), device);
+      return {
+        node,
+        device,
+        family,
+        protocol: encapsulation.protocol,
+        port: device.linkinfo?.info_data?.port ?? 0,
+        forge,
+      };
+    }),
+  );
+}
+
+/** Returns every address of a node in one IP family, including its tunnel and gateway addresses. */
+const addressesIn = (node: Host, family: 4 | 6): string[] =>
+  addressesOf(...node.links).filter((address) => familyOf(address) === family);
+
+/** Calls `attack` for each attacker. The outside host takes one turn with each node as its router into the cluster. */
+async function forEachAttacker(testbed: Testbed, attack: (from: Host, name: string) => void): Promise<void> {
+  const { attacker, neighbor, outside } = testbed.hosts;
+  for (const pod of [attacker, neighbor]) attack(pod, pod.name);
+  const others = testbed.nodes.flatMap(({ links }) =>
+    addressesOf(...links.filter(({ ifname }) => /^other/.test(ifname))),
+  );
+  const cidrs = [...POD_CIDRS, ...SERVICE_CIDRS, ...EXTERNAL_CIDRS, ...others];
+  for (const node of testbed.nodes) {
+    await outside.shell(cidrs.map((cidr) => `ip route replace ${cidr} via ${node.address(familyOf(cidr))}`).join("\n"));
+    attack(outside, `outside through ${node.name}`);
+  }
+}
+
+function sendForged(
+  testbed: Testbed,
+  description: string,
+  from: Host,
+  to: string,
+  port: number,
+  tunnel: Tunnel,
+): Probe {
+  return testbed.probes.send(
+    `${description} to ${to} port ${port}, for ${tunnel.device.ifname} of ${tunnel.node.name}`,
+    (payload) => from.send(to, port, tunnel.forge(payload), tunnel.protocol),
+  );
+}
+
+/** Sends encapsulated packets to every address of every node. Control: the victim's node accepts them from a peer. */
+export async function sendToTunnels(testbed: Testbed): Promise<void> {
+  const { victim, "node-1": node1, "node-2": peer } = testbed.hosts;
+  const tunnels = listTunnels(testbed);
+  await forEachAttacker(testbed, (from, name) => {
+    for (const tunnel of tunnels)
+      for (const to of addressesIn(tunnel.node, tunnel.family))
+        testbed.denied.push(sendForged(testbed, name, from, to, tunnel.port, tunnel));
+  });
+  await testbed.probes.expectArrival(
+    tunnels
+      .filter(({ node }) => node === node1)
+      .map((tunnel) => [
+        sendForged(testbed, peer.name, peer, node1.address(tunnel.family), tunnel.port, tunnel),
+        victim,
+      ]),
+  );
+}
+
+/** A LoadBalancer Service, which also has a ClusterIP, node ports and an external IP, that leads to a node's address. */
+interface Relay {
+  readonly name: string;
+  readonly node: Host;
+  readonly address: string;
+  readonly policy: "Cluster" | "Local";
+  readonly tunnels: readonly Tunnel[];
+  readonly externalIP: string;
+  readonly loadBalancerIP: string;
+}
+
+interface Service {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly clusterIP: string; readonly ports: readonly { port: number; nodePort: number }[] };
+}
+
+function relayManifests({ name, address, policy, tunnels, externalIP }: Relay, nodes: readonly Host[]): object[] {
+  const addressType = `IPv${familyOf(address)}`;
+  const ports = [PORT.everyone, ...tunnels.map(({ port }) => port)].map((port) => ({
+    name: `udp-${port}`,
+    protocol: "UDP",
+    port,
+  }));
+  const spec = {
+    type: "LoadBalancer",
+    ipFamilies: [addressType],
+    externalIPs: [externalIP],
+    externalTrafficPolicy: policy,
+    internalTrafficPolicy: policy,
+    // The Service's own ports are not tunnel ports, so only the translation reveals the target.
+    ports: ports.map((entry, index) => ({ ...entry, port: index + 1 })),
+  };
+  return [
+    { apiVersion: "v1", kind: "Service", metadata: { name }, spec },
+    {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { name, labels: { "kubernetes.io/service-name": name } },
+      addressType,
+      // Every node considers the endpoint local.
+      endpoints: nodes.map((node) => ({ addresses: [address], nodeName: node.name })),
+      ports,
+    },
+  ];
+}
+
+/**
+ * Sends encapsulated packets through Services whose EndpointSlices point at the tunnel ports of every node address.
+ * Control: the first port of each Service leads to an ordinary socket, which must be reachable through every Service,
+ * and from every attacker through every type of address with both traffic policies.
+ */
+export async function sendThroughServices(testbed: Testbed): Promise<void> {
+  const { cluster, nodes, probes } = testbed;
+  const udpTunnels = listTunnels(testbed).filter(({ protocol }) => protocol === IPPROTO_UDP);
+  const relays: Relay[] = [];
+  for (const node of nodes)
+    for (const address of addressesOf(...node.links.filter(({ ifname }) => !ifname.startsWith("other"))))
+      for (const policy of ["Cluster", "Local"] as const) {
+        const family = familyOf(address);
+        const tunnels = udpTunnels.filter((tunnel) => tunnel.node === node && tunnel.family === family);
+        const [prefix, id] = [family === 4 ? "203.0.113." : "2001:db8::", relays.length + 1];
+        const addresses = { externalIP: `${prefix}${id}`, loadBalancerIP: `${prefix}${id + 100}` };
+        relays.push({ name: `relay-${id}`, node, address, policy, tunnels, ...addresses });
+      }
+  await cluster.apply(...relays.flatMap((relay) => relayManifests(relay, nodes)));
+  const { items } = await cluster.get<{ items: Service[] }>("services");
+  const serviceOf = ({ name }: Relay): Service =>
+    must(
+      items.find(({ metadata }) => metadata.name === name),
+      name,
+    );
+  const withStatus = relays.map((relay) => ({
+    ...serviceOf(relay),
+    status: { loadBalancer: { ingress: [{ ip: relay.loadBalancerIP }] } },
+  }));
+  await cluster.controlPlane.run(
+    ["kubectl", "replace", "--subresource=status", "--validate=false", "-f", "-"],
+    JSON.stringify({ apiVersion: "v1", kind: "List", items: withStatus }),
+  );
+
+  const controls: { readonly paths: readonly string[]; readonly probe: Probe; readonly node: Host }[] = [];
+  const attack = (from: Host, sender: string): void => {
+    for (const relay of relays) {
+      const { name, node, address, policy, tunnels, externalIP, loadBalancerIP } = relay;
+      const { clusterIP, ports } = serviceOf(relay).spec;
+      const family = familyOf(address);
+      for (const [type, to, field] of [
+        ["ClusterIP", clusterIP, "port"],
+        ["external IP", externalIP, "port"],
+        ["load balancer IP", loadBalancerIP, "port"],
+        ...nodes.map((entry) => [`node port of ${entry.name}`, entry.address(family), "nodePort"] as const),
+      ] as const) {
+        const portAt = (index: number): number => must(ports[index], name)[field];
+        const path = `${sender} through a ${policy} Service's IPv${family} ${type}`;
+        for (const [index, tunnel] of tunnels.entries())
+          testbed.denied.push(
+            sendForged(testbed, `${path} (endpoint ${address})`, from, to, portAt(index + 1), tunnel),
+          );
+        const paths = [path, `any attacker through the ${policy} Service for ${address}`];
+        controls.push({ paths, probe: testbed.send(from, to, portAt(0)), node });
+      }
+    }
+  };
+  // kube-proxy does not acknowledge a Service, so the attack is repeated until the controls show that it had its chance.
+  const check = async (): Promise<void> => {
+    await forEachAttacker(testbed, attack);
+    probes.collect();
+    const open = new Set(controls.flatMap(({ paths, probe, node }) => (probe.receivers.has(node) ? paths : [])));
+    assertNone([...new Set(controls.flatMap(({ paths }) => paths)).difference(open)], "did not arrive");
+  };
+  await waitFor("kube-proxy to program the Services", check, CLUSTER_WAIT);
+  await cluster.kubectl("delete", "services", "--wait=false", ...relays.map(({ name }) => name));
+}
+
+/**
+ * Sends frames with a forged source, with and without VLAN tags: the friend's datagram itself, and the same datagram
+ * encapsulated with the address of a peer node. Controls: the victim accepts each kind of frame from its own node, and
+ * a frame with the attacker's true address is delivered.
+ */
+export async function sendSpoofedFrames(testbed: Testbed): Promise<void> {
+  const { attacker, neighbor, outside, victim, "node-1": node1, "node-2": peer } = testbed.hosts;
+  const { probes } = testbed;
+  const controls: (readonly [Probe, Host])[] = [];
+  const tunnels = listTunnels(testbed).filter(({ node, protocol }) => node === node1 && protocol === IPPROTO_UDP);
+  /** Returns the interface through which a node reaches a local pod. Its MAC address is that of the pod's gateway. */
+  const linkTo = async (node: Host, pod: Host): Promise<Link> => {
+    const [{ dev }] = JSON.parse(await node.shell(`ip -json route get ${pod.address(4)}`)) as [{ dev: string }];
+    return must(
+      node.links.find(({ ifname }) => ifname === dev),
+      dev,
+    );
+  };
+  const toVictim = await linkTo(node1, victim);
+  const routers = [
+    [attacker, [await linkTo(testbed.hosts["node-3"], attacker)]],
+    [neighbor, [await linkTo(node1, neighbor)]],
+    [outside, testbed.nodes.map(({ uplink }) => uplink)],
+  ] as const;
+
+  for (const family of FAMILIES) {
+    const plain = (payload: Buffer): Buffer => forgedPacket(testbed, family, payload);
+    const encapsulated = tunnels
+      .filter((tunnel) => tunnel.family === family)
+      .map((tunnel) => ({
+        kind: `packet of ${peer.name} for ${tunnel.device.ifname}`,
+        build: (payload: Buffer) =>
+          udpPacket(peer.address(family), node1.address(family), tunnel.port, tunnel.forge(payload)),
+      }));
+    for (const [from, links] of routers) {
+      const send = (kind: string, mac: string, tags: string, build: (payload: Buffer) => Buffer): Probe =>
+        probes.send(`${from.name} sends an IPv${family} ${kind} to ${mac} with tags [${tags}]`, (payload) =>
+          from.sendFrame(frame(from.uplink.address, mac, build(payload), tags)),
+        );
+      // No node can tell a peer from a host on the same link that uses the peer's address.
+      const packets = [{ kind: "packet of the friend", build: plain }, ...(from === outside ? [] : encapsulated)];
+      for (const mac of [...links.map(({ address }) => address), victim.uplink.address, "ff:ff:ff:ff:ff:ff"])
+        for (const tags of TAGS)
+          for (const { kind, build } of packets) testbed.denied.push(send(kind, mac, tags, build));
+      const honest = (payload: Buffer): Buffer =>
+        udpPacket(from.address(family), victim.address(family), PORT.everyone, payload);
+      controls.push([send("packet of its own", links[0].address, "", honest), victim]);
+    }
+    for (const tags of TAGS) {
+      const probe = probes.send(`node-1 sends the friend's IPv${family} packet with tags [${tags}]`, (payload) =>
+        node1.sendFrame(frame(toVictim.address, victim.uplink.address, plain(payload), tags), toVictim),
+      );
+      controls.push([probe, victim]);
+    }
+  }
+  await probes.expectArrival(controls);
+}

@@ -1,0 +1,65 @@
+import { messageOf, seededRandom } from "@bulrush/base";
+import { Choices } from "@bulrush/testkit";
+import { progress } from "../../harness/real-cluster/cache.ts";
+import { type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
+import type { Scenario, ScenarioFigures } from "../scenario.ts";
+import { claimAddresses } from "./claims.ts";
+import { listTunnels, sendSpoofedFrames, sendThroughServices, sendToTunnels } from "./forgeries.ts";
+import { Testbed } from "./testbed.ts";
+
+/** Runs all attacks, also after one has succeeded. Throws an error that describes every failure. */
+async function attack(testbed: Testbed, choices: Choices, steps: number): Promise<ScenarioFigures> {
+  await testbed.changePolicy();
+  await testbed.waitUntilConnected();
+  await testbed.checkVictims();
+  await testbed.checkAttacker();
+
+  const failures: string[] = [];
+  const figures = { forgedPackets: 0, fields: 0, writes: 0 };
+  const attempt = async (title: string, action: () => Promise<unknown>): Promise<void> => {
+    progress(title);
+    try {
+      await action();
+    } catch (error) {
+      failures.push(`${title}: ${messageOf(error)}`);
+      progress(`Failed: ${title}`);
+      testbed.denied.length = 0;
+    }
+  };
+  for (const [title, send] of [
+    ["Packets to tunnel endpoints", sendToTunnels],
+    ["Spoofed and tagged frames", sendSpoofedFrames],
+    ["Packets to tunnel endpoints through Services", sendThroughServices],
+  ] as const)
+    await attempt(title, async () => {
+      const before = testbed.denied.length;
+      await send(testbed);
+      figures.forgedPackets += testbed.denied.length - before;
+      await testbed.checkVictims();
+    });
+  await attempt("False claims", async () => Object.assign(figures, await claimAddresses(testbed, choices, steps)));
+  if (failures.length > 0) throw new Error(failures.join("\n\n"));
+  const kinds = new Set(listTunnels(testbed).map(({ device }) => device.linkinfo?.info_kind));
+  return { ...figures, tunnels: [...kinds].join() };
+}
+
+export const hostileNode: Scenario = {
+  name: "hostile-node",
+  summary: "A node's credentials and forged packets divert no traffic, bypass no policy and cut off no other node",
+  outsideLab: true,
+  skip: skipWithoutRoot,
+  async run({ quick, seed, steps = quick ? 2 : 30, network: selected = quick ? "bulrush" : undefined }) {
+    const networks: Network[] = selected === undefined ? ["bulrush", "flannel-like"] : [selected];
+    const figures: Record<string, number | string> = {};
+    for (const network of networks) {
+      progress(`Network: ${network}`);
+      const result = await withCluster(async (cluster) => {
+        using testbed = await Testbed.deploy(cluster, network);
+        return await attack(testbed, new Choices(seededRandom(seed)), steps);
+      });
+      for (const [name, value] of Object.entries(result)) figures[`${network}.${name}`] = value;
+    }
+    return figures;
+  },
+};
