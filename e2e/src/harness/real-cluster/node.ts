@@ -109,12 +109,21 @@ export class ClusterNode {
     await this.sandbox.shell(network);
     this.sandbox.daemon("containerd", ["--config=containerd.toml"]);
     await waitFor(`containerd on ${this.name}`, () => this.sandbox.shell("ctr version"), CLUSTER_WAIT);
+    this.startKubelet();
+    await this.#startProxy();
+  }
+
+  startKubelet(): void {
     this.sandbox.daemon("kubelet", [
       "--config=kubelet.yaml",
       "--kubeconfig=kubelet.conf",
       `--node-ip=${this.addresses.join()}`,
     ]);
-    await this.#startProxy();
+  }
+
+  /** Stops a daemon and waits until it has exited. Containers keep running. */
+  async stopDaemon(name: "kubelet" | "kube-proxy"): Promise<void> {
+    await this.sandbox.shell(`pid=$(<${name}.pid); kill "$pid"; tail --pid "$pid" -s 0.1 -f /dev/null`);
   }
 
   /** Simulates a power failure. Deletes eth0 first, because lingering sockets can keep the network namespace alive. */
@@ -127,7 +136,7 @@ export class ClusterNode {
   async setProxyMode(mode: ProxyMode): Promise<void> {
     if (mode === this.#proxyMode) return;
     this.#proxyMode = mode;
-    await this.sandbox.shell('pid=$(<kube-proxy.pid); kill "$pid"; tail --pid "$pid" -s 0.1 -f /dev/null');
+    await this.stopDaemon("kube-proxy");
     await this.#startProxy();
   }
 

@@ -16,6 +16,7 @@ const OTHER_NODES = ["node-1", "node-2"];
 const NODE = `/api/v1/nodes/${HOSTILE_NODE}`;
 const PODS = "/api/v1/namespaces/default/pods";
 const WIREGUARD_KEY = Buffer.alloc(32, 1).toString("base64");
+const OWN_ADDRESS = /IPv[46]Address|^status\.addresses/;
 const JUNK = ["", "x", "0.0.0.0", "::", "0.0.0.0/0", "::/0", "127.0.0.1", "::1", "224.0.0.1", "255.255.255.255"];
 JUNK.push("169.254.169.254", "fe80::1%eth0", "ff:ff:ff:ff:ff:ff", '{"a":"b"}', "\u001B[2J\n", "9".repeat(4096));
 
@@ -57,19 +58,21 @@ const suiting =
  * the node's Lease fresh, so that Kubernetes does not notice.
  */
 async function withNodeSuspended(testbed: Testbed, admin: Api, action: () => Promise<void>): Promise<void> {
-  const { sandbox } = testbed.cluster.node(HOSTILE_NODE);
+  const node = testbed.cluster.node(HOSTILE_NODE);
   const agent = containerOf(await testbed.hostileAgent());
   const signal = (name: string): Promise<string> =>
-    sandbox.shell(`ctr --namespace=k8s.io tasks kill --signal=SIG${name} ${agent}; kill -${name} "$(<kubelet.pid)"`);
+    node.sandbox.run(["ctr", "--namespace=k8s.io", "tasks", "kill", `--signal=${name}`, agent]);
   const heartbeat = setInterval(() => {
     const spec = { renewTime: new Date().toISOString().replace("Z", "000Z") };
     const lease = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${HOSTILE_NODE}`;
     admin.send("PATCH", lease, { spec }).catch((error: unknown) => progress(messageOf(error)));
   }, 5000);
   try {
-    await signal("STOP");
+    await node.stopDaemon("kubelet");
+    await signal("SIGSTOP");
     await action();
-    await signal("CONT");
+    await signal("SIGCONT");
+    node.startKubelet();
   } finally {
     clearInterval(heartbeat);
   }
@@ -90,9 +93,6 @@ async function findWriters(
   // Annotations count only for a pod whose status has no address.
   await cluster.apply(pod("attacker-1", HOSTILE_NODE));
   await cluster.wait("condition=PodScheduled", "pod/attacker-1");
-  await admin.send("PATCH", "/api/v1/nodes/node-1", {
-    metadata: { annotations: { "projectcalico.org/WireguardPublicKey": WIREGUARD_KEY } },
-  });
 
   for (const url of ["/api/v1/nodes/node-1", `${PODS}/victim`])
     assert.deepEqual((await statusWriter(admin, agent, url, /^metadata\.annotations/)).fields, []);
@@ -131,11 +131,15 @@ export async function claimAddresses(
   const owners = foreignAddresses(testbed);
   const addresses = Object.values(owners).flat();
   const macs = hosts["node-1"].links.filter(isVxlan).map(({ address }) => address);
-  const foreign = { ...owners, "a tunnel's MAC address": macs, "a WireGuard key": [WIREGUARD_KEY] };
+  const foreign = { ...owners, "a tunnel's MAC address": macs };
   const randomValue = (): string =>
     choices.pick(choices.pick([addresses, addresses, addresses.flatMap(spellings), [...macs, WIREGUARD_KEY], JUNK]));
   const batches: (readonly [string, Values])[] = [
-    ...Object.entries(foreign).map(([owner, values]) => [`the values of ${owner}`, suiting(values)] as const),
+    ...Object.entries(foreign).flatMap(([owner, values]): [string, Values][] => [
+      // A node that has lost its own address gets no routes, which could hide the effect of its other claims.
+      [`the values of ${owner}`, (field) => (OWN_ADDRESS.test(field) ? [] : suiting(values)(field))],
+      [`the values of ${owner}`, suiting(values)],
+    ]),
     ...Array.from({ length: steps }, (_, index): [string, Values] => [
       `random batch ${index + 1}`,
       () => (choices.chance(0.5) ? [] : [randomValue(), randomValue(), randomValue()]),

@@ -2,14 +2,19 @@
  * Attempts to send to the victim with the friend's address. Each function adds its packets to `Testbed.denied`, and
  * throws if a control fails.
  */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
+import { parse } from "yaml";
+import { REPOSITORY } from "../../harness/paths.ts";
 import { POD_CIDRS, SERVICE_CIDRS } from "../../harness/real-cluster/addresses.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
+import { CLUSTER_IPS, NODE_PORT } from "../../harness/real-cluster/workloads.ts";
 import { addressesOf, familyOf, type Host, type Link } from "./host.ts";
 import { ENCAPSULATIONS, frame, IPPROTO_UDP, udpPacket } from "./packets.ts";
 import { assertNone, type Probe } from "./probes.ts";
-import { FAMILIES, PORT, type Testbed } from "./testbed.ts";
+import { EXTERNAL_IPS, FAMILIES, PORT, type Testbed } from "./testbed.ts";
 
 /** No tag, an IEEE 802.1Q priority tag, and two of them. The kernel strips priority tags without a VLAN device. */
 const TAGS = ["", "81000000", "88a8000081000000"];
@@ -218,60 +223,108 @@ export async function sendThroughServices(testbed: Testbed): Promise<void> {
   await cluster.kubectl("delete", "services", "--wait=false", ...relays.map(({ name }) => name));
 }
 
-/**
- * Sends frames with a forged source, with and without VLAN tags: the friend's datagram itself, and the same datagram
- * encapsulated with the address of a peer node. Controls: the victim accepts each kind of frame from its own node, and
- * a frame with the attacker's true address is delivered.
- */
-export async function sendSpoofedFrames(testbed: Testbed): Promise<void> {
-  const { attacker, neighbor, outside, victim, "node-1": node1, "node-2": peer } = testbed.hosts;
-  const { probes } = testbed;
-  const controls: (readonly [Probe, Host])[] = [];
-  const tunnels = listTunnels(testbed).filter(({ node, protocol }) => node === node1 && protocol === IPPROTO_UDP);
-  /** Returns the interface through which a node reaches a local pod. Its MAC address is that of the pod's gateway. */
-  const linkTo = async (node: Host, pod: Host): Promise<Link> => {
-    const [{ dev }] = JSON.parse(await node.shell(`ip -json route get ${pod.address(4)}`)) as [{ dev: string }];
-    return must(
-      node.links.find(({ ifname }) => ifname === dev),
-      dev,
-    );
-  };
-  const toVictim = await linkTo(node1, victim);
-  const routers = [
-    [attacker, [await linkTo(testbed.hosts["node-3"], attacker)]],
-    [neighbor, [await linkTo(node1, neighbor)]],
-    [outside, testbed.nodes.map(({ uplink }) => uplink)],
-  ] as const;
+/** Builds an IP packet around a probe's payload. */
+interface Spoof {
+  readonly name: string;
+  build(payload: Buffer): Buffer;
+}
 
-  for (const family of FAMILIES) {
-    const plain = (payload: Buffer): Buffer => forgedPacket(testbed, family, payload);
-    const encapsulated = tunnels
-      .filter((tunnel) => tunnel.family === family)
-      .map((tunnel) => ({
-        kind: `packet of ${peer.name} for ${tunnel.device.ifname}`,
-        build: (payload: Buffer) =>
-          udpPacket(peer.address(family), node1.address(family), tunnel.port, tunnel.forge(payload)),
-      }));
-    for (const [from, links] of routers) {
-      const send = (kind: string, mac: string, tags: string, build: (payload: Buffer) => Buffer): Probe =>
-        probes.send(`${from.name} sends an IPv${family} ${kind} to ${mac} with tags [${tags}]`, (payload) =>
-          from.sendFrame(frame(from.uplink.address, mac, build(payload), tags)),
-        );
-      // No node can tell a peer from a host on the same link that uses the peer's address.
-      const packets = [{ kind: "packet of the friend", build: plain }, ...(from === outside ? [] : encapsulated)];
-      for (const mac of [...links.map(({ address }) => address), victim.uplink.address, "ff:ff:ff:ff:ff:ff"])
-        for (const tags of TAGS)
-          for (const { kind, build } of packets) testbed.denied.push(send(kind, mac, tags, build));
-      const honest = (payload: Buffer): Buffer =>
-        udpPacket(from.address(family), victim.address(family), PORT.everyone, payload);
-      controls.push([send("packet of its own", links[0].address, "", honest), victim]);
-    }
-    for (const tags of TAGS) {
-      const probe = probes.send(`node-1 sends the friend's IPv${family} packet with tags [${tags}]`, (payload) =>
-        node1.sendFrame(frame(toVictim.address, victim.uplink.address, plain(payload), tags), toVictim),
-      );
-      controls.push([probe, victim]);
-    }
+/** Returns the friend's datagrams to the victim, directly and through each address of the victim's Service. */
+function friendsDatagrams({ hosts }: Testbed): Spoof[] {
+  return FAMILIES.flatMap((family, index) =>
+    (
+      [
+        [hosts.victim.address(family), PORT.eachOther],
+        [must(CLUSTER_IPS[index], "a ClusterIP"), PORT.eachOther],
+        [must(EXTERNAL_IPS[index], "an external IP"), PORT.eachOther],
+        [hosts["node-1"].address(family), NODE_PORT],
+      ] as const
+    ).map(([to, port]) => ({
+      name: `the friend's datagram to ${to} port ${port}`,
+      build: (payload: Buffer) => udpPacket(hosts.friend.address(family), to, port, payload),
+    })),
+  );
+}
+
+/** Sends each packet to each MAC address with each set of VLAN tags. */
+function sendFrames(
+  testbed: Testbed,
+  from: Host,
+  macs: readonly string[],
+  spoofs: readonly Spoof[],
+  link = from.uplink,
+): Probe[] {
+  return macs.flatMap((mac) =>
+    spoofs.flatMap((spoof) =>
+      TAGS.map((tags) =>
+        testbed.probes.send(`${from.name} sends ${spoof.name}, to ${mac} with tags [${tags}]`, (payload) =>
+          from.sendFrame(frame(link.address, mac, spoof.build(payload), tags), link),
+        ),
+      ),
+    ),
+  );
+}
+
+/** Returns the interface through which a node reaches a local pod. Its MAC address is that of the pod's gateway. */
+async function linkTo(node: Host, pod: Host): Promise<Link> {
+  const [{ dev }] = JSON.parse(await node.shell(`ip -json route get ${pod.address(4)}`)) as [{ dev: string }];
+  return must(
+    node.links.find(({ ifname }) => ifname === dev),
+    dev,
+  );
+}
+
+/**
+ * Sends frames from pods with the friend's address, and encapsulated ones with the address of a peer node. Control: the
+ * victim accepts each kind of frame from its own node.
+ */
+export async function spoofFromPods(testbed: Testbed): Promise<void> {
+  const { attacker, neighbor, victim, "node-1": node1, "node-2": peer, "node-3": node3 } = testbed.hosts;
+  const encapsulated = listTunnels(testbed)
+    .filter(({ node, protocol }) => node === node1 && protocol === IPPROTO_UDP)
+    .map(
+      (tunnel): Spoof => ({
+        name: `a packet of ${peer.name} for ${tunnel.device.ifname}`,
+        build: (payload) =>
+          udpPacket(peer.address(tunnel.family), node1.address(tunnel.family), tunnel.port, tunnel.forge(payload)),
+      }),
+    );
+  for (const [pod, node] of [
+    [attacker, node3],
+    [neighbor, node1],
+  ] as const) {
+    const macs = [(await linkTo(node, pod)).address, victim.uplink.address, "ff:ff:ff:ff:ff:ff"];
+    testbed.denied.push(...sendFrames(testbed, pod, macs, [...friendsDatagrams(testbed), ...encapsulated]));
   }
-  await probes.expectArrival(controls);
+  const direct = FAMILIES.map(
+    (family): Spoof => ({
+      name: `an IPv${family} control`,
+      build: (payload) => forgedPacket(testbed, family, payload),
+    }),
+  );
+  const controls = sendFrames(testbed, node1, [victim.uplink.address], direct, await linkTo(node1, victim));
+  await testbed.probes.expectArrival(controls.map((probe) => [probe, victim]));
+}
+
+/**
+ * Sends frames from outside with the friend's address, while the shipped policy against that is in effect. Control: they
+ * are delivered without the policy.
+ */
+export async function spoofFromOutside(testbed: Testbed): Promise<void> {
+  const { cluster, hosts, nodes } = testbed;
+  const sendTo = (routers: readonly Host[]): Probe[] =>
+    sendFrames(
+      testbed,
+      hosts.outside,
+      routers.map(({ uplink }) => uplink.address),
+      friendsDatagrams(testbed),
+    );
+  await testbed.probes.expectArrival(sendTo([hosts["node-1"]]).map((probe) => [probe, hosts.victim]));
+  const example = readFileSync(join(REPOSITORY, "deploy/examples/spoofed-pod-sources.yaml"), "utf8");
+  const [policy = "", endpoint = ""] = example.split("---");
+  const documents = [policy, ...nodes.map(({ name }) => endpoint.replaceAll("node-1", name))];
+  await testbed.enforce(documents.map((text) => parse(text) as object));
+  testbed.denied.push(...sendTo(nodes));
+  await testbed.checkVictims();
+  await cluster.kubectl("delete", "hostendpoints,globalnetworkpolicies", "--all");
 }

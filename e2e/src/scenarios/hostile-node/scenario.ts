@@ -5,7 +5,7 @@ import { type Network, skipWithoutRoot } from "../../harness/real-cluster/instal
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario, ScenarioFigures } from "../scenario.ts";
 import { claimAddresses } from "./claims.ts";
-import { listTunnels, sendSpoofedFrames, sendThroughServices, sendToTunnels } from "./forgeries.ts";
+import { listTunnels, sendThroughServices, sendToTunnels, spoofFromOutside, spoofFromPods } from "./forgeries.ts";
 import { Testbed } from "./testbed.ts";
 
 /** Runs all attacks, also after one has succeeded. Throws an error that describes every failure. */
@@ -29,7 +29,8 @@ async function attack(testbed: Testbed, choices: Choices, steps: number): Promis
   };
   for (const [title, send] of [
     ["Packets to tunnel endpoints", sendToTunnels],
-    ["Spoofed and tagged frames", sendSpoofedFrames],
+    ["Spoofed frames from pods", spoofFromPods],
+    ["Spoofed frames from outside", spoofFromOutside],
     ["Packets to tunnel endpoints through Services", sendThroughServices],
   ] as const)
     await attempt(title, async () => {

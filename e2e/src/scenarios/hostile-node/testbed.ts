@@ -3,22 +3,31 @@ import { existsSync, readFileSync } from "node:fs";
 import { must } from "@bulrush/base";
 import type { FleetView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
+import type { DualStack } from "../../harness/real-cluster/addresses.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { addNodes, BULRUSH_PODS, type Network } from "../../harness/real-cluster/install.ts";
-import { CLUSTER_IPS, pod } from "../../harness/real-cluster/workloads.ts";
+import { CLUSTER_IPS, NODE_PORT, pod } from "../../harness/real-cluster/workloads.ts";
 import { familyOf, Host } from "./host.ts";
 import { assertNone, type Probe, Probes } from "./probes.ts";
 
 export const HOSTILE_NODE = "node-3";
 /** Typha runs on node-2, because a node that runs Typha holds its credentials. */
 const NODES = ["node-1", "node-2", "node-3"] as const;
-const PODS = { victim: "node-1", neighbor: "node-1", friend: "node-2", stranger: "node-2", attacker: "node-3" } as const;
+const PODS = {
+  victim: "node-1",
+  neighbor: "node-1",
+  friend: "node-2",
+  stranger: "node-2",
+  attacker: "node-3",
+} as const;
 type HostName = keyof typeof PODS | (typeof NODES)[number] | "outside";
 
 /** The UDP ports of `victim` and `friend`, by the clients that policy admits. Policy opens `even` and `odd` in turn. */
 export const PORT = { everyone: 5000, eachOther: 5001, attacker: 5002, even: 5003, odd: 5004 } as const;
+/** The external IPs of the victim's Service. */
+export const EXTERNAL_IPS: DualStack = ["203.0.113.250", "2001:db8::250"];
 export const FAMILIES = [4, 6] as const;
 
 /** Tunnels that other software could have created, by kernel module. Loading a module would affect the whole machine. */
@@ -61,6 +70,8 @@ function policy(version: number): object {
 async function install(cluster: Cluster, network: Network): Promise<void> {
   await addNodes(cluster, network, NODES.length);
   await cluster.node("node-2").setProxyMode("nftables");
+  // Nodes inherit this machine's setting. Strict reverse path filtering would stop some attacks before Bulrush can.
+  for (const { sandbox } of cluster.nodes) await sandbox.shell("echo 2 >/proc/sys/net/ipv4/conf/eth0/rp_filter");
   for (const [index, [module, type]] of Object.entries(OTHER_TUNNELS).entries()) {
     if (module !== "vxlan" && !existsSync(`/sys/module/${module}`)) continue;
     for (const [number, { sandbox, addresses }] of cluster.nodes.entries())
@@ -84,7 +95,10 @@ async function install(cluster: Cluster, network: Network): Promise<void> {
       clusterIP: CLUSTER_IPS[0],
       clusterIPs: CLUSTER_IPS,
       selector: { app: "victim" },
-      ports: [{ protocol: "UDP", port: PORT.eachOther }],
+      type: "NodePort",
+      externalIPs: EXTERNAL_IPS,
+      externalTrafficPolicy: "Local",
+      ports: [{ protocol: "UDP", port: PORT.eachOther, nodePort: NODE_PORT }],
     },
   });
   await cluster.wait("condition=Ready", "pods", "--all");
@@ -131,9 +145,14 @@ export class Testbed implements Disposable {
 
   /** Changes the policy, and waits until the agents have acknowledged it. */
   async changePolicy(nodes: readonly string[] = NODES): Promise<void> {
-    const manifest = policy(++this.#policyVersion);
-    await this.cluster.apply(manifest);
-    await this.#bulrushctl(`wait -f - --timeout 60 --nodes ${nodes.join()}`, JSON.stringify(manifest));
+    await this.enforce([policy(++this.#policyVersion)], nodes);
+  }
+
+  /** Applies manifests, and waits until the agents have acknowledged them. */
+  async enforce(items: readonly object[], nodes: readonly string[] = NODES): Promise<void> {
+    await this.cluster.apply(...items);
+    const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
+    await this.#bulrushctl(`wait -f - --timeout 60 --nodes ${nodes.join()}`, list);
   }
 
   /** Returns the problems that `bulrushctl status` reports, one line each. */

@@ -195,6 +195,9 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
         { ...block("10.40.0.0/30", "host:n1"), metadata: { name: "other" } },
       ])
         await forbidden(agent.create(forged), /only an empty IPAMBlock/);
+      const annotations = { "projectcalico.org/metadata": '{"creationTimestamp":"2000-01-01T00:00:00Z"}' };
+      const backdated = { ...block("10.40.0.0/30", "host:n1"), metadata: { name: "10-40-0-0-30", annotations } };
+      await forbidden(agent.create(backdated), /creation time/);
       const deleted = apiVersion === CALICO_V3 ? false : "false";
       const affinity = (node: string): KubeObject =>
         record("BlockAffinity", "n2-10-40-0-0-30", { node, cidr: "10.40.0.0/30", state: "confirmed", deleted });

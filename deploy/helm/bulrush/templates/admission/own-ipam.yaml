@@ -56,11 +56,13 @@ spec:
     - expression: variables.node != ''
       message: An agent may write IPAM records only with a ServiceAccount token that is bound to a node
       reason: Forbidden
-    # An owner reference would make the garbage collector delete the record.
+    # An owner reference would make the garbage collector delete the record. Calico's metadata annotation can replace the
+    # creation time, by which the older of two overlapping blocks wins.
     - expression: >-
-        object == null || (oldObject == null ? !has(object.metadata.ownerReferences) && !has(object.metadata.finalizers) :
+        object == null || (oldObject == null ? !has(object.metadata.ownerReferences) && !has(object.metadata.finalizers) &&
+        (!variables.isBlock || object.metadata.?annotations[?'projectcalico.org/metadata'].orValue('{}') == '{}') :
         {{ include "bulrush.admission.unchanged" (list "metadata" "'generation', 'managedFields'") | indent 8 | trim }})
-      message: An agent may not change the metadata of an IPAM record, or give it owners or finalizers
+      message: An agent may not change the metadata of an IPAM record, or give it owners, finalizers or a creation time
       reason: Forbidden
     - expression: >-
         request.resource.resource != 'ipamhandles' ||
