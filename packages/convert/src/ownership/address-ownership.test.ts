@@ -141,6 +141,14 @@ for (const [network, resources, usePodCIDR] of [
     }
   });
 
+  test(`a block that a node creates outside the pools takes no address, with ${network}`, () => {
+    for (const address of ["10.0.1.5", "192.0.2.1"]) {
+      const all = [...resources, attacker({ set: { IPv4VXLANTunnelAddr: address } }), block(`${address}/32`, "x", 3)];
+      assert.deepEqual(victimsKeys(all), victimsKeys(resources));
+      assert.equal(decide(all, usePodCIDR).mentions("x", address), false);
+    }
+  });
+
   test(`a node's status takes no address that a pod or tunnel uses, with ${network}`, () => {
     for (const address of ["10.0.1.5", "10.0.1.0"]) {
       const all = [...resources, attacker({ addresses: [address] })];
@@ -232,7 +240,7 @@ test("a node keeps an address that another node also reports, or that only a ran
   const shared = decide([A, attacker({ addresses: ["192.0.2.1"] })]);
   assert.deepEqual([shared.mentions("a", "192.0.2.1"), shared.mentions("x", "192.0.2.1")], [true, true]);
   assert.equal(shared.conflicts[0], "warning: Node a: Address 192.0.2.1 is also claimed by Node x");
-  const covered = decide([A, block("192.0.2.0/26", "x")]);
+  const covered = decide([A, calico("IPPool", "nodes", { cidr: "192.0.2.0/24" }), block("192.0.2.0/26", "x")]);
   assert.equal(covered.mentions("a", "192.0.2.1"), true);
   assert.deepEqual(covered.conflicts, ["warning: Node a: Address 192.0.2.1 is allocated to node x"]);
 });

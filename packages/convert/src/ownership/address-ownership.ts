@@ -192,13 +192,13 @@ export class AddressOwnership {
 
   #rank(text: string, claims: readonly Claim[]): void {
     const address = parseCidr(text);
-    const inBlock = address && this.#allocatedByBlock(address);
+    const pool = address && this.#pools[address.family].lookup(address)?.[0];
     const inPodCidr = address && this.#podCidrs.lookup(address)?.[1].claimant.node;
+    const blockNode = address && this.#allocatedByBlock(address);
+    // An agent can create a block with any CIDR, so a block counts only inside a pool or its node's pod CIDR.
+    const inBlock = pool !== undefined || blockNode === inPodCidr ? blockNode : undefined;
     const byPodCidr = this.#usesPodCidrs ? inPodCidr : undefined;
-    const isInUnmanagedPool = (): boolean => {
-      const pool = address && this.#pools[address.family].lookup(address)?.[0];
-      return pool !== undefined && this.#blocks.countWithin(pool, 1) === 0;
-    };
+    const isInUnmanagedPool = (): boolean => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0;
     for (const claim of claims) {
       const { node } = claim.claimant;
       if (claim.isInPodCidr !== (inPodCidr === node)) {
