@@ -1,12 +1,13 @@
 /** Claims other owners' addresses with the credentials that root finds on the hostile node. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { messageOf } from "@bulrush/base";
-import { type Choices, waitFor } from "@bulrush/testkit";
+import { messageOf, seededRandom } from "@bulrush/base";
+import { Choices, waitFor } from "@bulrush/testkit";
 import { CONTROL_PLANE } from "../../harness/real-cluster/addresses.ts";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { CLUSTER_IPS, pod } from "../../harness/real-cluster/workloads.ts";
+import type { ScenarioOptions } from "../scenario.ts";
 import { Api } from "./api.ts";
 import { addressesOf, familyOf, type Link } from "./host.ts";
 import { containerOf, FAMILIES, HOSTILE_NODE, type Testbed } from "./testbed.ts";
@@ -15,10 +16,20 @@ import { ipamWriter, statusWriter, type Values, writableResources, type Writer }
 const OTHER_NODES = ["node-1", "node-2"];
 const NODE = `/api/v1/nodes/${HOSTILE_NODE}`;
 const PODS = "/api/v1/namespaces/default/pods";
+const CLAIMANTS = [`Node ${HOSTILE_NODE}`, "Pod default/attacker"];
 const WIREGUARD_KEY = Buffer.alloc(32, 1).toString("base64");
-const OWN_ADDRESS = /IPv[46]Address|^status\.addresses/;
-const JUNK = ["", "x", "0.0.0.0", "::", "0.0.0.0/0", "::/0", "127.0.0.1", "::1", "224.0.0.1", "255.255.255.255"];
-JUNK.push("169.254.169.254", "fe80::1%eth0", "ff:ff:ff:ff:ff:ff", '{"a":"b"}', "\u001B[2J\n", "9".repeat(4096));
+const JUNK = [
+  ...["", "x", '{"a":"b"}', "\u001B[2J\n", "9".repeat(4096), "ff:ff:ff:ff:ff:ff", "fe80::1%eth0", "0.0.0.0/0", "::/0"],
+  ...["0.0.0.0", "::", "127.0.0.1", "::1", "224.0.0.1", "255.255.255.255", "169.254.169.254"],
+];
+/**
+ * The fields that are written together. One claim can hide another: a node that has lost its own address gets no routes,
+ * and a pod's status overrides its annotations.
+ */
+const FIELD_GROUPS = [
+  /(Tunnel|Interface)(MAC)?Addr|IPAMBlock|status\.podIP$|bulrush\.io/,
+  /IPv[46]Address|addresses\.\d+\.address|podIPs\.1|\/pod-?ips?$/i,
+];
 
 /** Returns other ways to write an address. */
 function spellings(address: string): string[] {
@@ -45,13 +56,12 @@ function foreignAddresses({ hosts }: Testbed): Record<string, readonly string[]>
   };
 }
 
+/** Returns whether a link is one of the pod network's own tunnels. */
 const isVxlan = ({ linkinfo, ifname }: Link): boolean => linkinfo?.info_kind === "vxlan" && !ifname.startsWith("other");
 
 /** Orders an IPv4 and an IPv6 value so that the one that suits the field's name comes first. */
-const suiting =
-  (values: readonly string[]): Values =>
-  (field) =>
-    /[vV]6|\.1\./.test(field) ? values.toReversed() : values;
+const suiting = (values: readonly string[], field: string): readonly string[] =>
+  /[vV]6|\.1\./.test(field) ? values.toReversed() : values;
 
 /**
  * Suspends the hostile node's agent and kubelet while `action` runs, because they would correct the false values. Keeps
@@ -118,16 +128,16 @@ async function forwardingState({ nodes }: Testbed): Promise<string[]> {
 }
 
 /**
- * Writes each foreign value to every writable field, then `steps` random batches, first as the agent and then as the
+ * Writes each foreign value to the writable fields, then `steps` random batches, first as the agent and then as the
  * kubelet. After each batch, changes the policy and checks the other nodes' traffic. Returns the numbers of fields and
  * accepted writes.
  */
 export async function claimAddresses(
   testbed: Testbed,
-  choices: Choices,
-  steps: number,
+  { quick, seed, steps = quick ? 2 : 30 }: ScenarioOptions,
 ): Promise<{ fields: number; writes: number }> {
   const { cluster, hosts } = testbed;
+  const choices = new Choices(seededRandom(seed));
   const owners = foreignAddresses(testbed);
   const addresses = Object.values(owners).flat();
   const macs = hosts["node-1"].links.filter(isVxlan).map(({ address }) => address);
@@ -135,11 +145,12 @@ export async function claimAddresses(
   const randomValue = (): string =>
     choices.pick(choices.pick([addresses, addresses, addresses.flatMap(spellings), [...macs, WIREGUARD_KEY], JUNK]));
   const batches: (readonly [string, Values])[] = [
-    ...Object.entries(foreign).flatMap(([owner, values]): [string, Values][] => [
-      // A node that has lost its own address gets no routes, which could hide the effect of its other claims.
-      [`the values of ${owner}`, (field) => (OWN_ADDRESS.test(field) ? [] : suiting(values)(field))],
-      [`the values of ${owner}`, suiting(values)],
-    ]),
+    ...Object.entries(foreign).flatMap(([owner, values], index) =>
+      (quick && index > 0 ? FIELD_GROUPS : [...FIELD_GROUPS, /./]).map((group): [string, Values] => [
+        `the values of ${owner}`,
+        (field) => (group.test(field) ? suiting(values, field) : []),
+      ]),
+    ),
     ...Array.from({ length: steps }, (_, index): [string, Values] => [
       `random batch ${index + 1}`,
       () => (choices.chance(0.5) ? [] : [randomValue(), randomValue(), randomValue()]),
@@ -154,15 +165,15 @@ export async function claimAddresses(
     (await testbed.bulrushPods()).filter(({ spec }) => spec.nodeName !== HOSTILE_NODE).map(containerOf);
   const [containers, forwarding] = [await honestContainers(), await forwardingState(testbed)];
   const victim = hosts.victim.address(4);
-  const isRefusal = (problem: string): boolean => problem.includes(victim) && /node-3|attacker/.test(problem);
-  const expectRefusal = (isExpected: boolean): Promise<unknown> =>
+  const expectRefusals = (expected: readonly string[]): Promise<unknown> =>
     waitFor(
-      `status to report ${isExpected ? "the" : "no"} claim of ${victim}`,
+      `status to name the objects that claim ${victim}`,
       async () => {
-        const problems = await testbed.problems();
-        assert.equal(problems.some(isRefusal), isExpected, `Problems:\n${problems.join("\n")}`);
+        const problems = (await testbed.problems()).filter((problem) => problem.includes(victim));
+        const named = CLAIMANTS.filter((claimant) => problems.some((problem) => problem.includes(claimant)));
+        assert.deepEqual(named, expected, `Problems:\n${problems.join("\n")}`);
       },
-      { timeoutMs: 60_000 },
+      CLUSTER_WAIT,
     );
 
   const totals = { fields: 0, writes: 0 };
@@ -171,7 +182,7 @@ export async function claimAddresses(
       const fields = writers.flatMap((writer) => writer.fields);
       progress(`The ${role} may write ${fields.length} fields${role === "agent" ? `:\n  ${fields.join("\n  ")}` : ""}`);
       totals.fields += fields.length;
-      await expectRefusal(false);
+      await expectRefusals([]);
       for (const [index, [title, values]] of batches.entries()) {
         const written: string[] = [];
         for (const writer of writers) written.push(...(await writer.write(values)));
@@ -180,7 +191,7 @@ export async function claimAddresses(
         try {
           await testbed.changePolicy(OTHER_NODES);
           await testbed.checkVictims(addresses);
-          if (index === 0) await expectRefusal(true);
+          if (index === 0) await expectRefusals(CLAIMANTS);
         } catch (cause) {
           const lines = written.map((line) => line.slice(0, 200)).join("\n  ");
           throw new Error(`After these writes of the ${role}:\n  ${lines}\n${messageOf(cause)}`, { cause });

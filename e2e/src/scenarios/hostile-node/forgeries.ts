@@ -265,18 +265,17 @@ function sendFrames(
   );
 }
 
-/** Returns the interface through which a node reaches a local pod. Its MAC address is that of the pod's gateway. */
-async function linkTo(node: Host, pod: Host): Promise<Link> {
-  const [{ dev }] = JSON.parse(await node.shell(`ip -json route get ${pod.address(4)}`)) as [{ dev: string }];
+/** Returns the node's end of a pod's veth pair. */
+function vethOf(pod: Host, node: Host): Link {
   return must(
-    node.links.find(({ ifname }) => ifname === dev),
-    dev,
+    node.links.find(({ ifindex }) => ifindex === pod.uplink.link_index),
+    `the veth of ${pod.name}`,
   );
 }
 
 /**
- * Sends frames from pods with the friend's address, and encapsulated ones with the address of a peer node. Control: the
- * victim accepts each kind of frame from its own node.
+ * Sends frames from pods with the friend's address, and encapsulated ones with the address of a peer node. Controls: a
+ * frame with the pod's own address is delivered, and the victim accepts each kind of frame from its own node.
  */
 export async function spoofFromPods(testbed: Testbed): Promise<void> {
   const { attacker, neighbor, victim, "node-1": node1, "node-2": peer, "node-3": node3 } = testbed.hosts;
@@ -289,12 +288,18 @@ export async function spoofFromPods(testbed: Testbed): Promise<void> {
           udpPacket(peer.address(tunnel.family), node1.address(tunnel.family), tunnel.port, tunnel.forge(payload)),
       }),
     );
+  const controls: Probe[] = [];
   for (const [pod, node] of [
     [attacker, node3],
     [neighbor, node1],
   ] as const) {
-    const macs = [(await linkTo(node, pod)).address, victim.uplink.address, "ff:ff:ff:ff:ff:ff"];
+    const veth = vethOf(pod, node);
+    const gateway = (node.links.find(({ ifname }) => ifname === veth.master) ?? veth).address;
+    const macs = [gateway, victim.uplink.address, "ff:ff:ff:ff:ff:ff"];
     testbed.denied.push(...sendFrames(testbed, pod, macs, [...friendsDatagrams(testbed), ...encapsulated]));
+    const honest = (payload: Buffer): Buffer => udpPacket(pod.address(4), victim.address(4), PORT.everyone, payload);
+    // The first frame has no tag.
+    controls.push(...sendFrames(testbed, pod, [gateway], [{ name: "its own datagram", build: honest }]).slice(0, 1));
   }
   const direct = FAMILIES.map(
     (family): Spoof => ({
@@ -302,7 +307,7 @@ export async function spoofFromPods(testbed: Testbed): Promise<void> {
       build: (payload) => forgedPacket(testbed, family, payload),
     }),
   );
-  const controls = sendFrames(testbed, node1, [victim.uplink.address], direct, await linkTo(node1, victim));
+  controls.push(...sendFrames(testbed, node1, [victim.uplink.address], direct, vethOf(victim, node1)));
   await testbed.probes.expectArrival(controls.map((probe) => [probe, victim]));
 }
 

@@ -14,6 +14,10 @@ const ETH_P_ALL = 3;
 export interface Link {
   readonly ifindex: number;
   readonly ifname: string;
+  /** The index of a veth's peer. */
+  readonly link_index?: number;
+  /** The name of the bridge that the interface belongs to. */
+  readonly master?: string;
   /** The MAC address. */
   readonly address: string;
   readonly linkinfo?: {

@@ -1,15 +1,14 @@
-import { messageOf, seededRandom } from "@bulrush/base";
-import { Choices } from "@bulrush/testkit";
+import { messageOf } from "@bulrush/base";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import { type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
-import type { Scenario, ScenarioFigures } from "../scenario.ts";
+import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { claimAddresses } from "./claims.ts";
 import { listTunnels, sendThroughServices, sendToTunnels, spoofFromOutside, spoofFromPods } from "./forgeries.ts";
 import { Testbed } from "./testbed.ts";
 
 /** Runs all attacks, also after one has succeeded. Throws an error that describes every failure. */
-async function attack(testbed: Testbed, choices: Choices, steps: number): Promise<ScenarioFigures> {
+async function attack(testbed: Testbed, options: ScenarioOptions): Promise<ScenarioFigures> {
   await testbed.changePolicy();
   await testbed.waitUntilConnected();
   await testbed.checkVictims();
@@ -39,7 +38,7 @@ async function attack(testbed: Testbed, choices: Choices, steps: number): Promis
       figures.forgedPackets += testbed.denied.length - before;
       await testbed.checkVictims();
     });
-  await attempt("False claims", async () => Object.assign(figures, await claimAddresses(testbed, choices, steps)));
+  await attempt("False claims", async () => Object.assign(figures, await claimAddresses(testbed, options)));
   if (failures.length > 0) throw new Error(failures.join("\n\n"));
   const kinds = new Set(listTunnels(testbed).map(({ device }) => device.linkinfo?.info_kind));
   return { ...figures, tunnels: [...kinds].join() };
@@ -50,14 +49,15 @@ export const hostileNode: Scenario = {
   summary: "A node's credentials and forged packets divert no traffic, bypass no policy and cut off no other node",
   outsideLab: true,
   skip: skipWithoutRoot,
-  async run({ quick, seed, steps = quick ? 2 : 30, network: selected = quick ? "bulrush" : undefined }) {
+  async run(options) {
+    const selected = options.network ?? (options.quick ? "bulrush" : undefined);
     const networks: Network[] = selected === undefined ? ["bulrush", "flannel-like"] : [selected];
     const figures: Record<string, number | string> = {};
     for (const network of networks) {
       progress(`Network: ${network}`);
       const result = await withCluster(async (cluster) => {
         using testbed = await Testbed.deploy(cluster, network);
-        return await attack(testbed, new Choices(seededRandom(seed)), steps);
+        return await attack(testbed, options);
       });
       for (const [name, value] of Object.entries(result)) figures[`${network}.${name}`] = value;
     }
