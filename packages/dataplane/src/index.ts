@@ -15,7 +15,7 @@ export {
   type ProtectionProblem,
 } from "./api/protection.ts";
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
-export { findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
+export { deleteTables, findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
 export { enforcementRecord } from "./features/flow-recheck/first-install.ts";
 export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";

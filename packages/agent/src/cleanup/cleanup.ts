@@ -5,6 +5,7 @@ import {
   type CleanupReporter,
   cleanKernel,
   dataplaneConfig,
+  deleteTables,
   enforcementRecord,
   findHandOverTables,
   statusDirectory,
@@ -13,7 +14,7 @@ import {
 import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNodeNetwork } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
-import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
+import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import {
   isShadowMode,
   lastGoodPaths,
@@ -146,9 +147,7 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
       if (status !== announced) output.log((announced = status));
     }
     const tables = findHandOverTables(nft);
-    const removal = new Transaction();
-    for (const table of tables) removal.deleteTable(table);
-    nft.run(removal);
+    deleteTables(nft, tables);
     for (const { family, name } of tables) output.log(`Removed nftables table ${family} ${name}`);
     // A later migration must not start from the policy that was current before this rollback.
     for (const path of await removePaths(await savedFiles(StateDir))) output.log(`Removed ${path}`);

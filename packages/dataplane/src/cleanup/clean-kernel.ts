@@ -6,7 +6,7 @@ import {
   type RouteConnection,
   type RouteOperation,
 } from "@bulrush/netlink";
-import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { openNftConnection } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-rules.ts";
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
@@ -15,6 +15,7 @@ import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership
 import { PERMANENT } from "../features/routes/static-neighbors.ts";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
 import { isOwnTable } from "../kernel/nftables/tables.ts";
+import { deleteTables } from "./hand-over.ts";
 import { planHostPortRemoval } from "./host-ports.ts";
 
 /** Receives the cleanup result for each kernel object. `item` is a description such as "device vxlan.calico". */
@@ -89,13 +90,10 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter):
       if (removal?.isEmpty === false) remove(`accept rules in table ${family} filter`, () => nft.run(removal));
     }
   });
-  // Delete the nftables tables last, because they filter traffic to the tunnel ports. Use one transaction, because the
-  // tables depend on each other's packet marks.
+  // Delete the nftables tables last, because they filter traffic to the tunnel ports.
   step("nftables tables", openNftConnection, (nft) => {
     const tables = nft.tables().filter(({ name }) => isOwnTable(name));
-    const transaction = new Transaction();
-    for (const table of tables) transaction.deleteTable(table);
-    nft.run(transaction);
+    deleteTables(nft, tables);
     for (const { family, name } of tables) reporter.removed(`nftables table ${family} ${name}`);
   });
 }

@@ -3,7 +3,8 @@ import type { NftConnection, TableRef } from "@bulrush/nftables";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
-import { standbyName } from "../kernel/nftables/table-swap.ts";
+import { stageTableDeletion } from "../kernel/nftables/stage-transaction.ts";
+import { planDeletion, standbyName } from "../kernel/nftables/table-swap.ts";
 import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
 
 /**
@@ -27,4 +28,14 @@ export function hasPolicyRules(): boolean {
 /** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */
 export function findHandOverTables(nft: NftConnection): TableRef[] {
   return nft.tables().filter(({ name }) => isOwnTable(name) && name !== TABLE_NAME && name !== ARP_TABLE);
+}
+
+/**
+ * Deletes tables without dropping the packets that they allow. All of them stop receiving packets in one transaction,
+ * because they depend on each other's packet marks.
+ *
+ * @throws NftError if a write fails. The tables may then be dormant.
+ */
+export function deleteTables(nft: NftConnection, tables: readonly TableRef[]): void {
+  for (const part of stageTableDeletion(planDeletion(tables))) nft.run(part);
 }

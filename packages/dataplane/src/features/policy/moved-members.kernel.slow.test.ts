@@ -3,12 +3,12 @@ import { after, before, it } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { zeroCounters } from "../../api/status.ts";
+import { deleteTables, findHandOverTables } from "../../cleanup/hand-over.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
-import { planWithoutHooks, planTakeover, standbyOf } from "../../kernel/nftables/table-swap.ts";
 import { testConfig } from "../../testing/config.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
@@ -20,7 +20,7 @@ const P = policyId("np/default/p");
 /** Minimum number of update batches and packets per test: enough for a non-atomic update to leak a packet. */
 const MINIMUM = { batches: 300, packets: 50_000n } as const;
 
-/** Floods packets from an address that policy always denies, while the kernel sets that contain the address change. */
+/** Floods packets whose verdict never changes, while the kernel sets and tables that decide it are replaced. */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let nft: NftConnection;
@@ -70,10 +70,12 @@ kernelTests(import.meta.filename, () => {
       tables: [...managers.tables.values()],
       signal: new AbortController().signal,
       counters: zeroCounters(),
-      log: (_level, message, fields) => assert.fail(`${message} ${JSON.stringify(fields)}`),
+      // The programmer regards the return from the standby tables as a repair.
+      log: (_level, message, fields) => assert.match(`${message} ${JSON.stringify(fields)}`, /^Repaired /),
     });
     const match = `ip saddr ${SOURCE} udp dport 9 counter`;
     lab.nft(`table ip probe {
+      chain gate { type filter hook forward priority -20; }
       chain ahead { type filter hook forward priority -10; ${match}; }
       chain behind { type filter hook forward priority 10; ${match}; }
     }`);
@@ -126,21 +128,49 @@ kernelTests(import.meta.filename, () => {
     );
   });
 
+  /** Moves the rules to the standby tables and back, repeatedly and under traffic. `between` runs while they are away. */
+  const swapTables = async (between = (): void => {}): Promise<void> => {
+    const { received } = counts();
+    // Run at least 60 rounds: enough to leak packets if the table were deleted and recreated in one transaction.
+    for (let rounds = 0; rounds < 60 || counts().received < received + MINIMUM.packets; rounds++) {
+      assert(programmer.moveToStandby());
+      between();
+      await programmer.apply();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+
+  /** Returns the number of packets dropped so far. Pauses the traffic, because the counters are read one at a time. */
+  const countDropped = async (): Promise<bigint> => {
+    lab.nft("add rule ip probe gate drop");
+    const { received, passed } = await waitFor("the counters to settle", () => {
+      const first = counts();
+      assert.deepEqual(counts(), first);
+      return first;
+    });
+    lab.nft("flush chain ip probe gate");
+    return received - passed;
+  };
+
   it("leaks no packets while the table is rebuilt repeatedly", async () => {
     const others = Array.from({ length: 2000 }, (_, i) => `10.70.${i >> 5}.${(i & 31) * 8}/30`);
     await program(ipSet("s:denied", "NET", "10.65.0.0/30", ...others), deny("s:denied"));
-    const desired = [...managers.tables.values()].map((table) => table.state());
-    const standby = desired.map(standbyOf);
-    const before = counts();
-    // Run at least 60 rounds: enough to leak packets if the table were deleted and recreated in one transaction.
-    for (let rounds = 0; rounds < 60 || counts().received < before.received + MINIMUM.packets; rounds++) {
-      nft.run(planWithoutHooks(standby));
-      nft.run(planTakeover(standby, desired));
-      nft.run(planWithoutHooks(desired));
-      nft.run(planTakeover(desired, standby));
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-    const after = counts();
-    assert.equal(after.passed - before.passed, 0n, "packets leaked");
+    const { passed } = counts();
+    await swapTables();
+    assert.equal(counts().passed - passed, 0n, "packets leaked");
+  });
+
+  it("drops no allowed packets while the table is rebuilt repeatedly", async () => {
+    await program(...fixture());
+    const dropped = await countDropped();
+    await swapTables();
+    assert.equal((await countDropped()) - dropped, 0n);
+  });
+
+  it("drops no allowed packets while a hand-over deletes the standby tables", async () => {
+    await program(...fixture());
+    const dropped = await countDropped();
+    await swapTables(() => deleteTables(nft, findHandOverTables(nft)));
+    assert.equal((await countDropped()) - dropped, 0n);
   });
 });

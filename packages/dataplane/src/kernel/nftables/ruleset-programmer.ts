@@ -19,13 +19,13 @@ import type { DriftWatch } from "./drift-watch.ts";
 import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
-import { stageIntervalSets, stageTableActivation } from "./stage-transaction.ts";
+import { stageIntervalSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
 import {
   isLive,
+  planDeletion,
   planWithoutHooks,
   planTakeover,
   recreatesIntervalSet,
-  removeTable,
   standbyName,
   standbyOf,
 } from "./table-swap.ts";
@@ -94,8 +94,9 @@ export interface ProgrammerOptions {
  * unsupported tables that enforce no policy are skipped until restart. After the last attempt, the tables that the
  * kernel did not reject are written on their own.
  *
- * A failed transaction changes nothing. New interval sets are written first (stage-transaction.ts), and an oversized
- * transaction is split (split-transaction.ts). Both sequences are safe to interrupt.
+ * A failed transaction changes nothing. New interval sets are written first and tables are deleted last
+ * (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are safe to
+ * interrupt.
  *
  * Invariant: while `#inSync` is false, every write is planned from a read-back or rebuilds the tables.
  */
@@ -273,7 +274,7 @@ export class RulesetProgrammer {
     for (const table of this.#tables) {
       const difference = table.difference();
       if (difference === undefined) continue;
-      if (!table.shouldExist) removeTable(transaction, table);
+      if (!table.shouldExist) transaction.append(planDeletion([table]));
       else {
         if (table.onDemand) transaction.addTable({ family: table.family, name: table.name });
         planTable(difference.desired, difference.current, transaction);
@@ -306,7 +307,7 @@ export class RulesetProgrammer {
     for (const table of this.#tables) {
       const actual: TableReadback | undefined = nft.readTable(table.family, table.name);
       if (!table.shouldExist) {
-        if (actual !== undefined) removeTable(transaction, table);
+        if (actual !== undefined) transaction.append(planDeletion([table]));
         continue;
       }
       this.#options.counters.nftReads++;
@@ -361,9 +362,7 @@ export class RulesetProgrammer {
   }
 
   #remove(tables: readonly TableState[]): void {
-    const transaction = new Transaction();
-    for (const table of tables) removeTable(transaction, table);
-    if (!transaction.isEmpty) this.#runOne(transaction);
+    if (tables.length > 0) this.#runOne(planDeletion(tables));
   }
 
   #detectStartupGap(table: DesiredTable, actual: TableReadback | undefined): void {
@@ -442,9 +441,11 @@ export class RulesetProgrammer {
 
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
-    if (watch === undefined) nft.run(transaction);
-    else this.#runUnwatched(transaction, watch);
-    this.#options.counters.nftTransactions++;
+    for (const part of stageTableDeletion(transaction)) {
+      if (watch === undefined) nft.run(part);
+      else this.#runUnwatched(part, watch);
+      this.#options.counters.nftTransactions++;
+    }
     if (transaction.operations.some((operation) => operation.kind === "add-set" && operation.set.timeout))
       this.#timeoutSetCreations++;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type NftOperation, type SetShape, Transaction } from "@bulrush/nftables";
-import { stageIntervalSets, stageTableActivation } from "./stage-transaction.ts";
+import { stageIntervalSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
 
 const TABLE = { family: "ip", name: "calico" } as const;
 const HASH: SetShape = { name: "hash", key: ["ipv4_addr"], interval: false };
@@ -114,4 +114,19 @@ describe("stageTableActivation()", () => {
     assert.deepEqual(familyParts(new Transaction().addTable(DORMANT).addChain(DORMANT, "a")), [
       ["add-table ip", "add-chain ip"],
     ]));
+});
+
+describe("stageTableDeletion()", () => {
+  const OTHER = { family: "ip", name: "another" } as const;
+  const stages = (transaction: Transaction) => stageTableDeletion(transaction).map(({ operations }) => operations);
+  const recreation = () => new Transaction().addTable(OTHER).deleteTable(OTHER).addTable(OTHER);
+
+  it("makes a table dormant together with the other changes, and deletes it afterwards", () =>
+    assert.deepEqual(stages(recreation().deleteTable(TABLE)), [
+      recreation().addTable(TABLE, true).operations,
+      new Transaction().deleteTable(TABLE).operations,
+    ]));
+
+  it("does not split the recreation of a table", () =>
+    assert.deepEqual(stages(recreation()), [recreation().operations]));
 });

@@ -10,7 +10,7 @@ import type { NftOperation, Transaction } from "@bulrush/nftables";
  */
 export function stageIntervalSets(transaction: Transaction): Transaction[] {
   const { operations } = transaction;
-  if (recreatesTable(operations)) return [transaction];
+  if (recreatedTables(operations).size > 0) return [transaction];
   const deleted = new Set<string>();
   const created = new Set<string>();
   for (const operation of operations) {
@@ -27,12 +27,15 @@ export function stageIntervalSets(transaction: Transaction): Transaction[] {
   return firstStage.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [firstStage, rest];
 }
 
-/** Returns true if the operations delete an nftables table and also write to that table. */
-function recreatesTable(operations: readonly NftOperation[]): boolean {
-  const deleted = new Set<string>();
-  for (const { kind, table } of operations) if (kind === "delete-table") deleted.add(`${table.family} ${table.name}`);
-  if (deleted.size === 0) return false;
-  return operations.some(({ kind, table }) => kind !== "delete-table" && deleted.has(`${table.family} ${table.name}`));
+/** Returns the keys of the nftables tables that the operations delete and also write to. */
+function recreatedTables(operations: readonly NftOperation[]): ReadonlySet<string> {
+  const deleted = new Set(operations.filter(({ kind }) => kind === "delete-table").map(tableKey));
+  if (deleted.size === 0) return deleted;
+  return deleted.intersection(new Set(operations.filter(({ kind }) => kind !== "delete-table").map(tableKey)));
+}
+
+function tableKey({ table }: NftOperation): string {
+  return `${table.family} ${table.name}`;
 }
 
 function setKey({ table }: NftOperation, name: string): string {
@@ -48,4 +51,22 @@ export function stageTableActivation(transaction: Transaction): Transaction[] {
     (operation) => operation.kind === "add-table" && operation.dormant === false,
   );
   return firstStage.isEmpty ? [transaction] : [firstStage, rest];
+}
+
+/**
+ * Splits a transaction so that the tables it deletes only become dormant in the first part, and are deleted in the
+ * second. Tables that it recreates are replaced in the first part.
+ *
+ * Deleting a table that receives packets is not atomic. The kernel empties its verdict maps at once, but runs its old
+ * rules until it has unregistered the hooks, a millisecond later for a small table. In that window, the dispatch chains
+ * would drop every pod's packets. A dormant table loses its hooks while its maps are intact.
+ */
+export function stageTableDeletion(transaction: Transaction): Transaction[] {
+  const recreated = recreatedTables(transaction.operations);
+  const [deletions, rest] = transaction.partition(
+    (operation) => operation.kind === "delete-table" && !recreated.has(tableKey(operation)),
+  );
+  if (deletions.isEmpty) return [transaction];
+  for (const { table } of deletions.operations) rest.addTable(table, true);
+  return [rest, deletions];
 }

@@ -27,9 +27,10 @@ describe("a table rebuild", () => {
 
   const activeTables = (): string =>
     FAMILIES.map((family) => {
-      const live = ["calico", "calico-standby"].filter((name) =>
-        [...(host.nft.readTable(family, name)?.chains.values() ?? [])].some(({ base }) => base !== undefined),
-      );
+      const live = ["calico", "calico-standby"].filter((name) => {
+        const table = host.nft.readTable(family, name);
+        return table?.dormant === false && [...table.chains.values()].some(({ base }) => base !== undefined);
+      });
       return `${family} ${live.join("+")}`;
     }).join(", ");
   /** Replaces an interval set with a set of the wrong type, so that the repair requires a table rebuild. */
@@ -67,13 +68,15 @@ describe("a table rebuild", () => {
       "ip calico, ip6 calico",
       "ip calico-standby, ip6 calico-standby",
       "ip calico-standby, ip6 calico-standby",
+      "ip calico-standby, ip6 calico-standby",
+      "ip calico, ip6 calico",
       "ip calico, ip6 calico",
     ]);
     assertRebuilt();
     assert.equal(host.status?.counters.drift.set, 1);
   });
 
-  for (const steps of [1, 2, 3])
+  for (const steps of [1, 2, 3, 4, 5])
     it(`completes when step ${steps + 1} fails once`, async () => {
       corruptSet();
       const run = host.nft.run.bind(host.nft);
@@ -87,7 +90,7 @@ describe("a table rebuild", () => {
       for (const state of history) assert.match(state, /^ip (calico|calico-standby), ip6 (calico|calico-standby)$/);
     });
 
-  for (const steps of [1, 2, 3])
+  for (const steps of [1, 2, 3, 4, 5])
     it(`completes after a restart when the process dies after step ${steps}`, async () => {
       corruptSet();
       const run = host.nft.run.bind(host.nft);

@@ -1,4 +1,11 @@
-import { type NftOperation, planTable, type TableReadback, type TableState, Transaction } from "@bulrush/nftables";
+import {
+  type NftOperation,
+  planTable,
+  type TableReadback,
+  type TableRef,
+  type TableState,
+  Transaction,
+} from "@bulrush/nftables";
 
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
 const STANDBY_SUFFIX = "-standby";
@@ -33,19 +40,19 @@ export function planWithoutHooks(states: readonly TableState[]): Transaction {
 
 /**
  * Plans an atomic switch between tables: adds the base chains of `to`, which {@link planWithoutHooks} created, and
- * deletes the `from` tables if they exist.
+ * deletes the `from` tables. Run it through `stageTableDeletion`.
  */
 export function planTakeover(to: readonly TableState[], from: readonly TableState[]): Transaction {
   const transaction = new Transaction();
   for (const state of to) planTable(state, withoutHooks(state), transaction);
-  for (const state of from) removeTable(transaction, state);
-  return transaction;
+  return transaction.append(planDeletion(from));
 }
 
-/** Removes a table, whether it exists or not. */
-export function removeTable(transaction: Transaction, { family, name }: Pick<TableState, "family" | "name">): void {
-  // Adding the table first makes the deletion succeed even if the table does not exist.
-  transaction.addTable({ family, name }).deleteTable({ family, name });
+/** Plans the deletion of tables. With `stageTableDeletion`, it also succeeds for tables that do not exist. */
+export function planDeletion(tables: readonly TableRef[]): Transaction {
+  const transaction = new Transaction();
+  for (const { family, name } of tables) transaction.deleteTable({ family, name });
+  return transaction;
 }
 
 /**
