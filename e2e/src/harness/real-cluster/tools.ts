@@ -67,6 +67,8 @@ export async function prometheusBinaries(): Promise<{ prometheus: string; promto
 /** Programs that must be installed system-wide, and their Debian packages. None of them starts a service. */
 const SYSTEM_PROGRAMS = {
   buildah: "buildah",
+  // Calico's Felix runs it to delete the flows of removed pods.
+  conntrack: "conntrack",
   ip: "iproute2",
   ipset: "ipset",
   iptables: "iptables",

@@ -36,8 +36,6 @@ const FLOOD = `
 
 interface Counts {
   connections: number;
-  /** Allowed connections whose first SYN got no reply. */
-  lostSyns: number;
   deniedPackets: number;
 }
 
@@ -49,9 +47,8 @@ async function enforce(cluster: Cluster, policy: Policy): Promise<void> {
 
 /**
  * Runs `action` while every path to and from the server is probed ten times a second, each also with one long-lived
- * connection. No denied connection may succeed and no established one may break. A path may lose one SYN, which TCP
- * would retransmit; an outage loses more. A flood of denied datagrams, which the server's kernel counts, exposes a leak
- * of a few milliseconds.
+ * connection. No allowed connection may lose a SYN or break, and no denied one may succeed. A flood of denied
+ * datagrams, which the server's kernel counts, exposes a leak of a few milliseconds.
  */
 async function underTraffic(cluster: Cluster, counts: Counts, action: () => Promise<void>): Promise<void> {
   await expectTraffic(cluster, "allow");
@@ -66,13 +63,7 @@ async function underTraffic(cluster: Cluster, counts: Counts, action: () => Prom
   assert(sent > 0, "The flood sent no packet");
   assert.match((await execa`${server} nft list ruleset`).stdout, /packets 0 /);
   counts.deniedPackets += sent;
-  const lossy = results.filter(({ path, outcomes }) => path.expected.allow === "open" && outcomes["dropped"] === 1);
-  counts.lostSyns += lossy.length;
-  counts.connections += assertOutcomes(
-    results,
-    (outcome, path) =>
-      outcome === path.expected.allow || (outcome === "dropped" && lossy.some((lost) => lost.path === path)),
-  );
+  counts.connections += assertOutcomes(results, (outcome, path) => outcome === path.expected.allow);
 }
 
 /** Starts a pod on the node through the scheduler and Calico's CNI plugin, and checks that the server admits it. */
@@ -164,7 +155,7 @@ export const migration: Scenario = {
   skip: () => skipWithoutCalico() || skipWithoutRoot(),
   run: ({ quick }) =>
     withCluster(async (cluster) => {
-      const counts: Counts = { connections: 0, lostSyns: 0, deniedPackets: 0 };
+      const counts: Counts = { connections: 0, deniedPackets: 0 };
       await cluster.addNodes(2);
       await installCalico(cluster);
       await deployWorkloads(cluster);
