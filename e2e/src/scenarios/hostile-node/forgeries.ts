@@ -2,12 +2,8 @@
  * Attempts to send to the victim with the friend's address. Each function adds its packets to `Testbed.denied`, and
  * throws if a control fails.
  */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
-import { parse } from "yaml";
-import { REPOSITORY } from "../../harness/paths.ts";
 import { POD_CIDRS, SERVICE_CIDRS } from "../../harness/real-cluster/addresses.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { CLUSTER_IPS, NODE_PORT } from "../../harness/real-cluster/workloads.ts";
@@ -312,11 +308,12 @@ export async function spoofFromPods(testbed: Testbed): Promise<void> {
 }
 
 /**
- * Sends frames from outside with the friend's address, while the shipped policy against that is in effect. Control: they
- * are delivered without the policy.
+ * Sends frames from outside with the friend's address. Control: they are delivered while the victim's node routes that
+ * address through its uplink.
  */
 export async function spoofFromOutside(testbed: Testbed): Promise<void> {
-  const { cluster, hosts, nodes } = testbed;
+  const { hosts, nodes } = testbed;
+  const { "node-1": node1, "node-2": peer } = hosts;
   const sendTo = (routers: readonly Host[]): Probe[] =>
     sendFrames(
       testbed,
@@ -324,12 +321,14 @@ export async function spoofFromOutside(testbed: Testbed): Promise<void> {
       routers.map(({ uplink }) => uplink.address),
       friendsDatagrams(testbed),
     );
-  await testbed.probes.expectArrival(sendTo([hosts["node-1"]]).map((probe) => [probe, hosts.victim]));
-  const example = readFileSync(join(REPOSITORY, "deploy/examples/spoofed-pod-sources.yaml"), "utf8");
-  const [policy = "", endpoint = ""] = example.split("---");
-  const documents = [policy, ...nodes.map(({ name }) => endpoint.replaceAll("node-1", name))];
-  await testbed.enforce(documents.map((text) => parse(text) as object));
+  const routeFriend = (verb: "add" | "del"): Promise<unknown> =>
+    node1.shell(
+      FAMILIES.map((family) => `ip route ${verb} ${hosts.friend.address(family)} via ${peer.address(family)}`).join(
+        "\n",
+      ),
+    );
+  await routeFriend("add");
+  await testbed.probes.expectArrival(sendTo([node1]).map((probe) => [probe, hosts.victim]));
+  await routeFriend("del");
   testbed.denied.push(...sendTo(nodes));
-  await testbed.checkVictims();
-  await cluster.kubectl("delete", "hostendpoints,globalnetworkpolicies", "--all");
 }
