@@ -9,7 +9,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
-import { filterClaims, type Use } from "./claims.ts";
+import { filterClaims, isRange, type Use } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
 import { type Claim, type Claimant, contest, isGranted, isStatusOfPod, type Outcome, rankOf } from "./precedence.ts";
 import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
@@ -160,8 +160,8 @@ export class AddressOwnership {
     const table = this.#tableOf(changed);
     if (table === undefined) return;
     const cidr = cidrOfClaim(changed);
-    this.#staleRanges.push(cidr);
-    table.settle(cidr, (claim, outcome, rival) => {
+    if (isGranted(changed)) this.#staleRanges.push(cidr);
+    table.settle(changed, (claim, outcome, rival) => {
       if (claim.outcome !== outcome) this.#staleRanges.push(cidrOfClaim(claim));
       this.#decide(claim, outcome, rival);
     });
@@ -247,7 +247,7 @@ export function withOwnedAddresses(updates: readonly Update[]): { updates: Updat
   };
 }
 
-/** Returns undefined if the update claims nothing. The claims start as granted. */
+/** Returns undefined if the update claims nothing. Claims to ranges start as lost, and the others as granted. */
 function claimantOf(update: Update): Claimant | undefined {
   const found: (readonly [Use, string])[] = [];
   filterClaims(update, (use, text) => found.push([use, text]) > 0);
@@ -275,7 +275,7 @@ function claimantOf(update: Update): Claimant | undefined {
       rank: undefined,
       allocatedTo: undefined,
       isInPodCidr: false,
-      outcome: "granted",
+      outcome: isRange(use) ? "lost" : "granted",
       rival: undefined,
     }),
   );

@@ -35,6 +35,10 @@ export type Use =
   | "block"
   | "pod-cidr";
 
+export function isRange(use: Use): boolean {
+  return use === "block" || use === "pod-cidr";
+}
+
 /**
  * Decides whether a claim stays in its object. `claim` is a canonical CIDR (a /32 or /128 for an address), a MAC address
  * in lower case, or a WireGuard public key.
@@ -98,7 +102,7 @@ function canonicalClaim(use: Use, text: string): string | undefined {
   if (use === "wireguard-key") return text;
   const cidr = parseCidr(text);
   if (cidr === undefined) return undefined;
-  const canonical = formatCidr(use === "block" || use === "pod-cidr" ? maskCidr(cidr) : cidrOf(cidr));
+  const canonical = formatCidr(isRange(use) ? maskCidr(cidr) : cidrOf(cidr));
   // Sharing the object's string saves a copy for every pod in the cluster.
   return canonical === text ? text : canonical;
 }

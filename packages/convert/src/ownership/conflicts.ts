@@ -1,6 +1,6 @@
 import type { ItemSubject } from "../item/item.ts";
 import { type Problem, problemOf } from "../item/problem.ts";
-import type { Use } from "./claims.ts";
+import { isRange, type Use } from "./claims.ts";
 import { type Claim, type Claimant, isGranted } from "./precedence.ts";
 
 /** The `code` of a problem that describes a conflict. */
@@ -35,22 +35,21 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
 /** Describes a claim that passes {@link isConflict}. It is an error if the claim is ignored, and otherwise a warning. */
 export function conflictOf(claim: Claim): Problem {
   const { claimant, text, use } = claim;
-  const isRange = use === "block" || use === "pod-cidr";
-  const message = `${NOUNS[use]} ${isRange ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim, isRange)}`;
+  const message = `${NOUNS[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
   const isPod = claimant.update.key.type === "WorkloadEndpoint" && use !== "floating";
   const effect = isGranted(claim) ? undefined : isPod ? "the pod is blocked" : "it is ignored";
   const issue = { severity: effect ? "error" : "warning", code: ADDRESS_CONFLICT, path: [], message } as const;
   return problemOf(subjectOf(claimant), issue, undefined, effect);
 }
 
-function causeOf({ allocatedTo, outcome, rival, use }: Claim, isRange: boolean): string {
+function causeOf({ allocatedTo, outcome, rival, use }: Claim): string {
   if (outcome === "invalid") return "is not a unicast address";
   if (outcome === "unallocated")
     return `is outside the node's pod CIDRs${use === "tunnel" ? " and IPAM allocations" : ""}`;
   if (rival === undefined) return `is allocated to node ${allocatedTo}`;
   const { kind, namespace, name } = subjectOf(rival);
   const other = `${kind} ${namespace === "" ? name : `${namespace}/${name}`}`;
-  return isRange
+  return isRange(use)
     ? `overlaps a range of ${other}`
     : outcome === "lost"
       ? `belongs to ${other}`

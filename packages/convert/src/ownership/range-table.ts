@@ -1,6 +1,6 @@
 import { compareStrings, must } from "@bulrush/base";
 import { type Cidr, CidrTrie, parseCidr } from "@bulrush/ip";
-import type { Claim, Claimant, Outcome } from "./precedence.ts";
+import { type Claim, type Claimant, isGranted, type Outcome } from "./precedence.ts";
 
 /** One {@link CidrTrie} per IP family. */
 export function cidrTries<V>(): Readonly<Record<4 | 6, CidrTrie<V>>> {
@@ -16,11 +16,10 @@ export function cidrOfClaim({ text }: Claim): Cidr {
  * Holds one kind of claim to a range: IPAM blocks or pod CIDRs. Where ranges of different nodes overlap, the oldest is
  * granted, or else the one whose node name sorts first. A range that is not granted affects no other.
  *
- * Invariant: after `settle`, `#granted` has the granted claims of `#claims`.
+ * A claim must be added as "lost". Invariant: after `settle` for each added or deleted claim, every outcome is current.
  */
 export class RangeTable {
   readonly #claims = cidrTries<Set<Claim>>();
-  readonly #granted = cidrTries<Claim>();
 
   add(claim: Claim): void {
     const cidr = cidrOfClaim(claim);
@@ -34,27 +33,35 @@ export class RangeTable {
     if (claims?.delete(claim) && claims.size === 0) this.#claims[cidr.family].delete(cidr);
   }
 
-  /** Passes the outcome of every claim that an addition or deletion at `cidr` can affect to `decide`. */
-  settle(cidr: Cidr, decide: (claim: Claim, outcome: Outcome, rival?: Claimant) => void): void {
-    const [all, granted] = [this.#claims[cidr.family], this.#granted[cidr.family]];
-    const region = all.ancestors(cidr).next().value?.[0] ?? cidr;
-    for (const [range] of granted.descendants(region).toArray()) granted.delete(range);
-    const claims = all
-      .descendants(region)
-      .flatMap(([, each]) => each)
-      .toArray();
-    for (const claim of claims.sort(compareRanges)) {
-      const range = cidrOfClaim(claim);
-      const isRival = ([, other]: readonly [Cidr, Claim]): boolean => other.claimant.node !== claim.claimant.node;
-      const rival = granted.ancestors(range).find(isRival) ?? granted.descendants(range).find(isRival);
-      if (rival === undefined) granted.set(range, claim);
-      decide(claim, rival === undefined ? "granted" : "lost", rival?.[1].claimant);
+  /**
+   * Passes the outcome of every claim that an addition or deletion can affect to `decide`, which must store it. A wide
+   * range does not make changes inside it expensive, because only a changed outcome spreads, and only to newer claims.
+   */
+  settle(changed: Claim, decide: (claim: Claim, outcome: Outcome, rival?: Claimant) => void): void {
+    const affectedBy = (claim: Claim) => this.#overlapping(claim).filter((other) => compareRanges(other, claim) >= 0);
+    const pending = new Set(affectedBy(changed));
+    for (const claim of pending) {
+      const rival = this.#overlapping(claim).find(
+        (other) => isGranted(other) && other.claimant.node !== claim.claimant.node && compareRanges(other, claim) < 0,
+      );
+      if (isGranted(claim) !== (rival === undefined)) for (const other of affectedBy(claim)) pending.add(other);
+      pending.delete(claim);
+      decide(claim, rival === undefined ? "granted" : "lost", rival?.claimant);
     }
+  }
+
+  *#overlapping(claim: Claim): Generator<Claim> {
+    const cidr = cidrOfClaim(claim);
+    for (const [, claims] of this.#claims[cidr.family].ancestors(cidr)) yield* claims;
+    for (const [, claims] of this.#claims[cidr.family].descendants(cidr)) yield* claims;
   }
 
   /** Returns the narrowest granted range that contains an address. */
   lookup(address: Cidr): readonly [Cidr, Claim] | undefined {
-    return this.#granted[address.family].lookup(address);
+    let narrowest: readonly [Cidr, Claim] | undefined;
+    for (const [range, claims] of this.#claims[address.family].ancestors(address))
+      for (const claim of claims) if (isGranted(claim)) narrowest = [range, claim];
+    return narrowest;
   }
 
   /** Counts the different ranges within `cidr`, up to `max`. */
