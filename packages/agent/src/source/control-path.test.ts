@@ -111,6 +111,16 @@ test("tries a server without host encryption after timeouts, but not after reset
   for (const accepts of ["nothing", "node", "primary"]) assert.deepEqual(await fail(), [`${SERVER} ${accepts}`]);
 });
 
+test("restores host encryption when the connection that needed its absence closes", async (t) => {
+  const { path, summary, fail } = start(t, { FELIX_WIREGUARDHOSTENCRYPTIONENABLED: "true" });
+  path.onConnect(SERVER, PORT, LOCAL_PORT)();
+  await fail();
+  const close = path.onConnect(SERVER, PORT, LOCAL_PORT);
+  assert.deepEqual(summary(), [`${SERVER} nothing`]);
+  close();
+  assert.deepEqual(summary(), [`${SERVER} primary`]);
+});
+
 test("without a dataplane, restores the routes if bypassing them does not help", async (t) => {
   const { path, kernel, fail } = start(t, {}, false);
   for (const isBypassed of [true, false, true]) {

@@ -180,7 +180,12 @@ export class ControlPath implements ConnectionEvents {
     if (!isRecent) this.#guard(() => this.#confirm(server, port, localPort));
     Object.assign(activity, { failing: undefined, rounds: 0, ...(!isRecent && { tracedAtMs: nowMs }) });
     this.#publish();
-    return () => void activity.open--;
+    return () => {
+      // The agent may never dial this server again, and its host's other traffic must not stay unencrypted.
+      if (--activity.open > 0 || server.accepts !== "nothing") return;
+      server.accepts = "primary";
+      this.#publish();
+    };
   }
 
   /** Records the path of a connection that worked, and forgets the servers that it replaces. */
