@@ -24,7 +24,7 @@ interface DesiredRoute {
 }
 
 /**
- * Translates the calculation graph's route updates into routes to remote workloads and blackholes for local blocks:
+ * Translates the calculation graph's route updates into routes and blackholes, inside the IP pools only:
  *
  *     remote block or address
  *       VXLAN pool        same subnet, parent device known: via the node's address on the parent device
@@ -190,6 +190,8 @@ export class ClusterRoutes implements Reconciler {
 
   #desiredRoute(route: RouteUpdate, family: Family): DesiredRoute | undefined {
     const { ip_pool_type: poolType, types } = route;
+    // A node can register with any pod CIDR, and take its tunnel address from there.
+    if (poolType === "NONE") return undefined;
     const tunnel = this.#tunnels.get(family);
     if (types.includes("REMOTE_TUNNEL") && route.tunnel_type.vxlan && tunnel?.isEnabled === true)
       return this.#onTunnel(route, tunnel, {});
@@ -203,8 +205,6 @@ export class ClusterRoutes implements Reconciler {
           return this.#viaIpip(route, family);
         case "NO_ENCAP":
           return this.#programsNoEncap() ? this.#viaParent("no-encap", route, family) : undefined;
-        case "NONE":
-          return undefined;
         default:
           return unreachable(poolType);
       }

@@ -40,6 +40,16 @@ describe("tunnel routes", () => {
       ["10.65.1.0/32 dev vxlan.calico proto 80 metric 0 mtu 1450"],
     ],
     [
+      "programs no route to a remote tunnel address outside the IP pools",
+      clusterRoute("169.254.169.254/32", {
+        ...toElm,
+        types: ["REMOTE_TUNNEL"],
+        ip_pool_type: "NONE",
+        tunnel_type: { ipip: false, vxlan: true, wireguard: false },
+      }),
+      [],
+    ],
+    [
       "routes a same-subnet node's block without encapsulation",
       clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }),
       ["10.65.1.0/26 dev eth0 proto 80 metric 0 via 192.168.0.2 onlink"],
