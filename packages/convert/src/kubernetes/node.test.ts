@@ -97,6 +97,16 @@ test("convertKubernetesNode() prefers the pod CIDR address to a stale annotation
   assert.equal(resource.spec.wireguard?.interfaceIPv4Address, "10.1.2.1");
 });
 
+test("convertKubernetesNode() keeps the first 1,024 addresses of a status, and warns about the others", () => {
+  const addresses = Array.from({ length: 1025 }, (_, i) => ({ type: "InternalIP", address: `10.0.${i >> 8}.${i & 255}` }));
+  const { resource, issues } = convertKubernetesNode(node({}, { status: { addresses } }), {});
+  assert.deepEqual(resource.spec?.addresses, addresses.slice(0, 1024));
+  assert.deepEqual(
+    issues.map(({ severity, path }) => [severity, path]),
+    [["warning", ["status", "addresses"]]],
+  );
+});
+
 test("host interfaces round-trip through the Interfaces annotation", () => {
   const Interfaces = '[{"name":"eth0","addresses":["10.0.0.1","fd00::1"]}]';
   const { resource, issues } = convertKubernetesNode(node({ Interfaces }), { usePodCIDR: false });

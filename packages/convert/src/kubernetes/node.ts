@@ -16,6 +16,8 @@ import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 
 const PREFIX = "projectcalico.org/";
+/** A Node is sent to every agent again whenever a pod takes one of its addresses. AWS lists up to 750 for a node. */
+const MAX_STATUS_ADDRESSES = 1024;
 
 export interface NodeConversionOptions {
   /** Derives the IPIP and WireGuard tunnel addresses from the node's IPv4 pod CIDR, in preference to annotations. */
@@ -53,7 +55,7 @@ export function convertKubernetesNode(
       (publicKey === undefined ? undefined : podAddress) ?? read("IPv4WireguardInterfaceAddr", familyAddress(4)),
     interfaceIPv6Address: read("IPv6WireguardInterfaceAddr", familyAddress(6)),
   });
-  const addresses = addressesOf(node, [ipv4Address, ipv6Address]);
+  const addresses = addressesOf(node, [ipv4Address, ipv6Address], issues);
   const spec = omitUndefined<NodeSpec>({
     bgp: undefinedIfEmpty(bgp),
     ipv4VXLANTunnelAddr: read("IPv4VXLANTunnelAddr", familyAddress(4)),
@@ -144,11 +146,18 @@ function reservedAddresses(text: string): readonly [network?: string, gateway?: 
   return [formatAddress(cidr), formatAddress(gateway)];
 }
 
-function addressesOf(node: KubernetesNodeResource, bgp: readonly (string | undefined)[]): readonly NodeAddressSpec[] {
+function addressesOf(
+  node: KubernetesNodeResource,
+  bgp: readonly (string | undefined)[],
+  issues: Issue[],
+): readonly NodeAddressSpec[] {
   const out: NodeAddressSpec[] = bgp
     .filter((address) => address !== undefined)
     .map((address) => ({ address, type: "CalicoNodeIP" }));
-  for (const { type, address } of node.status?.addresses ?? []) {
+  const listed = node.status?.addresses ?? [];
+  if (listed.length > MAX_STATUS_ADDRESSES)
+    issues.push(warningAt(["status", "addresses"], `Ignoring all but the first ${MAX_STATUS_ADDRESSES} addresses`));
+  for (const { type, address } of listed.slice(0, MAX_STATUS_ADDRESSES)) {
     // A `nodes` peer matches every IP address in the list, even one that is reported as a Hostname.
     if (type && address !== undefined && parseAddress(address) !== undefined) out.push({ address, type });
   }
