@@ -11,6 +11,7 @@ import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-p
 import type { MatchContext } from "./match-rule.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
 import { type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
+import { type TunnelConfig, tunnelDrop } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
@@ -28,6 +29,8 @@ export interface ExplainDetails {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
+  /** The settings of the built-in rules for tunnel endpoints. Defaults to the agent's defaults. */
+  readonly tunnels?: TunnelConfig | undefined;
   /** Enables host endpoint evaluation with these failsafe ports. If unset, host endpoints are ignored. */
   readonly hosts?: FailsafePorts;
   /** Looks up a Node. If unset, a node always sends from its primary address. */
@@ -120,12 +123,13 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const context: MatchContext = { state, packet, describeIpSet, describeMember };
   const isHairpin = source.workload !== undefined && source.workload === destination.workload;
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
-  const egress = source.workload && evaluate(context, source.workload, "egress", details);
+  const dropped = tunnelDrop(state, resolved, details.tunnels);
+  const egress = dropped.egress ?? (source.workload && evaluate(context, source.workload, "egress", details));
   const node = namedSourceNode(resolved);
   const ingress =
     node !== undefined && node === destination.workload?.id.hostname
       ? allowedWithoutPolicy("traffic from a node to its own workloads is always allowed")
-      : destination.workload && evaluate(context, destination.workload, "ingress", details);
+      : (dropped.ingress ?? (destination.workload && evaluate(context, destination.workload, "ingress", details)));
   const path: HostPath =
     details.hosts === undefined
       ? { verdicts: [], notes: [] }

@@ -3,6 +3,7 @@ import type { Flow } from "@bulrush/netlink";
 import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
+import { EARLY_INPUT } from "../policy/render/ipvs-chains.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 import { type FirstPacket, type Outcome, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
@@ -11,8 +12,11 @@ import { type FirstPacket, type Outcome, PacketEvaluator, type Trace } from "./p
 const EXPECTED = 1;
 /** Conntrack status bits IPS_SRC_NAT and IPS_DST_NAT. */
 const TRANSLATED = 0x30;
-/** IANA protocol number of TCP. */
+/** Conntrack status bit IPS_ASSURED. A connection has it once its handshake is complete. */
+const ASSURED = 4;
+/** IANA protocol numbers. */
 const TCP = 6;
+const SCTP = 132;
 /** Maximum number of outcomes that one flow evaluator caches per IP family. */
 const MAX_CACHED_OUTCOMES = 20_000;
 
@@ -130,6 +134,11 @@ function outcomeOf(flow: Flow, context: EvaluationContext, isResolved: RecheckIn
   return "drop";
 }
 
+/** Returns true for an established TCP connection or SCTP association. */
+export function isOpenConnection({ protocol, status, tcp }: Flow): boolean {
+  return (protocol === TCP || protocol === SCTP) && (status & ASSURED) !== 0 && tcp?.isClosed !== true;
+}
+
 /** Returns true for a flow whose first packet policy does not see: a RELATED flow, or one in another conntrack zone. */
 export function isExempt({ status, zone }: Flow): boolean {
   return zone !== 0 || (status & EXPECTED) !== 0;
@@ -172,7 +181,8 @@ export function traceBetween(
     return evaluator.trace(packet, [output, filter("output"), postrouting]);
   }
   const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), preDnat] as const;
-  const rest = [prerouting, filter(to === LOCAL ? "input" : "forward")];
+  const rest =
+    to === LOCAL ? [prerouting, [EARLY_INPUT, preDnat] as const, filter("input")] : [prerouting, filter("forward")];
   // Skip the raw chain for workloads: do-not-track policy applies only to host endpoints, and the evaluator cannot
   // model the chain's reverse path check.
   const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), preDnat] as const, ...rest];
