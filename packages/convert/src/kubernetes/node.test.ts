@@ -98,7 +98,10 @@ test("convertKubernetesNode() prefers the pod CIDR address to a stale annotation
 });
 
 test("convertKubernetesNode() keeps the first 1,024 addresses of a status, and warns about the others", () => {
-  const addresses = Array.from({ length: 1025 }, (_, i) => ({ type: "InternalIP", address: `10.0.${i >> 8}.${i & 255}` }));
+  const addresses = Array.from({ length: 1025 }, (_, i) => ({
+    type: "InternalIP",
+    address: `10.0.${i >> 8}.${i & 255}`,
+  }));
   const { resource, issues } = convertKubernetesNode(node({}, { status: { addresses } }), {});
   assert.deepEqual(resource.spec?.addresses, addresses.slice(0, 1024));
   assert.deepEqual(
