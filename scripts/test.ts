@@ -28,7 +28,7 @@ const MISSING_KERNEL_FEATURE = "on a kernel without";
  * core, because kernel tests mostly wait for packets.
  */
 const SUITES = new Map([
-  ["unit", { includes: isUnit, filesPerCore: 3, testTimeoutSeconds: 180 }],
+  ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
   ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 3600 }],
   [

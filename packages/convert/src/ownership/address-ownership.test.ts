@@ -111,14 +111,15 @@ const A = node("a", {
   set: { IPv4VXLANTunnelAddr: "10.0.1.0" },
 });
 const WEB = pod("web", "a", { ips: ["10.0.1.5"], day: 2 });
+const B = [node("b", { addresses: ["192.0.2.2"], cidr: "10.0.2.0/24" }), pod("db", "b", { ips: ["10.0.2.5"] })];
 /** The attacker is older than its victim, so that age cannot be what protects the victim. */
 const attacker = (options: NodeOptions = {}): Resource =>
   node("x", { addresses: ["192.0.2.9"], cidr: "10.0.9.0/24", day: 1, ...options });
 
 for (const [network, resources, usePodCIDR] of [
-  ["pod CIDRs as blocks", [A, WEB], true],
-  ["pod CIDRs of another overlay", [A, WEB], false],
-  ["Calico IPAM", [A, WEB, POOL, block("10.0.1.0/26", "a", 2)], false],
+  ["pod CIDRs as blocks", [A, WEB, ...B], true],
+  ["pod CIDRs of another overlay", [A, WEB, ...B], false],
+  ["Calico IPAM", [A, WEB, ...B, POOL, block("10.0.1.0/26", "a", 2)], false],
 ] as const) {
   const victimsKeys = (all: readonly Resource[]) =>
     decide(all, usePodCIDR).updates.filter(({ path }) => updatesOf(resources, usePodCIDR).some((u) => u.path === path));
@@ -243,6 +244,49 @@ test("a node keeps an address that another node also reports, or that only a ran
   const covered = decide([A, calico("IPPool", "nodes", { cidr: "192.0.2.0/24" }), block("192.0.2.0/26", "x")]);
   assert.equal(covered.mentions("a", "192.0.2.1"), true);
   assert.deepEqual(covered.conflicts, ["warning: Node a: Address 192.0.2.1 is allocated to node x"]);
+});
+
+test("a range that covers the nodes' subnet takes no node's address, even by using it", () => {
+  const b = node("b", { addresses: ["198.51.100.2"], set: { IPv4Address: "192.0.2.2/24" } });
+  const nodesPool = calico("IPPool", "nodes", { cidr: "192.0.2.0/24", disabled: true });
+  for (const address of ["192.0.2.1", "192.0.2.2"])
+    for (const attack of [
+      [attacker({ cidr: "192.0.2.0/30" }), pod("evil", "x", { ips: [address] })],
+      [attacker({ set: { IPv4VXLANTunnelAddr: address } }), nodesPool, block("192.0.2.0/30", "x")],
+    ]) {
+      const { mentions, owners } = decide([A, WEB, b, ...attack], true);
+      assert.deepEqual([mentions("a", "192.0.2.1"), mentions("b", "192.0.2.2"), owners], [true, true, ["web"]]);
+      assert.equal(mentions("x", `"${address}"`), false);
+    }
+});
+
+test("a node's further addresses block no pod, and may be shared", () => {
+  const x = attacker({ addresses: ["192.0.2.9", "192.0.2.10", "203.0.113.1"], cidr: undefined });
+  const a = node("a", { addresses: ["192.0.2.1", "203.0.113.1"] });
+  const { owners, conflicts } = decide([a, x, pod("web", "a", { ips: ["192.0.2.10"] })]);
+  assert.deepEqual(owners, ["web"]);
+  assert.deepEqual(conflicts, ["error: Node x: Address 192.0.2.10 belongs to Pod shop/web; it is ignored"]);
+});
+
+test("ignores a node address that is not unicast", () => {
+  for (const address of ["224.0.0.1", "255.255.255.255", "ff02::1"])
+    assert.deepEqual(decide([attacker({ addresses: [address] })]).conflicts, [
+      `error: Node x: Address ${address} is not a unicast address; it is ignored`,
+    ]);
+});
+
+test("while as many nodes ignore their pod CIDRs as use them, a pod loses only a contested address", () => {
+  const cluster = [A, WEB, attacker()];
+  assert.deepEqual(decide([...cluster, pod("other", "x", { ips: ["10.0.1.6"] })]).owners, ["web", "other"]);
+  assert.deepEqual(decide([...cluster, pod("other", "x", { ips: ["10.0.1.5"], day: 1 })]).owners, ["web"]);
+});
+
+test("never passes on the claim of a crowd of pods to one address", () => {
+  const crowd = Array.from({ length: 200 }, (_, i) => pod(`p${i}`, "a", { annotations: { [ANNOTATED]: "10.0.1.5" } }));
+  const ownership = new AddressOwnership();
+  ownership.filter(updatesOf([A, WEB]));
+  const out = ownership.filter(updatesOf(crowd)).filter(({ key }) => key.type === "WorkloadEndpoint");
+  assert.deepEqual([out.length, out.every(isPendingEndpoint)], [200, true]);
 });
 
 test("a newer range that overlaps an older one is ignored, and does not affect later ranges", () => {

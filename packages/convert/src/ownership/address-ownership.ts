@@ -1,5 +1,5 @@
-import { compareStrings } from "@bulrush/base";
-import { type Cidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
+import { compareStrings, setOrDelete } from "@bulrush/base";
+import { type Cidr, formatCidr, maskCidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
 import {
   type Block,
   blockOwner,
@@ -11,11 +11,22 @@ import {
 import type { Problem } from "../item/problem.ts";
 import { filterClaims, isRange, type Use } from "./claims.ts";
 import { conflictOf, isConflict } from "./conflicts.ts";
-import { type Claim, type Claimant, contest, isGranted, isStatusOfPod, type Outcome, rankOf } from "./precedence.ts";
+import {
+  type Claim,
+  type Claimant,
+  contest,
+  isGranted,
+  isStatusOfPod,
+  type Outcome,
+  rankOf,
+  type Surroundings,
+} from "./precedence.ts";
 import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
 
 /** Addresses are indexed in buckets of this many low bits, so that a change of a range finds the claims inside it. */
 const BUCKET_BITS = 8;
+/** An address with more claims than this is decided once per batch, because each decision visits all its claims. */
+const MAX_EAGER_CLAIMS = 64;
 /** Pod labels that name a KubeVirt virtual machine. Its pods share an address during a live migration. */
 const VM_NAME_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
 
@@ -31,7 +42,7 @@ const VM_NAME_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
  */
 export class AddressOwnership {
   readonly #claimants = new Map<string, Claimant>();
-  /** The claims to each address, MAC address or key, sorted so that every replica names the same rival. Ranges are in `#blocks` and `#podCidrs`. */
+  /** The claims to each address, MAC address or key. Ranges are in `#blocks` and `#podCidrs`. */
   readonly #claims = new Map<string, readonly Claim[]>();
   readonly #buckets = cidrTries<Set<string>>();
   readonly #blocks = new RangeTable();
@@ -41,13 +52,17 @@ export class AddressOwnership {
   readonly #podsByNode = new Map<string, { total: number; outside: number }>();
   /** The nodes with pods only inside their pod CIDRs, minus the nodes with a pod outside them. */
   #podCidrVotes = 0;
-  /** Kubernetes assigns pod CIDRs even if the CNI plugin ignores them, so they count only if most nodes use them. */
-  #usesPodCidrs = true;
+  /** The sign of the votes. Kubernetes assigns pod CIDRs even if the CNI plugin ignores them. */
+  #podCidrVerdict = 0;
+  /** The number of primary addresses that each node has in a /24 or /64, by that subnet. */
+  readonly #nodesBySubnet = new Map<string, Map<string, number>>();
   readonly #conflicts = new Set<Claim>();
   #conflictChanges = 0;
   readonly #staleRanges: Cidr[] = [];
   readonly #staleAddresses = new Set<string>();
   readonly #staleClaimants = new Set<Claimant>();
+  /** Set while the decisions wait for the end of the batch. */
+  #isDeferring = false;
 
   /** Increases whenever the result of `conflicts` may have changed. */
   get conflictChanges(): number {
@@ -61,9 +76,11 @@ export class AddressOwnership {
   filter(updates: readonly Update[]): Update[] {
     const out: Update[] = [];
     for (const update of updates) this.#onUpdate(update, out);
+    if (this.#isDeferring) this.#settle(undefined, out);
+    this.#isDeferring = false;
     // This revisits every address, so it happens at most once per batch.
-    if (this.#usesPodCidrs !== this.#podCidrVotes >= 0) {
-      this.#usesPodCidrs = !this.#usesPodCidrs;
+    if (this.#podCidrVerdict !== Math.sign(this.#podCidrVotes)) {
+      this.#podCidrVerdict = Math.sign(this.#podCidrVotes);
       for (const address of this.#claims.keys()) this.#staleAddresses.add(address);
       this.#settle(undefined, out);
     }
@@ -87,8 +104,10 @@ export class AddressOwnership {
     if (old === undefined && next === undefined && pool === undefined) return void out.push(update);
     if (old !== undefined && next !== undefined && hasSameClaims(old, next)) {
       old.update = update;
-      return void out.push(withGrantedClaims(old));
+      if (!this.#staleClaimants.has(old)) out.push(withGrantedClaims(old));
+      return;
     }
+    if (old !== undefined) this.#staleClaimants.delete(old);
     if (pool !== undefined) {
       if (value === undefined) this.#pools[pool.family].delete(pool);
       else this.#pools[pool.family].set(pool, true);
@@ -99,7 +118,9 @@ export class AddressOwnership {
     for (const claim of old?.claims ?? []) this.#remove(claim);
     for (const claim of next?.claims ?? []) this.#add(claim);
     for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])]) this.#settleRange(claim);
-    this.#settle(next ?? update, out);
+    if (!this.#isDeferring) this.#settle(next ?? update, out);
+    else if (next === undefined) out.push(update);
+    else this.#staleClaimants.add(next);
   }
 
   #tableOf({ use }: Claim): RangeTable | undefined {
@@ -113,9 +134,11 @@ export class AddressOwnership {
     const others = this.#claims.get(text);
     // Sharing the claimant's list saves an array for every pod with one address.
     const alone = claim.claimant.claims.length === 1 ? claim.claimant.claims : [claim];
-    this.#claims.set(text, others === undefined ? alone : others.concat(claim).sort(compareClaims));
+    this.#claims.set(text, others === undefined ? alone : others.concat(claim));
+    this.#isDeferring ||= (others?.length ?? 0) > MAX_EAGER_CLAIMS;
     this.#staleAddresses.add(text);
     this.#countPod(claim, 1);
+    this.#countNode(claim, 1);
     const bucket = bucketOf(text);
     if (bucket === undefined || others !== undefined) return;
     const addresses = this.#buckets[bucket.family].get(bucket);
@@ -129,7 +152,9 @@ export class AddressOwnership {
     if (table !== undefined) return table.delete(claim);
     const { text } = claim;
     const others = this.#claims.get(text)?.filter((other) => other !== claim) ?? [];
+    this.#isDeferring ||= others.length > MAX_EAGER_CLAIMS;
     this.#countPod(claim, -1);
+    this.#countNode(claim, -1);
     if (others.length > 0) {
       this.#claims.set(text, others);
       this.#staleAddresses.add(text);
@@ -153,6 +178,16 @@ export class AddressOwnership {
     this.#podCidrVotes += vote();
     if (pods.total === 0) this.#podsByNode.delete(node);
     else this.#podsByNode.set(node, pods);
+  }
+
+  #countNode(claim: Claim, change: 1 | -1): void {
+    if (claim.use !== "node" && claim.use !== "node-annotation") return;
+    const subnet = subnetOf(cidrOfClaim(claim));
+    const nodes = this.#nodesBySubnet.get(formatCidr(subnet)) ?? new Map<string, number>();
+    const count = (nodes.get(claim.claimant.node) ?? 0) + change;
+    setOrDelete(nodes, claim.claimant.node, count === 0 ? undefined : count);
+    setOrDelete(this.#nodesBySubnet, formatCidr(subnet), nodes.size === 0 ? undefined : nodes);
+    if (nodes.size <= 2) this.#staleRanges.push(subnet);
   }
 
   /** Updates the outcomes of the ranges that overlap an added or removed claim, if that is a claim to a range. */
@@ -179,7 +214,8 @@ export class AddressOwnership {
     for (const address of this.#staleAddresses) {
       const claims = this.#claims.get(address) ?? [];
       this.#rank(address, claims);
-      contest(claims, this.#decide);
+      // Sorted claims make every replica name the same rival.
+      contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#decide);
     }
     this.#staleAddresses.clear();
     const gains: Update[] = [];
@@ -197,8 +233,10 @@ export class AddressOwnership {
     const blockNode = address && this.#allocatedByBlock(address);
     // An agent can create a block with any CIDR, so a block counts only inside a pool or its node's pod CIDR.
     const inBlock = pool !== undefined || blockNode === inPodCidr ? blockNode : undefined;
-    const byPodCidr = this.#usesPodCidrs ? inPodCidr : undefined;
-    const isInUnmanagedPool = (): boolean => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0;
+    const surroundings: Surroundings = {
+      isInUnmanagedPool: () => pool !== undefined && this.#blocks.countWithin(pool, 1) === 0,
+      isInNodeSubnet: () => ((address && this.#nodesBySubnet.get(formatCidr(subnetOf(address)))?.size) ?? 0) > 1,
+    };
     for (const claim of claims) {
       const { node } = claim.claimant;
       if (claim.isInPodCidr !== (inPodCidr === node)) {
@@ -206,9 +244,12 @@ export class AddressOwnership {
         claim.isInPodCidr = !claim.isInPodCidr;
         this.#countPod(claim, 1);
       }
+      // While the vote is tied, a pod outside its node's pod CIDRs may be right, so it loses only to a rival.
+      const minVerdict = isStatusOfPod(claim) && !claim.isInPodCidr ? 1 : 0;
+      const byPodCidr = this.#podCidrVerdict >= minVerdict ? inPodCidr : undefined;
       // A cluster that has replaced Calico's IPAM can still have its blocks.
       claim.allocatedTo = byPodCidr === node && claim.use !== "tunnel" ? node : (inBlock ?? byPodCidr);
-      claim.rank = rankOf(claim, isInUnmanagedPool);
+      claim.rank = rankOf(claim, surroundings);
     }
   }
 
@@ -313,6 +354,10 @@ function withGrantedClaims({ claims, update }: Claimant): Update {
   const endpoint = value as WorkloadEndpoint;
   const annotations = new Map(endpoint.annotations).set(UNCONFIRMED_ADDRESSES_ANNOTATION, "disputed");
   return { ...update, value: { ...endpoint, annotations } };
+}
+
+function subnetOf(address: Cidr): Cidr {
+  return maskCidr({ ...address, prefixLength: address.family === 4 ? 24 : 64 });
 }
 
 function bucketOf(text: string): Cidr | undefined {

@@ -4,6 +4,7 @@ import {
   hasEarlyAddresses,
   hasUnconfirmedAddresses,
   type HostEndpoint,
+  nodeAddresses,
   type NodeResource,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type Update,
@@ -24,8 +25,9 @@ export type Use =
   | "floating"
   /** Written by an administrator, or derived from a name. It is never removed. */
   | "declared"
-  /** In a Node's status. */
+  /** A Node's primary address in an IP family, according to its status. */
   | "node"
+  | "node-secondary"
   | "node-annotation"
   | "tunnel"
   /** Derived from a pod CIDR, by the conventions of the standard CNI plugins. */
@@ -126,15 +128,18 @@ function filterWorkload(endpoint: WorkloadEndpoint, use: Use, keeps: Keeps): Wor
 
 function filterNode(node: NodeResource, keeps: Keeps): NodeResource {
   const addresses = node.spec?.addresses ?? [];
-  const netsOf = (isAnnotated: boolean): Set<string | undefined> =>
-    new Set(
-      addresses
-        .filter(({ type }) => (type === "CalicoNodeIP") === isAnnotated)
-        .map(({ address }) => canonicalClaim("node", address)),
-    );
-  const onlyAnnotated = netsOf(true).difference(netsOf(false));
-  const keepsOwn: Keeps = (use, text) =>
-    keeps(use === "node" && onlyAnnotated.has(canonicalClaim(use, String(text))) ? "node-annotation" : use, text);
+  const netsOf = (texts: readonly (string | undefined)[]): Set<string | undefined> =>
+    new Set(texts.map((text) => canonicalClaim("node", text ?? "")));
+  const reported = addresses.filter(({ type }) => type !== "CalicoNodeIP");
+  // A Calico Node that lists no addresses has only its BGP addresses.
+  const { ipv4, ipv6 } = nodeAddresses(addresses.length === 0 ? node : { ...node, spec: { addresses: reported } });
+  const primary = netsOf([ipv4, ipv6]);
+  const annotated = netsOf([node.spec?.bgp?.ipv4Address, node.spec?.bgp?.ipv6Address]);
+  const keepsOwn: Keeps = (use, text) => {
+    if (use !== "node") return keeps(use, text);
+    const net = canonicalClaim(use, String(text));
+    return keeps(primary.has(net) ? use : annotated.has(net) ? "node-annotation" : "node-secondary", text);
+  };
 
   const { bgp: allBgp, wireguard, ...rest } = node.spec ?? {};
   const bgp = filterFields(allBgp ?? {}, keepsOwn, {

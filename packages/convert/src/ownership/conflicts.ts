@@ -14,6 +14,7 @@ const NOUNS: Readonly<Record<Use, string>> = {
   floating: "Floating IP",
   declared: "Address",
   node: "Address",
+  "node-secondary": "Address",
   "node-annotation": "Annotated address",
   tunnel: "Tunnel address",
   gateway: "Gateway address",
@@ -28,6 +29,8 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
   const { type } = claimant.update.key;
   // These keys repeat the fields of a Node, which is reported itself.
   if (outcome === "granted" || use === "gateway" || type === "HostConfig" || type === "Wireguard") return false;
+  // Nodes behind one NAT gateway have the same ExternalIP.
+  if (use === "node-secondary" && outcome === "shared") return false;
   // An address can be reused before the kubelet has withdrawn it from the previous pod.
   return !((use === "early" || use === "terminating-pod") && (outcome === "lost" || outcome === "tied"));
 }

@@ -71,6 +71,7 @@ const RANKS: Readonly<Partial<Record<Use, readonly [own: number, unallocated?: n
   "terminating-pod": [8, 8],
   declared: [7, 7, 7],
   "node-annotation": [5, 5],
+  "node-secondary": [5, 5],
   mac: [5, 5],
   "wireguard-key": [5, 5],
   gateway: [4],
@@ -78,31 +79,42 @@ const RANKS: Readonly<Partial<Record<Use, readonly [own: number, unallocated?: n
   early: [3, 3],
   floating: [0, 0, 0],
 };
+/** The ranks of a node's addresses in a range that covers the nodes' own subnet, which is then the party at fault. */
+const NODE_SUBNET_RANKS: Readonly<Partial<Record<Use, number>>> = { node: 14, "node-annotation": 13 };
 const UNMANAGED_TUNNEL_RANK = 6;
 const MIGRATING_POD_RANK = 1;
 
-/** Uses that all equal claimants keep. A replaced machine can report the address of a Node that is not deleted yet. */
-const SHARED_USES: ReadonlySet<Use> = new Set(["node", "node-annotation", "declared"]);
+/** All equal claimants keep these, because a replaced machine can have the address of a Node that is not deleted yet. */
+const NODE_USES: ReadonlySet<Use> = new Set(["node", "node-annotation", "node-secondary"]);
+/** The unspecified, multicast and broadcast addresses, as canonical CIDRs. */
+const NOT_UNICAST = /^(0\.0\.0\.0\/|22[4-9]\.|23\d\.|255\.255\.255\.255\/|::\/|ff[0-9a-f]{2}:)/;
 /** Uses for which age is no evidence, because the value can be written at any time. */
 const ANNOTATED_USES: ReadonlySet<Use> = new Set(["pod-annotation", "early"]);
 
-/**
- * Returns the rank of a claim whose `allocatedTo` and `isInPodCidr` are current.
- *
- * @param isInUnmanagedPool Returns whether the address is in an IP pool without IPAM blocks.
- */
-export function rankOf(claim: Claim, isInUnmanagedPool: () => boolean): number | undefined {
-  const { allocatedTo, claimant, isInPodCidr, text, use } = claim;
+/** Facts about an address that only some ranks depend on. */
+export interface Surroundings {
+  /** Returns whether the address is in an IP pool without IPAM blocks. */
+  isInUnmanagedPool(): boolean;
+  /** Returns whether at least two nodes have their primary address in the address's /24 or /64. */
+  isInNodeSubnet(): boolean;
+}
+
+/** Returns the rank of a claim whose `allocatedTo` and `isInPodCidr` are current. */
+export function rankOf(claim: Claim, surroundings: Surroundings): number | undefined {
+  const { allocatedTo, claimant, isInPodCidr, use } = claim;
   if (use === "early" && !isInPodCidr) return undefined;
-  if (use === "mac" && !isUnicastMac(text)) return undefined;
-  if (use === "tunnel" && allocatedTo === undefined && isInUnmanagedPool()) return UNMANAGED_TUNNEL_RANK;
+  if (isInvalid(claim)) return undefined;
+  if (use in NODE_SUBNET_RANKS && allocatedTo !== undefined && surroundings.isInNodeSubnet())
+    return NODE_SUBNET_RANKS[use];
+  if (use === "tunnel" && allocatedTo === undefined && surroundings.isInUnmanagedPool()) return UNMANAGED_TUNNEL_RANK;
   const rank = RANKS[use]?.[allocatedTo === claimant.node ? 0 : allocatedTo === undefined ? 1 : 2];
   return rank ?? (claimant.isMigratable ? MIGRATING_POD_RANK : undefined);
 }
 
-/** In a VXLAN device's forwarding table, the zero address stands for every unknown destination. */
-function isUnicastMac(mac: string): boolean {
-  return mac !== "00:00:00:00:00:00" && Number.parseInt(mac.slice(0, 2), 16) % 2 === 0;
+function isInvalid({ text, use }: Claim): boolean {
+  if (use !== "mac") return NODE_USES.has(use) && NOT_UNICAST.test(text);
+  // In a VXLAN device's forwarding table, the zero address stands for every unknown destination.
+  return text === "00:00:00:00:00:00" || Number.parseInt(text.slice(0, 2), 16) % 2 === 1;
 }
 
 /** Passes the outcome of each of the ranked claims to one address to `decide`. Takes linear time. */
@@ -115,11 +127,11 @@ export function contest(
   if (claims.length === 1 && only?.rank !== undefined && !isForeign(only)) return decide(only, "granted");
   const podNodes = new Set(claims.filter(isStatusOfPod).map(({ claimant }) => claimant.node));
   // Some cloud providers list the addresses of a node's pods among its own.
-  const standsAside = ({ claimant, use }: Claim): boolean => use === "node" && podNodes.has(claimant.node);
+  const standsAside = ({ claimant, use }: Claim): boolean => NODE_USES.has(use) && podNodes.has(claimant.node);
   const contenders = claims.filter((claim) => claim.rank !== undefined && !standsAside(claim));
   const topRank = contenders.reduce((top, { rank = 0 }) => Math.max(top, rank), 0);
   const strongest = contenders.filter(({ rank }) => rank === topRank);
-  const isShared = strongest.some(({ use }) => SHARED_USES.has(use));
+  const isShared = strongest.some(({ use }) => NODE_USES.has(use) || use === "declared");
   const finalists = (isShared ? strongest : oldestOf(strongest)).map(({ claimant }) => claimant);
   const owners = new Set(finalists.map(({ owner }) => owner));
   const nodes = new Set(finalists.map(({ node }) => node));
@@ -128,12 +140,12 @@ export function contest(
   for (const claim of claims) {
     const { claimant, rank, use } = claim;
     const rival = claimant.owner === first?.owner ? second : first;
-    if (rank === undefined) decide(claim, isForeign(claim) ? "foreign" : use === "mac" ? "invalid" : "unallocated");
+    if (rank === undefined) decide(claim, isInvalid(claim) ? "invalid" : isForeign(claim) ? "foreign" : "unallocated");
     else if (use === "declared" || (standsAside(claim) && (first === undefined || nodes.has(claimant.node))))
       decide(claim, "granted");
     else if (!owners.has(claimant.owner)) decide(claim, "lost", rival);
     else if (rival !== undefined) decide(claim, isShared ? "shared" : "tied", rival);
-    else decide(claim, isForeign(claim) && use === "node" ? "tolerated" : "granted");
+    else decide(claim, isForeign(claim) && NODE_USES.has(use) ? "tolerated" : "granted");
   }
 }
 

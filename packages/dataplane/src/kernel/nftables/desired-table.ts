@@ -1,4 +1,4 @@
-import { assert, compareStrings, messageOf, must } from "@bulrush/base";
+import { assert, compareStrings, messageOf, must, setOrDelete } from "@bulrush/base";
 import {
   type ChainState,
   type FlowtableState,
@@ -414,11 +414,6 @@ interface MutableTable extends TableState {
 
 function emptyTable(family: TableFamily, name: string): MutableTable {
   return { family, name, chains: new Map(), sets: new Map(), maps: new Map(), flowtables: new Map() };
-}
-
-function setOrDelete<V>(map: Map<string, V>, name: string, value: V | undefined): void {
-  if (value === undefined) map.delete(name);
-  else map.set(name, value);
 }
 
 /** Returns a copy of the map, sorted by the `prefix` of each value and then by key. */
