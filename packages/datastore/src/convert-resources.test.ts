@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { systemClock } from "@bulrush/base";
-import { convertResources, formatProblem } from "@bulrush/convert";
+import { convertResources, formatProblem, withOwnedAddresses } from "@bulrush/convert";
 import type { Policy, Resource, Update } from "@bulrush/model";
 import { formatValue } from "@bulrush/model/testing";
 import { tempDirectory } from "@bulrush/testkit";
@@ -81,7 +81,7 @@ test("convertResources() reports an invalid field with its position", async () =
   assert.deepEqual(broken?.inbound_rules, [{ action: "deny" }]);
 });
 
-test("convertResources() matches the output of the Felix syncer for the same directory", async () => {
+test("convertResources() and withOwnedAddresses() match the Felix syncer for the same directory", async () => {
   const directory = tempDirectory();
   copyFileSync(FIXTURE, join(directory, "all-kinds.yaml"));
   const clock = systemClock({ keepAlive: true });
@@ -104,7 +104,7 @@ test("convertResources() matches the output of the Felix syncer for the same dir
   });
   await driver.close();
   rmSync(directory, { recursive: true });
-  assert.deepEqual(textOf(seen.values()), textOf((await convertFixture()).updates));
+  assert.deepEqual(textOf(seen.values()), textOf(withOwnedAddresses((await convertFixture()).updates).updates));
 });
 
 test("convertResources() does not depend on the order of the resources", async () => {
