@@ -214,6 +214,18 @@ kernelTests(import.meta.filename, () => {
     ]);
   });
 
+  it("accepts a dual-stack overlay only at the addresses that its peers guard", async () => {
+    addOverlay(8472, oak, elmUnlisted);
+    lab.addDevice(1, `vxlan id 1 dstport 8472 local ${oak6} remote ${outside6} dev eth0 nolearning`);
+    await lab.start();
+    await lab.expect([
+      [elmUnlisted, oak, 8472, "delivered"],
+      [outside6, oak6, 8472, "delivered"],
+      // The peer would masquerade its pods' packets to this address.
+      [elmUnlisted, oakUnlisted, 8472, "dropped"],
+    ]);
+  });
+
   for (const [where, messages] of [
     ["a node", NODES],
     ["a host without a Node", []],

@@ -249,7 +249,9 @@ function senders(
     ...devices.flatMap(({ local }) => local ?? []),
     ...peers.filter((peer) => MULTICAST.test(peer)),
   ];
-  const isBound = devices.every(({ local }) => local?.includes(":") === (family === 6));
+  // A dual-stack overlay has one device per IP family on the same port.
+  const receivers = devices.filter(({ local }) => local === undefined || local.includes(":") === (family === 6));
+  const isBound = receivers.length > 0 && receivers.every(({ local }) => local !== undefined);
   const fromDevicePeer = (from: Statement): Statement[][] => {
     if (!isListed && !isBound) return [[from]];
     return [[from, ...toOneOf(outer)], ...(isBound ? [] : [[from, notInSet(source, SETS.nodes)]])];
