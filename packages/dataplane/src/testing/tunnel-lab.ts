@@ -60,6 +60,7 @@ const COUNTED = [`udp length ${PROBE_BYTES + 8}`, "udp length > 2000", "meta l4p
 
 /** Returns the path of the network namespace that has the address. */
 function namespaceOf(address: string): string {
+  if (address === IP.oak) return "/proc/self/ns/net";
   if (address === IP.neighborPod) return "/run/netns/b";
   return address === IP.pod || address === IP.pod6 ? "/run/netns/a" : "/run/netns/ext";
 }

@@ -226,6 +226,15 @@ kernelTests(import.meta.filename, () => {
     ]);
   });
 
+  it("delivers a pod's reply to the node on a standard port that no device uses", async () => {
+    await lab.start();
+    await sendDatagram(oak, 6081, pod, 53, Buffer.from("query"));
+    await lab.expect([
+      [pod, oak, 6081, "delivered", 53],
+      [pod, oak, 6081, "dropped", 54],
+    ]);
+  });
+
   for (const [where, messages] of [
     ["a node", NODES],
     ["a host without a Node", []],

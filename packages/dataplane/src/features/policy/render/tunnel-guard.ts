@@ -130,6 +130,10 @@ export function tunnelGuard(
   // Only the input chains can reject, because the postrouting hook also uses the transit chains.
   const deny = denyImmediately(config);
   const nodes = setElements(inputs.nodes, family);
+  // A node's resolver or masquerade can pick a standard port as the source port of a request.
+  const passReplies = endpoints
+    .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
+    .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN)));
   const chains = [
     chain(LAYER, CHAIN.tunnelPeers, [
       ...(local.length > 0 ? [rule(clearMark(config.marks.scratch1))] : []),
@@ -146,11 +150,10 @@ export function tunnelGuard(
         drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...deny),
       ]),
     ]),
-    chain(
-      LAYER,
-      FROM_WORKLOAD,
-      closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
-    ),
+    chain(LAYER, FROM_WORKLOAD, [
+      ...passReplies,
+      ...closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
+    ]),
     chain(LAYER, CHAIN.tunnelTransit, [
       ...endpoints
         .filter((endpoint) => !closed.includes(endpoint))
@@ -158,10 +161,7 @@ export function tunnelGuard(
       // A reply gets a node's address as its source if the request was DNATed.
       rule(destinationTranslated(), notFromPeer),
       rule(marked(config.marks.relay), notFromPeer),
-      // Another node's masquerade can pick a standard port as the source port of a request.
-      ...endpoints
-        .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
-        .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN))),
+      ...passReplies,
       ...fromWorkload.map((from) => rule(...from, notFromPeer)),
       // This host may be a router between two ends of a tunnel.
       ...[inSet(source, SETS.hosts), ...external].map((from) => rule(from, verdict(RETURN))),
