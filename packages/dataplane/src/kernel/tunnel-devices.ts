@@ -13,6 +13,8 @@ export interface TunnelDevice extends TunnelTraffic {
   readonly local?: string;
   /** The outer addresses to which the device is configured to send, which can include multicast groups. */
   readonly peers: readonly string[];
+  /** Set if the agent uses the device. The name does not tell, because the kernel's `tunl0` serves any program. */
+  readonly isOwn?: true;
 }
 
 type Encapsulation = Pick<TunnelDevice, "type" | "protocol" | "family">;

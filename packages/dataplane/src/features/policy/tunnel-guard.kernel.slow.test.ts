@@ -266,6 +266,20 @@ kernelTests(import.meta.filename, () => {
       await lab.waitFor([outside, oak, 9003, "delivered"]);
     });
 
+  it("opens another program's tunl0 on a host without a Node, but not the agent's own devices", async (t) => {
+    // The agent knows its devices by name. A VXLAN device stands in for IPIP, which not every kernel has.
+    lab.run("ip link add tunl0 up type vxlan dstport 9003 external");
+    t.after(() => lab.run("ip link del tunl0"));
+    await lab.start([]);
+    await lab.expect([
+      [outside, oak, 9003, "delivered"],
+      [pod, oak, 9003, "dropped"],
+    ]);
+    await lab.stop();
+    await lab.start([encapsulation({ vxlan_enabled: true })]);
+    await lab.expect([[outside, oak, 4789, "dropped"]]);
+  });
+
   it("routes the tunnel packets of other nodes, but not those of other hosts", async () => {
     await lab.start([...NODES, node("ash", ASH, "fd08::1", "10.65.2.0/24")]);
     await lab.expect([

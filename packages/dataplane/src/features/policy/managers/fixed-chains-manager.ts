@@ -240,8 +240,9 @@ export class FixedChainsManager implements Manager {
         protocol: 17,
         port: this.#config.VXLANPort,
         peers,
+        isOwn: true,
       }));
-    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [] });
+    if (ipip) own.push({ name: IPIP_DEVICE, type: "IPIP", protocol: 4, family: 4, peers: [], isOwn: true });
     return [...own, ...this.#devices.filter((device) => !own.some(({ name }) => name === device.name))];
   }
 

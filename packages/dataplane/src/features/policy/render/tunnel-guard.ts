@@ -12,7 +12,6 @@ import type { Family } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { isOwnTunnel } from "../../../kernel/interface-names.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { RPF_FAILED } from "./raw-chains.ts";
@@ -265,8 +264,8 @@ function senders(
 }
 
 /** Returns true if nothing lists the device's peers: it uses a multicast group, or has no peers outside a cluster. */
-function acceptsAnyHost({ name, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
-  return peers.length === 0 ? own === undefined && !isOwnTunnel(name) : peers.some((peer) => MULTICAST.test(peer));
+function acceptsAnyHost({ isOwn, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
+  return peers.length === 0 ? own === undefined && isOwn !== true : peers.some((peer) => MULTICAST.test(peer));
 }
 
 function drop({ matches, traffic }: Endpoint, which: string, ...statements: readonly Statement[]): RuleState {
