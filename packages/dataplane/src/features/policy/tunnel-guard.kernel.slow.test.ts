@@ -214,6 +214,27 @@ kernelTests(import.meta.filename, () => {
     ]);
   });
 
+  it("accepts a dual-stack overlay only at the addresses that its peers guard", async () => {
+    addOverlay(8472, oak, elmUnlisted);
+    lab.addDevice(1, `vxlan id 1 dstport 8472 local ${oak6} remote ${outside6} dev eth0 nolearning`);
+    await lab.start();
+    await lab.expect([
+      [elmUnlisted, oak, 8472, "delivered"],
+      [outside6, oak6, 8472, "delivered"],
+      // The peer would masquerade its pods' packets to this address.
+      [elmUnlisted, oakUnlisted, 8472, "dropped"],
+    ]);
+  });
+
+  it("delivers a pod's reply to the node on a standard port that no device uses", async () => {
+    await lab.start();
+    await sendDatagram(oak, 6081, pod, 53, Buffer.from("query"));
+    await lab.expect([
+      [pod, oak, 6081, "delivered", 53],
+      [pod, oak, 6081, "dropped", 54],
+    ]);
+  });
+
   for (const [where, messages] of [
     ["a node", NODES],
     ["a host without a Node", []],
@@ -244,6 +265,20 @@ kernelTests(import.meta.filename, () => {
       await lab.waitFor([stranger, oak, 9003, "dropped"]);
       await lab.waitFor([outside, oak, 9003, "delivered"]);
     });
+
+  it("opens another program's tunl0 on a host without a Node, but not the agent's own devices", async (t) => {
+    // The agent knows its devices by name. A VXLAN device stands in for IPIP, which not every kernel has.
+    lab.run("ip link add tunl0 up type vxlan dstport 9003 external");
+    t.after(() => lab.run("ip link del tunl0"));
+    await lab.start([]);
+    await lab.expect([
+      [outside, oak, 9003, "delivered"],
+      [pod, oak, 9003, "dropped"],
+    ]);
+    await lab.stop();
+    await lab.start([encapsulation({ vxlan_enabled: true })]);
+    await lab.expect([[outside, oak, 4789, "dropped"]]);
+  });
 
   it("routes the tunnel packets of other nodes, but not those of other hosts", async () => {
     await lab.start([...NODES, node("ash", ASH, "fd08::1", "10.65.2.0/24")]);

@@ -12,7 +12,6 @@ import type { Family } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { isOwnTunnel } from "../../../kernel/interface-names.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { RPF_FAILED } from "./raw-chains.ts";
@@ -130,6 +129,10 @@ export function tunnelGuard(
   // Only the input chains can reject, because the postrouting hook also uses the transit chains.
   const deny = denyImmediately(config);
   const nodes = setElements(inputs.nodes, family);
+  // A node's resolver or masquerade can pick a standard port as the source port of a request.
+  const passReplies = endpoints
+    .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
+    .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN)));
   const chains = [
     chain(LAYER, CHAIN.tunnelPeers, [
       ...(local.length > 0 ? [rule(clearMark(config.marks.scratch1))] : []),
@@ -146,11 +149,10 @@ export function tunnelGuard(
         drop(endpoint, "that are not from a peer", unmarked(config.marks.scratch1), ...deny),
       ]),
     ]),
-    chain(
-      LAYER,
-      FROM_WORKLOAD,
-      closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
-    ),
+    chain(LAYER, FROM_WORKLOAD, [
+      ...passReplies,
+      ...closed.map((endpoint) => drop(endpoint, "from workloads", ...deny)),
+    ]),
     chain(LAYER, CHAIN.tunnelTransit, [
       ...endpoints
         .filter((endpoint) => !closed.includes(endpoint))
@@ -158,10 +160,7 @@ export function tunnelGuard(
       // A reply gets a node's address as its source if the request was DNATed.
       rule(destinationTranslated(), notFromPeer),
       rule(marked(config.marks.relay), notFromPeer),
-      // Another node's masquerade can pick a standard port as the source port of a request.
-      ...endpoints
-        .filter(({ devices, traffic }) => devices.length === 0 && traffic.port !== undefined)
-        .map(({ matches }) => rule(...matches, inDirection("reply"), verdict(RETURN))),
+      ...passReplies,
       ...fromWorkload.map((from) => rule(...from, notFromPeer)),
       // This host may be a router between two ends of a tunnel.
       ...[inSet(source, SETS.hosts), ...external].map((from) => rule(from, verdict(RETURN))),
@@ -249,7 +248,9 @@ function senders(
     ...devices.flatMap(({ local }) => local ?? []),
     ...peers.filter((peer) => MULTICAST.test(peer)),
   ];
-  const isBound = devices.every(({ local }) => local?.includes(":") === (family === 6));
+  // A dual-stack overlay has one device per IP family on the same port.
+  const receivers = devices.filter(({ local }) => local === undefined || local.includes(":") === (family === 6));
+  const isBound = receivers.length > 0 && receivers.every(({ local }) => local !== undefined);
   const fromDevicePeer = (from: Statement): Statement[][] => {
     if (!isListed && !isBound) return [[from]];
     return [[from, ...toOneOf(outer)], ...(isBound ? [] : [[from, notInSet(source, SETS.nodes)]])];
@@ -263,8 +264,8 @@ function senders(
 }
 
 /** Returns true if nothing lists the device's peers: it uses a multicast group, or has no peers outside a cluster. */
-function acceptsAnyHost({ name, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
-  return peers.length === 0 ? own === undefined && !isOwnTunnel(name) : peers.some((peer) => MULTICAST.test(peer));
+function acceptsAnyHost({ isOwn, peers }: TunnelDevice, { own }: TunnelInputs): boolean {
+  return peers.length === 0 ? own === undefined && isOwn !== true : peers.some((peer) => MULTICAST.test(peer));
 }
 
 function drop({ matches, traffic }: Endpoint, which: string, ...statements: readonly Statement[]): RuleState {
