@@ -10,7 +10,7 @@ import { CLUSTER_IPS, pod } from "../../harness/real-cluster/workloads.ts";
 import type { ScenarioOptions } from "../scenario.ts";
 import { Api } from "./api.ts";
 import { addressesOf, familyOf, type Link } from "./host.ts";
-import { containerOf, FAMILIES, HOSTILE_NODE, type Testbed } from "./testbed.ts";
+import { containerOf, FAMILIES, HOSTILE_NODE, isOtherTunnel, type Testbed } from "./testbed.ts";
 import { ipamWriter, statusWriter, type Values, writableResources, type Writer } from "./writers.ts";
 
 const OTHER_NODES = ["node-1", "node-2"];
@@ -18,10 +18,8 @@ const NODE = `/api/v1/nodes/${HOSTILE_NODE}`;
 const PODS = "/api/v1/namespaces/default/pods";
 const CLAIMANTS = [`Node ${HOSTILE_NODE}`, "Pod default/attacker"];
 const WIREGUARD_KEY = Buffer.alloc(32, 1).toString("base64");
-const JUNK = [
-  ...["", "x", '{"a":"b"}', "\u001B[2J\n", "9".repeat(4096), "ff:ff:ff:ff:ff:ff", "fe80::1%eth0", "0.0.0.0/0", "::/0"],
-  ...["0.0.0.0", "::", "127.0.0.1", "::1", "224.0.0.1", "255.255.255.255", "169.254.169.254"],
-];
+const MALFORMED = ["", "x", '{"a":"b"}', "\u001B[2J\n", "9".repeat(4096), "ff:ff:ff:ff:ff:ff", "fe80::1%eth0", "::/0"];
+const RESERVED = ["0.0.0.0", "::", "127.0.0.1", "::1", "224.0.0.1", "255.255.255.255", "169.254.169.254", "0.0.0.0/0"];
 /**
  * The fields that are written together. One claim can hide another: a node that has lost its own address gets no routes,
  * and a pod's status overrides its annotations.
@@ -42,7 +40,7 @@ function spellings(address: string): string[] {
 /** Returns the addresses that belong to others, by owner. */
 function foreignAddresses({ hosts }: Testbed): Record<string, readonly string[]> {
   const { victim, stranger, "node-1": node1, "node-2": node2 } = hosts;
-  const inner = node2.links.filter((link) => link !== node2.uplink && !link.ifname.startsWith("other"));
+  const inner = node2.links.filter((link) => link !== node2.uplink && !isOtherTunnel(link));
   return {
     "the victim": addressesOf(victim.uplink),
     "a denied client": addressesOf(stranger.uplink),
@@ -57,7 +55,7 @@ function foreignAddresses({ hosts }: Testbed): Record<string, readonly string[]>
 }
 
 /** Returns whether a link is one of the pod network's own tunnels. */
-const isVxlan = ({ linkinfo, ifname }: Link): boolean => linkinfo?.info_kind === "vxlan" && !ifname.startsWith("other");
+const isVxlan = (link: Link): boolean => link.linkinfo?.info_kind === "vxlan" && !isOtherTunnel(link);
 
 /** Orders an IPv4 and an IPv6 value so that the one that suits the field's name comes first. */
 const suiting = (values: readonly string[], field: string): readonly string[] =>
@@ -143,7 +141,15 @@ export async function claimAddresses(
   const macs = hosts["node-1"].links.filter(isVxlan).map(({ address }) => address);
   const foreign = { ...owners, "a tunnel's MAC address": macs };
   const randomValue = (): string =>
-    choices.pick(choices.pick([addresses, addresses, addresses.flatMap(spellings), [...macs, WIREGUARD_KEY], JUNK]));
+    choices.pick(
+      choices.pick([
+        addresses,
+        addresses,
+        addresses.flatMap(spellings),
+        [...macs, WIREGUARD_KEY],
+        [...MALFORMED, ...RESERVED],
+      ]),
+    );
   const batches: (readonly [string, Values])[] = [
     ...Object.entries(foreign).flatMap(([owner, values], index) =>
       (quick && index > 0 ? FIELD_GROUPS : [...FIELD_GROUPS, /./]).map((group): [string, Values] => [

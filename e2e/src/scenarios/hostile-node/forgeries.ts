@@ -14,7 +14,7 @@ import { CLUSTER_IPS, NODE_PORT } from "../../harness/real-cluster/workloads.ts"
 import { addressesOf, familyOf, type Host, type Link } from "./host.ts";
 import { ENCAPSULATIONS, frame, IPPROTO_UDP, udpPacket } from "./packets.ts";
 import { assertNone, type Probe } from "./probes.ts";
-import { EXTERNAL_IPS, FAMILIES, PORT, type Testbed } from "./testbed.ts";
+import { EXTERNAL_IPS, FAMILIES, isOtherTunnel, PORT, type Testbed } from "./testbed.ts";
 
 /** No tag, an IEEE 802.1Q priority tag, and two of them. The kernel strips priority tags without a VLAN device. */
 const TAGS = ["", "81000000", "88a8000081000000"];
@@ -66,9 +66,7 @@ const addressesIn = (node: Host, family: 4 | 6): string[] =>
 async function forEachAttacker(testbed: Testbed, attack: (from: Host, name: string) => void): Promise<void> {
   const { attacker, neighbor, outside } = testbed.hosts;
   for (const pod of [attacker, neighbor]) attack(pod, pod.name);
-  const others = testbed.nodes.flatMap(({ links }) =>
-    addressesOf(...links.filter(({ ifname }) => /^other/.test(ifname))),
-  );
+  const others = testbed.nodes.flatMap(({ links }) => addressesOf(...links.filter(isOtherTunnel)));
   const cidrs = [...POD_CIDRS, ...SERVICE_CIDRS, ...EXTERNAL_CIDRS, ...others];
   for (const node of testbed.nodes) {
     await outside.shell(cidrs.map((cidr) => `ip route replace ${cidr} via ${node.address(familyOf(cidr))}`).join("\n"));
@@ -165,7 +163,7 @@ export async function sendThroughServices(testbed: Testbed): Promise<void> {
   const udpTunnels = listTunnels(testbed).filter(({ protocol }) => protocol === IPPROTO_UDP);
   const relays: Relay[] = [];
   for (const node of nodes)
-    for (const address of addressesOf(...node.links.filter(({ ifname }) => !ifname.startsWith("other"))))
+    for (const address of addressesOf(...node.links.filter((link) => !isOtherTunnel(link))))
       for (const policy of ["Cluster", "Local"] as const) {
         const family = familyOf(address);
         const tunnels = udpTunnels.filter((tunnel) => tunnel.node === node && tunnel.family === family);

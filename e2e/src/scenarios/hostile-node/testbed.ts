@@ -9,7 +9,7 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { addNodes, BULRUSH_PODS, type Network } from "../../harness/real-cluster/install.ts";
 import { CLUSTER_IPS, NODE_PORT, pod } from "../../harness/real-cluster/workloads.ts";
-import { familyOf, Host } from "./host.ts";
+import { familyOf, Host, type Link } from "./host.ts";
 import { assertNone, type Probe, Probes } from "./probes.ts";
 
 export const HOSTILE_NODE = "node-3";
@@ -37,6 +37,9 @@ const OTHER_TUNNELS = {
   ipip: "ipip remote any",
   ip_gre: "gre remote any",
 };
+
+/** Returns whether a link is one of `OTHER_TUNNELS`. */
+export const isOtherTunnel = ({ ifname }: Link): boolean => ifname.startsWith("other");
 
 export interface Pod {
   readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
