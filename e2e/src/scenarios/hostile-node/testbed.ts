@@ -148,14 +148,9 @@ export class Testbed implements Disposable {
 
   /** Changes the policy, and waits until the agents have acknowledged it. */
   async changePolicy(nodes: readonly string[] = NODES): Promise<void> {
-    await this.enforce([policy(++this.#policyVersion)], nodes);
-  }
-
-  /** Applies manifests, and waits until the agents have acknowledged them. */
-  async enforce(items: readonly object[], nodes: readonly string[] = NODES): Promise<void> {
-    await this.cluster.apply(...items);
-    const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
-    await this.#bulrushctl(`wait -f - --timeout 60 --nodes ${nodes.join()}`, list);
+    const manifest = policy(++this.#policyVersion);
+    await this.cluster.apply(manifest);
+    await this.#bulrushctl(`wait -f - --timeout 60 --nodes ${nodes.join()}`, JSON.stringify(manifest));
   }
 
   /** Returns the problems that `bulrushctl status` reports, one line each. */
