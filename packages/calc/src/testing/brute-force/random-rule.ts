@@ -58,6 +58,7 @@ export function randomRule(d: Choices, p = 0.15): Rule {
 export function focusedRule(d: Choices): Rule {
   const action = d.pick(["allow", "allow", "deny", "pass", "log"] as const);
   if (d.chance(0.3)) return { action, ...portRule(d) };
+  if (action === "allow" && d.chance(0.05)) return { action, dst_domains: [d.pick(DOMAINS)] };
   const full = randomRule(d, 0.4);
   const fields = Object.keys(full).filter((field) => field !== "action" && field !== "protocol");
   if (action !== "allow" && fields.includes("dst_domains")) fields.splice(fields.indexOf("dst_domains"), 1);
@@ -71,8 +72,10 @@ export function focusedRule(d: Choices): Rule {
 /** Returns a rule with only a port or negated ICMP match, which would rarely determine the verdict in a larger rule. */
 function portRule(d: Choices): Rule {
   const field = d.pick(PORT_FIELDS);
-  switch (d.below(5)) {
+  switch (d.below(7)) {
     case 0:
+    case 5:
+    case 6:
       return { [field]: NAMED };
     case 1:
     case 2:

@@ -77,6 +77,19 @@ describe("released addresses", () => {
     assert.deepEqual(host.flows.tracked, [TCP, BYSTANDER]);
   });
 
+  it("keeps the allowed connections of an address outside the pod network, which may have been claimed falsely", async () => {
+    const pool = (cidr: string): ToDataplane => ({
+      msg: "IPAMPoolUpdate",
+      id: "pool",
+      pool: { cidr, masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] },
+    });
+    await host.send(dataplane, pool("10.65.0.0/24"), released([X]));
+    assert.deepEqual(host.flows.tracked, [TCP, BYSTANDER]);
+    await host.send(dataplane, pool("10.65.0.0/16"), released([X]));
+    await host.advance(5000);
+    assert.deepEqual(host.flows.tracked, [BYSTANDER]);
+  });
+
   it("blocks a connection that policy denies for the next owner, so that the server cannot resume it", async () => {
     await host.send(dataplane, UNFRIEND, released([X], [X]));
     assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);

@@ -7,6 +7,7 @@ import { addressesOf } from "../../core/workload-endpoints.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import { isOpenConnection } from "./denied-flows.ts";
 import type { FlowRecheck } from "./flow-recheck.ts";
+import { PodRanges } from "./pod-ranges.ts";
 
 /** Maximum number of consecutive attempts. A kernel that cannot list its flows must not keep pods off the network. */
 const MAX_ATTEMPTS = 4;
@@ -25,7 +26,7 @@ const MAX_UNDECIDED = 2000;
  * Which flows of a released address may be its next owner's. These stay if policy allows them, and all others go.
  *
  * - `none`: the address has no owner.
- * - `connections`: it has one, so open TCP and SCTP connections may be the new owner's. Deleting their entries would
+ * - `connections`: it has one, or may have, so open TCP and SCTP connections may be the new owner's. Deleting their entries would
  *   break them if they are translated or if the server sends next, whereas the next datagram recreates any other flow.
  *   A connection of the previous owner is reset by its next packet.
  * - `all`: the previous owner's flows are already gone.
@@ -60,6 +61,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   readonly #recheck: FlowRecheck;
   /** Limits the sweeps that skip the pause because of a handover. */
   readonly #handoverPacer = new ReadBackPacer({ idleRatio: IDLE_RATIO, minPauseMs: 0 });
+  readonly #podRanges = new PodRanges();
   readonly #stale = new Set<string>();
   readonly #attempts = { purge: 0, sweep: 0 };
   #blocked: ReadonlySet<string> = new Set();
@@ -76,8 +78,11 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   }
 
   onUpdate(message: ToDataplane): void {
+    this.#podRanges.onUpdate(message);
     if (message.msg !== "AddressesReleased") return;
-    for (const address of message.addresses) this.#enqueue(address, "none");
+    // A kubelet can report any outside address for a pod, so its release must not end the connections to the real owner.
+    for (const address of message.addresses)
+      this.#enqueue(address, this.#podRanges.excludes(address) ? "connections" : "none");
     this.#spare(message.reassigned, "connections");
     // While an address had no owner, packets sent to it may have created entries that no policy of its next owner saw.
     for (const address of message.reassigned) if (!this.#queued.has(address)) this.#enqueue(address, "all");

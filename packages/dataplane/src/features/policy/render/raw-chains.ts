@@ -1,6 +1,6 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
+import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
@@ -19,6 +19,7 @@ import {
   meta,
   payload,
   RETURN,
+  RPF_FAILED,
   setMark,
   unmarked,
   verdict,
@@ -29,8 +30,6 @@ import { deny } from "./verdicts.ts";
 import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
-/** Matches a packet whose source is not routed through its input interface. Valid only in the prerouting hook. */
-export const RPF_FAILED: Statement = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);
 /** Matches the group addresses that a bridge does not forward (IEEE 802.1Q, table 8-1), such as that of LLDP. */
 const TO_RESERVED_MAC = match(payload("ether daddr"), "==", {
   kind: "anonymous",

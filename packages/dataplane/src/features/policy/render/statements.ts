@@ -243,3 +243,6 @@ export function withoutFlow(): Statement {
 function hasBits(key: CtKey, bits: number): Statement {
   return match(ct(key), "!=", { kind: "masked", mask: bits, value: 0 });
 }
+
+/** Matches a packet whose source is not routed through its input interface. Valid only in the prerouting hook. */
+export const RPF_FAILED: Statement = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);

@@ -14,7 +14,6 @@ import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
-import { RPF_FAILED } from "./raw-chains.ts";
 import { protocolLiteral } from "./rule/protocol.ts";
 import {
   address,
@@ -36,6 +35,7 @@ import {
   meta,
   notInSet,
   RETURN,
+  RPF_FAILED,
   setElements,
   setMark,
   unmarked,
