@@ -72,6 +72,7 @@ export {
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   EARLY_ADDRESSES_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
+  NETWORKING_ANNOTATION,
   hasDisputedAddresses,
   hasEarlyAddresses,
   hasUnconfirmedAddresses,

@@ -307,6 +307,8 @@ export interface HostMetadataUpdate {
   readonly labels: ReadonlyMap<string, string>;
   /** Canonical CIDRs from the Kubernetes Node's `spec.podCIDRs`. Absent if the Node has none. */
   readonly pod_cidrs?: readonly string[];
+  /** Set if the node runs Bulrush's networking in CrossSubnet mode. Nodes differ while a change of the mode rolls out. */
+  readonly cross_subnet?: true;
 }
 
 /** Sent when a node is deleted or no longer has any metadata. */

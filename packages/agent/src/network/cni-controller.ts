@@ -263,9 +263,10 @@ export class CniController implements AgentListener {
         );
       addresses.push({ family, nodeAddress, tunnelAddress });
     }
+    const isCrossSubnet = this.#config.NetworkingVXLANMode === "CrossSubnet";
     const vxlanMtu = tunnelMtu(kernel, networks);
     if (vxlanMtu === undefined) {
-      await this.#publish(node, { addresses, available: false });
+      await this.#publish(node, { addresses, isCrossSubnet, available: false });
       return notReady("Waiting for the VXLAN tunnel");
     }
     // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
@@ -273,7 +274,7 @@ export class CniController implements AgentListener {
     await writeNetworkConfig(this.#config, networks, mtu);
     const use = await this.#monitor.observe(join(CNIConfDir, NETWORK_CONFIG));
     await openGate(CNIGateFile);
-    await this.#publish(node, { addresses, available: true });
+    await this.#publish(node, { addresses, isCrossSubnet, available: true });
     const runtimeError = use === "idle" ? await this.#runtimeError() : undefined;
     if (runtimeError !== undefined)
       return notReady(

@@ -1,5 +1,5 @@
 import { canonicalCidr, cidrOf, formatAddress, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
-import { allNodeAddresses, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
+import { allNodeAddresses, NETWORKING_ANNOTATION, type NodeBgpSpec, type NodeResource } from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
 
 /**
@@ -26,6 +26,7 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
     asnumber: bgp?.asNumber === undefined || bgp.asNumber === null ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(node.metadata.labels ?? {})),
     ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),
+    ...(node.metadata.annotations?.[NETWORKING_ANNOTATION] === "CrossSubnet" && { cross_subnet: true }),
   };
 }
 

@@ -34,6 +34,12 @@ export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresse
  */
 export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
 
+/**
+ * Marks a Node's address annotations as written by Bulrush's networking. Calico uses the same keys, and cleanup must not
+ * remove its values. The value is "CrossSubnet" if that is the node's VXLAN mode, and otherwise "true".
+ */
+export const NETWORKING_ANNOTATION = "projectcalico.org/BulrushNetworking";
+
 interface Annotated {
   readonly annotations?: ReadonlyMap<string, string>;
 }

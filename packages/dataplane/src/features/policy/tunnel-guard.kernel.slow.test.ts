@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
 import { encapsulation, IN_SYNC, tunnelEndpoint } from "../../testing/messages.ts";
@@ -122,8 +123,18 @@ kernelTests(import.meta.filename, () => {
       [pod, neighborPod, 5000, "forwarded"],
     ]);
     await lab.stop();
-    const pool = { cidr: "10.65.0.0/16", masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] } as const;
-    await lab.start([...NODES, { msg: "IPAMPoolUpdate", id: "pool", pool }]);
+    const pool = (cidr: string, vxlan_mode: string): ToDataplane => ({
+      msg: "IPAMPoolUpdate",
+      id: cidr,
+      pool: { cidr, masquerade: false, ipip_mode: "", vxlan_mode, allowed_uses: [] },
+    });
+    const crossSubnetElm = { ...node("elm", elm, elm6, "10.65.1.0/24"), cross_subnet: true } as const;
+    for (const message of [pool("10.65.0.0/24", ""), crossSubnetElm]) {
+      await lab.start([...NODES, message]);
+      await lab.expect([[elmPod, pod, 5000, "forwarded"]]);
+      await lab.stop();
+    }
+    await lab.start([...NODES, pool("10.65.0.0/16", "always")]);
     await lab.expect([
       [elmPod, pod, 5000, "dropped"],
       [elmPod, oak, 30_000, "forwarded"],

@@ -1,4 +1,5 @@
 import type { Clock } from "@bulrush/base";
+import { NETWORKING_ANNOTATION } from "@bulrush/model";
 import { openTransport } from "@bulrush/kube";
 import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
 import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
@@ -6,11 +7,6 @@ import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
 const CONDITION = "NetworkUnavailable";
 const REASON = "BulrushIsUp";
-/**
- * Marks the node's address annotations as written by Bulrush. Calico uses the same keys, and cleanup must not remove
- * its values.
- */
-const OWNER_ANNOTATION = "projectcalico.org/BulrushNetworking";
 const TIMEOUT_MS = 15_000;
 
 /** The addresses and network condition that a node publishes so that other nodes can reach its pods. */
@@ -21,6 +17,8 @@ export interface NodeNetwork {
   readonly addresses: readonly { family: 4 | 6; nodeAddress: string; tunnelAddress: string }[];
   /** Whether to set the Node condition `NetworkUnavailable=False`. If false, the condition is left unchanged. */
   readonly available: boolean;
+  /** Whether the node sends pod traffic to the nodes in its subnet without encapsulation. */
+  readonly isCrossSubnet?: boolean;
 }
 
 interface NodeTarget {
@@ -60,7 +58,7 @@ export function publishNodeNetwork(target: NodeTarget, network: NodeNetwork): Pr
     lastTransitionTime: now,
   };
   return patchNode(target, ({ condition }) => ({
-    annotations: annotationsOf(network.addresses),
+    annotations: annotationsOf(network),
     condition: network.available && condition?.status !== "False" ? available : undefined,
   }));
 }
@@ -72,7 +70,7 @@ export function publishNodeNetwork(target: NodeTarget, network: NodeNetwork): Pr
 export async function withdrawNodeNetwork(target: NodeTarget): Promise<boolean> {
   try {
     return await patchNode(target, ({ annotations, condition }) => ({
-      annotations: OWNER_ANNOTATION in annotations ? annotationsOf([]) : {},
+      annotations: NETWORKING_ANNOTATION in annotations ? annotationsOf({ addresses: [] }) : {},
       condition: condition?.reason === REASON ? { $patch: "delete" } : undefined,
     }));
   } catch (error) {
@@ -95,8 +93,9 @@ export async function runtimeNetworkError(target: NodeTarget): Promise<string | 
   return error;
 }
 
-function annotationsOf(addresses: NodeNetwork["addresses"]): NodeChange["annotations"] {
-  const annotations: Record<string, string | null> = { [OWNER_ANNOTATION]: addresses.length > 0 ? "true" : null };
+function annotationsOf({ addresses, isCrossSubnet }: Omit<NodeNetwork, "available">): NodeChange["annotations"] {
+  const mode = isCrossSubnet ? "CrossSubnet" : "true";
+  const annotations: Record<string, string | null> = { [NETWORKING_ANNOTATION]: addresses.length > 0 ? mode : null };
   for (const family of [4, 6]) {
     const entry = addresses.find((address) => address.family === family);
     annotations[`projectcalico.org/IPv${family}Address`] = entry?.nodeAddress ?? null;

@@ -32,6 +32,7 @@ interface NodeNetwork {
   readonly main: readonly string[];
   readonly all: readonly string[];
   readonly podCidrs: readonly string[];
+  readonly isCrossSubnet: boolean;
 }
 
 /** Dependencies of `FixedChainsManager`. These managers must complete their deferred work before it does. */
@@ -147,7 +148,12 @@ export class FixedChainsManager implements Manager {
         return;
       case "HostMetadataUpdate": {
         const main = [message.ipv4_addr, message.ipv6_addr].flatMap(addressIn);
-        const node = { main, all: [...main, ...(message.other_addrs ?? [])], podCidrs: message.pod_cidrs ?? [] };
+        const node = {
+          main,
+          all: [...main, ...(message.other_addrs ?? [])],
+          podCidrs: message.pod_cidrs ?? [],
+          isCrossSubnet: message.cross_subnet === true,
+        };
         this.#hostsStale ||= !isDeepStrictEqual(node, this.#hosts.get(message.hostname));
         this.#hosts.set(message.hostname, node);
         return;
@@ -213,7 +219,11 @@ export class FixedChainsManager implements Manager {
       assigned: assigned.map(({ ip }) => ip),
       uplinks: [...new Set(assigned.map(({ name }) => name))],
       podCidrs: [...hosts.flatMap(({ podCidrs }) => podCidrs), ...pools.map(({ cidr }) => cidr)],
-      routedPools: pools.flatMap(({ cidr, masquerade }) => (masquerade && !skipsNodes ? [] : cidr)),
+      directCidrs: [
+        ...hosts.flatMap(({ isCrossSubnet, podCidrs }) => (isCrossSubnet ? podCidrs : [])),
+        ...pools.flatMap(({ cidr, ipip_mode, vxlan_mode }) => ((vxlan_mode || ipip_mode) === "always" ? [] : cidr)),
+      ],
+      unmasqueradedCidrs: pools.flatMap(({ cidr, masquerade }) => (masquerade && !skipsNodes ? [] : cidr)),
     };
     const previous = this.#tunnelSets;
     this.#tunnelSets = [];

@@ -55,7 +55,8 @@ const SETS = {
   /** The nodes and the peers of all endpoints. */
   hosts: "cali-tunnel-hosts",
   pods: "cali-tunnel-pod-cidrs",
-  routedPods: "cali-tunnel-routed-cidrs",
+  direct: "cali-tunnel-direct-cidrs",
+  unmasqueraded: "cali-tunnel-unmasq-cidrs",
 } as const;
 
 /** The base chain that drops pods' source addresses outside the tunnels. */
@@ -77,8 +78,10 @@ export interface TunnelInputs {
   readonly uplinks: readonly string[];
   /** The cluster's pod CIDRs and IP pools. */
   readonly podCidrs: readonly string[];
+  /** The pod CIDRs and IP pools whose traffic is not always encapsulated. */
+  readonly directCidrs: readonly string[];
   /** The IP pools whose pods reach other nodes' addresses without masquerading. */
-  readonly routedPools: readonly string[];
+  readonly unmasqueradedCidrs: readonly string[];
 }
 
 /** The chains and address sets of one IP family. */
@@ -187,7 +190,8 @@ export function tunnelGuard(
     elements: setElements(withoutOverlaps(cidrs), family),
   });
   const pods = cidrSet(SETS.pods, inputs.podCidrs);
-  if (local.length > 0) sets.push(pods, cidrSet(SETS.routedPods, inputs.routedPools));
+  if (local.length > 0)
+    sets.push(pods, cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.unmasqueraded, inputs.unmasqueradedCidrs));
   const checksSources = local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0;
   return { chains, sourceCheck: checksSources ? sourceCheck(inputs.uplinks, external, family) : undefined, sets };
 }
@@ -202,10 +206,12 @@ function sourceCheck(uplinks: readonly string[], external: readonly Statement[],
   const rules = [
     pass(notInSet(source, SETS.pods)),
     pass(match(meta("iifname"), "!=", { kind: "anonymous", elements: uplinks })),
+    // The two directions of such traffic can take different paths.
+    ...[source, address("dst", family)].map((end) => pass(inSet(end, SETS.direct))),
     // Without masquerading, a pod reaches other nodes and their node ports directly, and gets replies through the tunnel.
     pass(inDirection("reply")),
     pass(equals(fibType("daddr"), "local")),
-    pass(destinationTranslated(), inSet(source, SETS.routedPods)),
+    pass(destinationTranslated(), inSet(source, SETS.unmasqueraded)),
     ...external.map((net) => pass(net)),
     commented("Drop pod addresses outside the tunnel", RPF_FAILED, COUNTER, verdict(DROP)),
   ];
