@@ -57,7 +57,7 @@ test("demo accepts a single file and reports skipped pods and invalid manifests"
       pod("two", `nodeName: n2, ${container}`, "podIP: 10.65.9.2"),
       pod("waiting", container, ""),
       pod("done", `nodeName: n1, ${container}`, "podIP: 10.65.9.3, phase: Succeeded"),
-      pod("twin", `nodeName: n1, ${container}`, "podIP: 10.65.9.1"),
+      ...["twin", "other-twin"].map((name) => pod(name, `nodeName: n1, ${container}`, "podIP: 10.65.9.4")),
       "kind: Nonsense\napiVersion: v1\nmetadata: { name: x }\n",
     ].join(""),
   );
@@ -71,7 +71,7 @@ test("demo accepts a single file and reports skipped pods and invalid manifests"
     pods.flatMap((from) => pods.flatMap((to) => (from === to ? [] : `${from} ${to} allow`))),
   );
   assert.match(stderr, /Skipping default\/done/);
-  assert.match(stderr, /Skipping default\/twin: its address 10\.65\.9\.1 is already used by default\/one/);
+  assert.match(stderr, /Skipping default\/twin: Address 10\.65\.9\.4 is also claimed by Pod default\/other-twin/);
   assert.match(stderr, /Nonsense/);
 });
 

@@ -1,5 +1,6 @@
+import { withOwnedAddresses } from "@bulrush/convert";
 import { type Address, compareAddresses, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
-import type { Resource, Update } from "@bulrush/model";
+import { isPendingEndpoint, type Resource, type Update } from "@bulrush/model";
 import type { ProbeProtocol } from "./prober.ts";
 
 export interface HostPlan {
@@ -84,7 +85,8 @@ export function planLab(resources: readonly Resource[], updates: readonly Update
   const skipped: { pod: string; reason: string }[] = [];
   const owners = new Map<string, string>();
   const endpoints = new Map<string, Update>();
-  for (const update of updates)
+  const owned = withOwnedAddresses(updates);
+  for (const update of owned.updates)
     if (update.key.type === "WorkloadEndpoint" && update.value !== undefined)
       endpoints.set(update.key.workload, update);
   for (const resource of resources) {
@@ -100,6 +102,11 @@ export function planLab(resources: readonly Resource[], updates: readonly Update
             ? "it is not scheduled"
             : "it has no IP address or has terminated";
       skipped.push({ pod: name, reason });
+      continue;
+    }
+    const conflict = owned.problems.find((each) => each.kind === "Pod" && `${each.namespace}/${each.name}` === name);
+    if (conflict !== undefined && isPendingEndpoint(update)) {
+      skipped.push({ pod: name, reason: conflict.message });
       continue;
     }
     const value = update.value as { name: string; ipv4_nets: readonly string[]; ipv6_nets: readonly string[] };

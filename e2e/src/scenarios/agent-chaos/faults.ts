@@ -74,7 +74,8 @@ export const FAULTS: readonly Fault[] = [
       const table = must(nft.readTable("ip", "calico"), "the calico table");
       const victims = choices.some([...table.sets.keys()], 1, 8);
       const transaction = new Transaction();
-      for (const name of table.chains.keys()) if (/-cali-p[io]-/.test(name)) transaction.flushChain(CALICO, name);
+      for (const name of table.chains.keys())
+        if (/-cali-(p[io]-|tunnel-|FORWARD|relay)/.test(name)) transaction.flushChain(CALICO, name);
       for (const name of victims) transaction.deleteSet(CALICO, name);
       nft.run(transaction);
       return isRuleset;
