@@ -10,6 +10,8 @@ import { REPOSITORY } from "../../harness/paths.ts";
 
 interface PolicyCase {
   readonly server: "accepts" | "refuses";
+  /** Set if API servers before 1.36 accept the policy, so that Bulrush must enforce it. */
+  readonly isLegacy?: true;
   readonly spec: unknown;
 }
 
@@ -22,10 +24,11 @@ function policy(i: number, spec: unknown): Resource {
   return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec };
 }
 
-for (const [i, { server, spec }] of CASES.entries()) {
-  test(`validation ${server} ${JSON.stringify(spec).slice(0, 120)}`, () => {
+for (const [i, { isLegacy, server, spec }] of CASES.entries()) {
+  const expected = isLegacy ? "accepts" : server;
+  test(`validation ${expected} ${JSON.stringify(spec).slice(0, 120)}`, () => {
     const issues = validateResource(applyDefaults(policy(i, spec)));
-    assert.equal(issues.length === 0 ? "accepts" : "refuses", server, JSON.stringify(issues));
+    assert.equal(issues.length === 0 ? "accepts" : "refuses", expected, JSON.stringify(issues));
   });
 }
 

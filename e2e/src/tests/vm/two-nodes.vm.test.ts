@@ -198,10 +198,10 @@ function defineTests(): void {
       OUTSIDE,
       `ip link set tunl0 up; ip address add ${client} dev tunl0; ip route add ${server} via ${B.addresses[4]} dev tunl0 onlink`,
     );
-    const dropped = (): number =>
-      Number(
-        /packets (\d+).* drop comment "Drop IPIP/.exec(lab.shell(B, "nft list chain ip calico filter-cali-INPUT"))?.[1],
-      );
+    const dropped = (): number => {
+      const rules = lab.shell(B, "nft list chain ip calico filter-cali-tunnel-input");
+      return Number(/packets (\d+).* drop comment "Drop IPIP packets that are not from a peer/.exec(rules)?.[1]);
+    };
     assert.equal(dropped(), 0);
     await mismatches(lab.prober, lab.probes(OUTSIDE, B.server, ALLOWED, false, ["UDP"]));
     assert.ok(dropped() > 0);
