@@ -43,7 +43,7 @@ kernelTests(
 
     it("accepts nodes and the gateways of routes on devices without a remote address", async () => {
       lab.addDevice(0, `ipip local ${oak}`);
-      lab.addDevice(1, "bareudp dstport 6635 ethertype ipv4");
+      lab.addDevice(1, "geneve external dstport 6635");
       lab.run(`ip route add 10.99.0.0/24 via ${outside} dev t0 onlink`);
       await lab.start();
       await lab.expect([
