@@ -63,7 +63,7 @@ async function start(settings: Record<string, string> = {}) {
     const rules = [...(table?.chains ?? [])].flatMap(([name, chain]) =>
       /fip-dnat|cidr-block/.test(name) ? chain.rules : [],
     );
-    const masqueraded = [...(table?.sets ?? [])].filter(([name]) => name.includes("masq"));
+    const masqueraded = [...(table?.sets ?? [])].filter(([name]) => name.includes("masq-ipam-pools"));
     const nets = {
       route: [...routes(), ...routes(wg.TABLE)].flatMap((route) => (route.type === "throw" ? [] : route.destination)),
       address: host.routes.addresses().flatMap((entry) => (entry.device === 2 ? [] : entry.address)),
