@@ -35,7 +35,7 @@ interface Server {
   /** The port that the agent dials, which tells Typha, the API server and etcd apart. */
   port: number;
   accepts: Accepts;
-  /** What connections have shown the address to be: a host outside the pod network, a pod or a Service. */
+  /** The type of server, as observed from connections. A host is outside the pod network. */
   kind: "unknown" | "host" | "pod" | "service";
   /** True while discovery lists the address as a Typha replica. */
   isListed: boolean;

@@ -13,7 +13,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 
-/** What an object uses an address for, and who wrote it. Each use has a rank; see `precedence.ts`. */
+/** The purpose and source of a claim. Each use has a rank; see `precedence.ts`. */
 export type Use =
   /** In a pod's status. */
   | "pod"

@@ -22,7 +22,7 @@ export type Outcome =
   | "granted"
   /** Granted, but another node reports the address too. */
   | "shared"
-  /** Granted while nobody else uses it, but allocated to another node. */
+  /** Allocated to another node, but granted while it is not in use there. */
   | "tolerated"
   /** A stronger or older claim won. */
   | "lost"

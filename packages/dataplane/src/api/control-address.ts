@@ -2,7 +2,7 @@
 export interface ControlAddress {
   /** Canonical address, without a prefix length. */
   readonly address: string;
-  /** What has the address, as a phrase for notices, such as "a gateway to the control plane". */
+  /** A description of the address's owner for notices, such as "a gateway to the control plane". */
   readonly role: string;
   /**
    * The routes from the datastore that may cover the address. Each value includes the ones before it.

@@ -65,7 +65,7 @@ export const SOURCE_CHECK: string = layered(LAYER, HOOK_CHAIN.prerouting);
 /** IPv4 and IPv6 multicast addresses, in canonical form. */
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
 
-/** What the agent knows about tunnel endpoints and their peers. All lists mix both IP families. */
+/** The tunnel endpoints and their peers. All lists mix both IP families. */
 export interface TunnelInputs {
   readonly devices: readonly TunnelDevice[];
   /** The addresses that all Nodes list. */
