@@ -8,7 +8,8 @@ const LAYERS = [
   ["model", "nftables", "service"],
   ["convert", "kube", "proto"],
   ["calc", "datastore", "sync-client"],
-  ["dataplane", "explain", "ipam", "typha"],
+  ["verdict"],
+  ["analysis", "dataplane", "ipam", "typha"],
   ["agent", "console", "ctl"],
 ];
 
@@ -40,7 +41,7 @@ const FOLDER_LAYERS = {
     ["cleanup", "loop", "preflight"],
     ["worker"],
   ],
-  datastore: [["api"], ["manifest", "syncer"], ["drivers", "repository"]],
+  datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
   typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["fleet"], ["admin"]],
 };
 

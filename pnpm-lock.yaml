@@ -68,6 +68,9 @@ importers:
       '@bulrush/agent':
         specifier: workspace:*
         version: link:../packages/agent
+      '@bulrush/analysis':
+        specifier: workspace:*
+        version: link:../packages/analysis
       '@bulrush/base':
         specifier: workspace:*
         version: link:../packages/base
@@ -89,9 +92,6 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../packages/datastore
-      '@bulrush/explain':
-        specifier: workspace:*
-        version: link:../packages/explain
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../packages/ip
@@ -119,6 +119,9 @@ importers:
       '@bulrush/typha':
         specifier: workspace:*
         version: link:../packages/typha
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../packages/verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -177,9 +180,6 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
-      '@bulrush/explain':
-        specifier: workspace:*
-        version: link:../explain
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -204,9 +204,52 @@ importers:
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+
+  packages/analysis:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
+      p-map:
+        specifier: 7.1.2
+        version: 7.1.2
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
@@ -263,21 +306,24 @@ importers:
 
   packages/console:
     dependencies:
+      '@bulrush/analysis':
+        specifier: workspace:*
+        version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
-      '@bulrush/explain':
-        specifier: workspace:*
-        version: link:../explain
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
       chart.js:
         specifier: 4.6.4
         version: 4.6.4
@@ -321,6 +367,9 @@ importers:
       '@bomb.sh/tab':
         specifier: 0.0.23
         version: 0.0.23(commander@15.1.0)
+      '@bulrush/analysis':
+        specifier: workspace:*
+        version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
@@ -339,9 +388,6 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
-      '@bulrush/explain':
-        specifier: workspace:*
-        version: link:../explain
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -366,6 +412,9 @@ importers:
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -461,31 +510,6 @@ importers:
       yaml:
         specifier: 2.9.1
         version: 2.9.1
-    devDependencies:
-      '@bulrush/testkit':
-        specifier: workspace:*
-        version: link:../testkit
-
-  packages/explain:
-    dependencies:
-      '@bulrush/base':
-        specifier: workspace:*
-        version: link:../base
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../calc
-      '@bulrush/ip':
-        specifier: workspace:*
-        version: link:../ip
-      '@bulrush/model':
-        specifier: workspace:*
-        version: link:../model
-      '@bulrush/proto':
-        specifier: workspace:*
-        version: link:../../proto
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*
@@ -735,6 +759,31 @@ importers:
       '@types/ws':
         specifier: 8.18.2
         version: 8.18.2
+
+  packages/verdict:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   proto:
     dependencies:

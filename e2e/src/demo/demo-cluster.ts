@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatProblem } from "@bulrush/convert";
-import { loadRepository } from "@bulrush/datastore/manifests";
+import { loadRepository } from "@bulrush/analysis/repository";
 import type { Update } from "@bulrush/model";
 import { LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
 import { allFlows } from "../harness/lab/matrix.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
-import { Explainer, type FlowEnd } from "@bulrush/explain";
+import { Explainer, type FlowEnd } from "@bulrush/verdict";
 import { STEPS, TCP_PORTS } from "./bare-host.ts";
 
 const PEERS = { peer1: "192.0.2.2", peer2: "192.0.2.3" } as const;

@@ -4,7 +4,7 @@ import { probeGraphConfig, probeSettings } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
 import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
-import type { FlowText } from "@bulrush/explain";
+import type { FlowText } from "@bulrush/verdict";
 import {
   errorAt,
   formatIssue,

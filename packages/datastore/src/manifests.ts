@@ -1,6 +1,17 @@
 export { type LoadedManifests, loadManifests, type LoadOptions } from "./manifest/load.ts";
-export { type AddressPlan, planAddresses } from "./repository/addresses.ts";
-export { ASSUMED_NODE, assumeCluster, loadRepository } from "./repository/assume.ts";
-export { readRepository } from "./repository/read.ts";
-export type { Repository, RepositoryResource } from "./repository/repository.ts";
-export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";
+export {
+  FILE_CONCURRENCY,
+  type ManifestFile,
+  asDatastoreError,
+  isManifestName,
+  listManifestFiles,
+} from "./manifest/list-files.ts";
+export { isDirectory, readStream } from "./manifest/load.ts";
+export { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "./manifest/parse.ts";
+export {
+  DEFAULT_MAX_FILES,
+  DEFAULT_MAX_FILE_BYTES,
+  type ManifestParser,
+  failedManifest,
+  readManifestFile,
+} from "./manifest/read-file.ts";

@@ -1,6 +1,6 @@
 import { CalcGraph, DataplaneState } from "@bulrush/calc";
 import { withOwnedAddresses } from "@bulrush/convert";
-import { explainFlow, type Flow, type FlowVerdict } from "@bulrush/explain";
+import { explainFlow, type Flow, type FlowVerdict } from "@bulrush/verdict";
 import type { Update } from "@bulrush/model";
 import type { PodFlow } from "./matrix.ts";
 

@@ -1,4 +1,4 @@
-import type { FlowVerdict } from "@bulrush/explain";
+import type { FlowVerdict } from "@bulrush/verdict";
 import type { Update } from "@bulrush/model";
 import { ECHO_REQUEST } from "../lab/icmp-packet.ts";
 import { FlowEvaluator } from "../lab/verdicts.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
-import { Explainer } from "@bulrush/explain";
+import { Explainer } from "@bulrush/verdict";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";

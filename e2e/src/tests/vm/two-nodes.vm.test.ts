@@ -9,7 +9,7 @@ import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { convertResources } from "@bulrush/convert";
 import { loadManifests } from "@bulrush/datastore/manifests";
-import { Explainer } from "@bulrush/explain";
+import { Explainer } from "@bulrush/verdict";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";

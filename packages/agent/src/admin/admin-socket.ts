@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import type { Clock } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
-import type { FlowText } from "@bulrush/explain";
+import type { FlowText } from "@bulrush/verdict";
 import type { DriftReport, HostReport, ShadowReport, StagedConnections } from "@bulrush/dataplane";
 import {
   type HealthAggregator,

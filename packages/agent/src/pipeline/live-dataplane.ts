@@ -1,5 +1,5 @@
 import { DataplaneState, type IpSetDescription, workloadIdText } from "@bulrush/calc";
-import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/explain";
+import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/verdict";
 import type {
   DataplaneConfig,
   DataplaneCounters,

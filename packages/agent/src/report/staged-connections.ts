@@ -1,5 +1,5 @@
 import type { DataplaneState } from "@bulrush/calc";
-import { explainFlow, type Flow, FlowError, type FlowVerdict, type Outcome } from "@bulrush/explain";
+import { explainFlow, type Flow, FlowError, type FlowVerdict, type Outcome } from "@bulrush/verdict";
 import type { StagedChange, StagedConnections, TrackedFlow } from "@bulrush/dataplane";
 
 /**

@@ -1,5 +1,5 @@
 import type { DataplaneState } from "@bulrush/calc";
-import { type Flow, type FlowVerdict, podsOfFlow } from "@bulrush/explain";
+import { type Flow, type FlowVerdict, podsOfFlow } from "@bulrush/verdict";
 import type { ReportedProblem } from "@bulrush/proto";
 
 /** A flow's policy verdict, with any enforcement problems that can make real traffic behave differently. */

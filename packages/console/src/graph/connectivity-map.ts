@@ -3,12 +3,12 @@ import {
   computeConnectivity,
   type Connection,
   type Connectivity,
-  type Explainer,
   isAllTraffic,
   type Peer,
   trafficText,
   unionOf,
-} from "@bulrush/explain";
+} from "@bulrush/analysis";
+import type { Explainer } from "@bulrush/verdict";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import { formatCount } from "../data/format.ts";
 import { allowedConnections, deniedConnection } from "./map-connections.ts";

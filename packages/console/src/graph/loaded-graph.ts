@@ -7,7 +7,7 @@ import {
   nodeEndsText,
   parseFlow,
   targetsOf,
-} from "@bulrush/explain";
+} from "@bulrush/verdict";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import { ConnectivityMap } from "./connectivity-map.ts";

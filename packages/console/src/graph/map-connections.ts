@@ -1,12 +1,5 @@
-import {
-  type Connection,
-  type Flow,
-  type FlowEnd,
-  isAllTraffic,
-  samplePacket,
-  type Traffic,
-  trafficText,
-} from "@bulrush/explain";
+import { type Connection, isAllTraffic, samplePacket, type Traffic, trafficText } from "@bulrush/analysis";
+import type { Flow, FlowEnd } from "@bulrush/verdict";
 import type { DeniedFlowView } from "@bulrush/proto/admin";
 import type { MapConnection } from "./map-view.ts";
 import type { FlowInput } from "./flow-input.ts";

@@ -1,4 +1,4 @@
-import type { FlowVerdict } from "@bulrush/explain";
+import type { FlowVerdict } from "@bulrush/verdict";
 import type { FlowInput } from "./flow-input.ts";
 import type { MapQuery, MapView } from "./map-view.ts";
 import type { ListedTier } from "./policy-list.ts";

@@ -1,4 +1,4 @@
-import type { FlowText } from "@bulrush/explain";
+import type { FlowText } from "@bulrush/verdict";
 import type { Arguments } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
 import type { SourcedVerdict } from "../flow/find-source.ts";

@@ -1,5 +1,5 @@
 import { messageOf } from "@bulrush/base";
-import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/explain";
+import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/verdict";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import { explainByAgent } from "../agent/explain-by-agent.ts";
 import type { Arguments, Command } from "../cli/command.ts";

@@ -1,6 +1,6 @@
 import { pluralize } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
-import { ASSUMED_NODE, assumeCluster } from "@bulrush/datastore/manifests";
+import { assumeCluster, ASSUMED_NODE } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { validateManifests } from "../input/validation.ts";

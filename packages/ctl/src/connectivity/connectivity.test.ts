@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Connectivity } from "@bulrush/explain";
+import type { Connectivity } from "@bulrush/analysis";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 import { connectivityMermaid } from "./mermaid.ts";
 

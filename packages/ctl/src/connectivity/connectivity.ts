@@ -1,12 +1,12 @@
 import { nearestName } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import {
-  CONNECTIVITY_LIMITS,
-  type Connectivity,
-  type ConnectivityOptions,
   computeConnectivity,
-  type Explainer,
-} from "@bulrush/explain";
+  type Connectivity,
+  CONNECTIVITY_LIMITS,
+  type ConnectivityOptions,
+} from "@bulrush/analysis";
+import type { Explainer } from "@bulrush/verdict";
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

@@ -1,4 +1,4 @@
-import { type Connectivity, trafficText } from "@bulrush/explain";
+import { type Connectivity, trafficText } from "@bulrush/analysis";
 
 /** Describes the traffic of each connection, for example "TCP 80 (IPv4 only, some pods)". */
 export function connectionLabels({ peers, connections }: Connectivity): readonly string[] {

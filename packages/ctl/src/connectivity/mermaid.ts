@@ -1,4 +1,4 @@
-import type { Connectivity, Peer } from "@bulrush/explain";
+import type { Connectivity, Peer } from "@bulrush/analysis";
 import { connectionLabels } from "./labels.ts";
 
 /** Mermaid's default `maxEdges` and `maxTextSize`. Viewers such as GitHub do not render a larger diagram. */

@@ -1,5 +1,5 @@
 import { type DataplaneState, ipSetsOfRule } from "@bulrush/calc";
-import type { PolicyChain } from "@bulrush/explain";
+import type { PolicyChain } from "@bulrush/analysis";
 import type { DataplaneRule } from "@bulrush/proto";
 
 /** The dataplane state before and after a change. */

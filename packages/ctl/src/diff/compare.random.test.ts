@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
-import type { Flow, FlowEnd } from "@bulrush/explain";
+import type { Flow, FlowEnd } from "@bulrush/verdict";
 import type { Resource } from "@bulrush/model";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { compareStates, type FlowChange, sideChanges } from "./compare.ts";

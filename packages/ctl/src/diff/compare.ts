@@ -1,15 +1,13 @@
 import {
   AddressTraits,
   allRules,
-  type Explainer,
-  type FlowVerdict,
   isAllTraffic,
-  type Outcome,
   samplePacket,
   type Traffic,
   TrafficClassifier,
   unionOf,
-} from "@bulrush/explain";
+} from "@bulrush/analysis";
+import type { Explainer, FlowVerdict, Outcome } from "@bulrush/verdict";
 import { decidedBy } from "../flow/print-verdict.ts";
 import { analyzeImpact } from "./change-impact.ts";
 import { comparedClasses, domainClass, type EndpointClass, type Member } from "./compared-classes.ts";

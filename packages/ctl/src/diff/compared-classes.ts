@@ -6,13 +6,12 @@ import {
   classifyExternal,
   type Endpoint,
   type EndpointVersions,
-  type Explainer,
   type ExternalClass,
-  type FlowEnd,
   networkPeers,
   type Peer,
   type PolicyChain,
-} from "@bulrush/explain";
+} from "@bulrush/analysis";
+import type { Explainer, FlowEnd } from "@bulrush/verdict";
 import { type Address, formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import { type ChangeImpact, DIRECTIONS, type Direction } from "./change-impact.ts";

@@ -1,4 +1,4 @@
-import type { Traffic } from "@bulrush/explain";
+import type { Traffic } from "@bulrush/analysis";
 import type { ComparedEnd, EndpointClass } from "./compared-classes.ts";
 
 /** One representative of a group of flows that every policy rule treats identically. */

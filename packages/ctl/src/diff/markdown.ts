@@ -1,5 +1,5 @@
 import { compareStrings, printable, truncate } from "@bulrush/base";
-import { networkPeer } from "@bulrush/explain";
+import { networkPeer } from "@bulrush/analysis";
 import type { Comparison, FlowChange } from "./compare.ts";
 import type { Member } from "./compared-classes.ts";
 import { changedTrafficText } from "./print.ts";

@@ -1,5 +1,5 @@
 import { formatList, printable, pushAll } from "@bulrush/base";
-import { trafficText } from "@bulrush/explain";
+import { trafficText } from "@bulrush/analysis";
 import type { Output } from "../cli/io.ts";
 import type { Comparison, FlowChange, SideChange } from "./compare.ts";
 

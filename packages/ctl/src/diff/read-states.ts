@@ -1,4 +1,4 @@
-import { assumeCluster, planAddresses, type Repository } from "@bulrush/datastore/manifests";
+import { assumeCluster, planAddresses, type Repository } from "@bulrush/analysis/repository";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";

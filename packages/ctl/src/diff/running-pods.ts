@@ -1,5 +1,5 @@
 /** Matches the workloads of a proposed change with the pods that the baseline already has. */
-import { isPodOf, type Repository, type RepositoryResource } from "@bulrush/datastore/manifests";
+import { isPodOf, type Repository, type RepositoryResource } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type PodResource, type ResourceMetadata, type WorkloadEndpoint } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 

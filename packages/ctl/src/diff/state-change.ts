@@ -1,5 +1,5 @@
 import { builtInResources, convertResources } from "@bulrush/convert";
-import type { RepositoryResource } from "@bulrush/datastore/manifests";
+import type { RepositoryResource } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 
 /** Resources to apply to and delete from a cluster state. */

@@ -1,6 +1,6 @@
 import { messageOf, pluralize, printable } from "@bulrush/base";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
-import { type Flow, type FlowText, podsOfFlow } from "@bulrush/explain";
+import { type Flow, type FlowText, podsOfFlow } from "@bulrush/verdict";
 import { problemText, type ReportedProblem } from "@bulrush/proto";
 import type { ClientView, FleetClientsView } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";

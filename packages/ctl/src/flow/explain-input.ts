@@ -6,10 +6,10 @@ import {
   type Flow,
   type FlowText,
   type FlowVerdict,
-  knownEnds,
   type KnownEnds,
+  knownEnds,
   targetsOf,
-} from "@bulrush/explain";
+} from "@bulrush/verdict";
 import type { PodResource, Update } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";

@@ -1,4 +1,4 @@
-import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/explain";
+import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { lookupKind } from "@bulrush/model";

@@ -1,5 +1,5 @@
 import { printable, pushAll } from "@bulrush/base";
-import { type ExplainStep, type HostVerdict, nodeEndsText, type Outcome, type SideVerdict } from "@bulrush/explain";
+import { type ExplainStep, type HostVerdict, nodeEndsText, type Outcome, type SideVerdict } from "@bulrush/verdict";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";

@@ -11,7 +11,7 @@ import { loadFelixConfig } from "@bulrush/config";
 import { convertResources } from "@bulrush/convert";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
-import { Explainer, type FlowEnd } from "@bulrush/explain";
+import { Explainer, type FlowEnd } from "@bulrush/verdict";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
 import { createSyncedGraph } from "../input/graph.ts";
 import {

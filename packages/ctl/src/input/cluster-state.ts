@@ -1,6 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
-import type { RepositoryResource } from "@bulrush/datastore/manifests";
+import type { RepositoryResource } from "@bulrush/analysis/repository";
 import type { Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";

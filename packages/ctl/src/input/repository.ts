@@ -1,6 +1,6 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
 import { printable } from "@bulrush/base";
-import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/datastore/manifests";
+import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

@@ -1,5 +1,5 @@
 import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
-import { asWorkloadProblem, type RepositoryResource } from "@bulrush/datastore/manifests";
+import { asWorkloadProblem, type RepositoryResource } from "@bulrush/analysis/repository";
 import { formatPath } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
 import type { ClusterState } from "./cluster-state.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
-import type { Flow, FlowEnd, FlowVerdict } from "@bulrush/explain";
+import type { Flow, FlowEnd, FlowVerdict } from "@bulrush/verdict";
 import { applyDefaults, type JsonObject, type Resource, validateResource } from "@bulrush/model";
 import { testRandom } from "@bulrush/testkit";
 import { explainerFor } from "../flow/explain-input.ts";

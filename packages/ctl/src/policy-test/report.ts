@@ -1,5 +1,5 @@
 import { pluralize, printable, pushAll } from "@bulrush/base";
-import { type FlowText, nodeEndsText } from "@bulrush/explain";
+import { type FlowText, nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
 import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
 import type { FlowResult, TestResult } from "./run-tests.ts";

@@ -1,5 +1,5 @@
 import { pushAll } from "@bulrush/base";
-import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/explain";
+import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/verdict";
 import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";
 import type { PolicyTest, SideExpectation } from "./test-file.ts";

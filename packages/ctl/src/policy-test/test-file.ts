@@ -1,5 +1,5 @@
 import { nearestName } from "@bulrush/base";
-import type { FlowText } from "@bulrush/explain";
+import type { FlowText } from "@bulrush/verdict";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import { inputError } from "../errors.ts";
 

@@ -1,0 +1,130 @@
+import { compareStrings } from "@bulrush/base";
+import type { DataplaneState, StateWorkload } from "@bulrush/calc";
+import type { Address } from "@bulrush/ip";
+import type { DataplaneHostEndpoint, TierInfo } from "@bulrush/proto";
+import { endAddresses, type Explainer, type FlowEnd, hostEndpointNode, type ResolvedEnd } from "@bulrush/verdict";
+import type { AddressTraits } from "./address-traits.ts";
+import type { PolicyChain } from "./policy-chain.ts";
+
+/** A workload endpoint or host endpoint in one state. */
+export interface Endpoint {
+  /** The workload endpoint's ID as text, or `hostendpoint:node/name`. */
+  readonly id: string;
+  readonly end: FlowEnd;
+  readonly resolved: ResolvedEnd;
+  /** The first IPv4 and IPv6 addresses, which flow evaluation uses. */
+  readonly addresses: readonly Address[];
+  readonly chain: PolicyChain;
+  /** The doNotTrack, preDNAT and applyOnForward tiers of a workload's node, which its traffic also traverses. */
+  readonly hostTiers: readonly TierInfo[];
+}
+
+/** One endpoint in each of the classified states, or undefined where it does not exist. */
+export type EndpointVersions = readonly (Endpoint | undefined)[];
+
+/**
+ * Groups workload and host endpoints into classes that policy treats identically in every state. Workloads come
+ * first, and the order is deterministic. Each host endpoint is a class of its own. A pod that replaces another pod
+ * of its workload counts as a version of that pod.
+ *
+ * @param byNode Whether to separate workloads by node wherever the node has a host endpoint, which is necessary to tell
+ * traffic to their own node from traffic to another. Otherwise, only nodes with `hostTiers` separate workloads.
+ */
+export function classifyEndpoints(
+  explainers: readonly Explainer[],
+  traits: AddressTraits,
+  byNode: boolean,
+): readonly (readonly EndpointVersions[])[] {
+  const hostTiers = explainers.map(({ state }) => hostTiersByNode(state));
+  const workloads = versionsOf(explainers, (state, i) =>
+    [...state.workloadEndpoints].map(([id, workload]) =>
+      workloadEndpoint(state, id, workload, hostTiers[i]?.get(workload.id.hostname ?? "") ?? []),
+    ),
+  );
+  const hosts = versionsOf(explainers, (state) =>
+    [...state.hostEndpoints].map(([id, host]) => hostEndpoint(state, id, host)),
+  );
+  const keyOf = (endpoint: Endpoint | undefined, i: number): unknown => {
+    if (endpoint === undefined) return null;
+    const { chain, addresses, resolved } = endpoint;
+    const node = resolved.workload?.id.hostname ?? "";
+    const isSeparated = endpoint.hostTiers.length > 0 || (byNode && hostTiers[i]?.has(node) === true);
+    return [chain, addresses.map((address) => traits.keyOf(address)), isSeparated && node];
+  };
+  const classes = Map.groupBy(workloads, (versions) => JSON.stringify(versions.map(keyOf)));
+  return [...classes.values(), ...hosts.map((host) => [host])];
+}
+
+function versionsOf(
+  explainers: readonly Explainer[],
+  list: (state: DataplaneState, index: number) => readonly Endpoint[],
+): EndpointVersions[] {
+  const byState = explainers.map(({ state }, i) => new Map(list(state, i).map((endpoint) => [endpoint.id, endpoint])));
+  const rows = new Map<string, (Endpoint | undefined)[]>();
+  for (const [i, explainer] of explainers.entries()) {
+    const ordinals = new Map<string, number>();
+    for (const endpoint of [...(byState[i]?.values() ?? [])].sort((a, b) => compareStrings(a.id, b.id))) {
+      let key = endpoint.id;
+      const { workload } = endpoint.resolved;
+      if (workload !== undefined && !byState.every((endpoints) => endpoints.has(endpoint.id))) {
+        const owner = explainer.ownerOf(workload.id);
+        ordinals.set(owner, (ordinals.get(owner) ?? 0) + 1);
+        key = `${owner} ${ordinals.get(owner)}`;
+      }
+      const row = rows.get(key) ?? explainers.map(() => undefined);
+      rows.set(key, row.with(i, endpoint));
+    }
+  }
+  return [...rows.values()];
+}
+
+/** Returns an entry for each node that has a host endpoint. */
+function hostTiersByNode(state: DataplaneState): ReadonlyMap<string, readonly TierInfo[]> {
+  const byNode = new Map<string, readonly TierInfo[]>();
+  for (const [id, { untracked_tiers, pre_dnat_tiers, forward_tiers }] of state.hostEndpoints) {
+    const node = hostEndpointNode(id);
+    byNode.set(node, [...(byNode.get(node) ?? []), ...untracked_tiers, ...pre_dnat_tiers, ...forward_tiers]);
+  }
+  return byNode;
+}
+
+function workloadEndpoint(
+  state: DataplaneState,
+  id: string,
+  workload: StateWorkload,
+  hostTiers: readonly TierInfo[],
+): Endpoint {
+  const resolved = { workload, host: undefined, address: undefined };
+  const { tiers, profile_ids, state: attributes } = workload.endpoint;
+  // A profile without rules, such as that of a ServiceAccount, decides nothing and must not separate endpoints.
+  const profiles = profile_ids.filter((name) => {
+    const profile = state.profiles.get(name);
+    return profile !== undefined && profile.inbound_rules.length + profile.outbound_rules.length > 0;
+  });
+  const chain = { tiers, profiles, attributes };
+  return { id, end: { endpoint: workload.id }, resolved, addresses: addressesOf(state, resolved), chain, hostTiers };
+}
+
+function hostEndpoint(state: DataplaneState, id: string, endpoint: DataplaneHostEndpoint): Endpoint {
+  const { tiers, untracked_tiers, pre_dnat_tiers, forward_tiers } = endpoint;
+  const host = { name: hostEndpointNode(id), endpoint: id };
+  const resolved = { workload: undefined, host, address: undefined };
+  return {
+    id: `hostendpoint:${id}`,
+    end: { hostEndpoint: id },
+    resolved,
+    addresses: addressesOf(state, resolved),
+    chain: {
+      tiers: [...untracked_tiers, ...pre_dnat_tiers, ...tiers, ...forward_tiers],
+      profiles: endpoint.profile_ids,
+      // Once the lists are concatenated, only their lengths show which stage, such as pre-DNAT, a policy belongs to.
+      attributes: JSON.stringify([untracked_tiers.length, pre_dnat_tiers.length, tiers.length, forward_tiers.length]),
+    },
+    hostTiers: [],
+  };
+}
+
+function addressesOf(state: DataplaneState, end: ResolvedEnd): readonly Address[] {
+  const addresses = endAddresses(state, end);
+  return [addresses[4], addresses[6]].filter((address) => address !== undefined);
+}

@@ -1,0 +1,56 @@
+import { type DataplaneState, policyIdText } from "@bulrush/calc";
+import type { DataplaneRule, TierInfo } from "@bulrush/proto";
+import { type Direction, type FailsafePorts, LINK_LOCAL_TYPES } from "@bulrush/verdict";
+
+/** The tiers and profiles that apply to one endpoint, in evaluation order. */
+export interface PolicyChain {
+  readonly tiers: readonly TierInfo[];
+  readonly profiles: readonly string[];
+  /**
+   * Serialized endpoint attributes, other than policies and profiles, that affect verdicts. A change to them affects
+   * both ingress and egress.
+   */
+  readonly attributes: string;
+}
+
+/** Returns the rules of a chain's policies and profiles for one direction, including those of staged policies. */
+export function chainRules(
+  state: DataplaneState,
+  { tiers, profiles }: Omit<PolicyChain, "attributes">,
+  direction: Direction,
+): readonly DataplaneRule[] {
+  const ids = tiers.flatMap((tier) => tier[`${direction}_policies`]);
+  return [
+    ...ids.map((id) => state.policies.get(policyIdText(id))?.policy),
+    ...profiles.map((name) => state.profiles.get(name)),
+  ].flatMap((lists) => lists?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"] ?? []);
+}
+
+/** Returns every rule that can affect a verdict: those of all active policies and profiles, and the failsafe rules. */
+export function allRules(state: DataplaneState, failsafe: FailsafePorts): readonly DataplaneRule[] {
+  const lists = [...[...state.policies.values()].map(({ policy }) => policy), ...state.profiles.values()];
+  return [
+    ...lists.flatMap(({ inbound_rules, outbound_rules }) => [...inbound_rules, ...outbound_rules]),
+    ...failsafeRules(state, failsafe),
+  ];
+}
+
+/** Returns rules that mention the ports, networks and ICMPv6 types that `failsafeReason` distinguishes. */
+export function failsafeRules(state: DataplaneState, { inbound, outbound }: FailsafePorts): readonly DataplaneRule[] {
+  if (state.hostEndpoints.size === 0) return [];
+  const base = { action: "allow", ip_version: "ANY", rule_id: "" } as const;
+  return [
+    ...[...inbound, ...outbound].map(({ protocol, port, net }) => ({
+      ...base,
+      protocol: { name: protocol },
+      dst_ports: [{ first: port, last: port }],
+      ...(net !== undefined && { dst_net: [net] }),
+    })),
+    ...[...LINK_LOCAL_TYPES].map((type) => ({ ...base, icmp: { type } })),
+  ];
+}
+
+/** Returns all CIDRs that a rule lists. */
+export function netsOf({ src_net = [], dst_net = [], not_src_net = [], not_dst_net = [] }: DataplaneRule): string[] {
+  return [...src_net, ...dst_net, ...not_src_net, ...not_dst_net];
+}

@@ -1,0 +1,124 @@
+import type { DataplaneState } from "@bulrush/calc";
+import { type Address, type Cidr, containsAddress, parseCidr } from "@bulrush/ip";
+import type { DataplaneRule, PortRange, RuleProtocol } from "@bulrush/proto";
+import { protocolNumber } from "@bulrush/verdict";
+import { ALL_VALUES, splitRanges, type Traffic } from "./traffic-set.ts";
+
+/** Maximum number of distinct destination port ranges to evaluate per protocol. */
+const MAX_PORT_CLASSES = 500;
+const MAX_SOURCE_PORT_CLASSES = 8;
+
+const PORT_PROTOCOLS = ["tcp", "udp", "sctp"] as const;
+const SET_FIELDS = {
+  destination: ["dst_named_port_ip_set_ids", "not_dst_named_port_ip_set_ids", "dst_ip_port_set_ids"],
+  source: ["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"],
+} as const;
+
+/** A member of an IP set of addresses and ports. */
+interface PortMember {
+  readonly network: Cidr | undefined;
+  readonly port: number;
+}
+
+/**
+ * Partitions traffic into classes that given rules cannot distinguish. The states must not change while it is in use.
+ */
+export class TrafficClassifier {
+  /** One message for each limit that made `classify` leave out traffic. */
+  readonly incomplete: Set<string> = new Set();
+  readonly #states: readonly DataplaneState[];
+  /** The members of IP sets, by protocol and set ID. */
+  readonly #members = new Map<string, readonly PortMember[]>();
+
+  constructor(states: readonly DataplaneState[]) {
+    this.#states = states;
+  }
+
+  /**
+   * Splits traffic at the protocols, ICMP types and codes, and ports of `rules`, their named ports and Services.
+   *
+   * @param destinations If set, the classes hold only for traffic to these addresses, whose named ports are used.
+   */
+  classify(rules: readonly DataplaneRule[], destinations?: readonly Address[]): readonly Traffic[] {
+    return [
+      ...PORT_PROTOCOLS.flatMap((protocol) => this.#portClasses(rules, protocol, destinations)),
+      ...icmpClasses(rules),
+      ...otherClasses(rules),
+    ];
+  }
+
+  #portClasses(
+    all: readonly DataplaneRule[],
+    protocol: (typeof PORT_PROTOCOLS)[number],
+    destinations: readonly Address[] | undefined,
+  ): readonly Traffic[] {
+    const rules = all.filter(
+      (rule) => rule.protocol === undefined || numberOf(rule.protocol) === protocolNumber(protocol),
+    );
+    const split = (side: keyof typeof SET_FIELDS, limit: number): readonly PortRange[] => {
+      const prefix = side === "source" ? "src" : "dst";
+      const ids = new Set(rules.flatMap((rule) => SET_FIELDS[side].flatMap((field) => rule[field] ?? [])));
+      const addresses = side === "destination" ? destinations : undefined;
+      const members = [...ids].flatMap((id) =>
+        this.#membersOf(id, protocol).filter(
+          ({ network }) => !addresses || !network || addresses.some((it) => containsAddress(network, it)),
+        ),
+      );
+      const ranges = splitRanges(ALL_VALUES.ports, [
+        ...rules.flatMap((rule) => [...(rule[`${prefix}_ports`] ?? []), ...(rule[`not_${prefix}_ports`] ?? [])]),
+        ...[...new Set(members.map(({ port }) => port))].map(single),
+      ]);
+      if (ranges.length > limit)
+        this.incomplete.add(`${protocol}: ${limit} of ${ranges.length} ${side} port classes were evaluated`);
+      return ranges.slice(0, limit);
+    };
+    const sources = split("source", MAX_SOURCE_PORT_CLASSES);
+    return split("destination", MAX_PORT_CLASSES).flatMap((ports) =>
+      sources.map((source) => ({ protocol, ports: [ports], ...(sources.length > 1 && { sourcePorts: [source] }) })),
+    );
+  }
+
+  #membersOf(id: string, protocol: string): readonly PortMember[] {
+    const key = `${protocol} ${id}`;
+    const cached = this.#members.get(key);
+    if (cached !== undefined) return cached;
+    const members: PortMember[] = [];
+    for (const state of this.#states)
+      for (const member of state.ipSets.get(id)?.members ?? []) {
+        const [, address = "", name, port] = /^(.*),([a-z]+):(\d+)$/.exec(member) ?? [];
+        if (name === protocol) members.push({ network: parseCidr(address), port: Number(port) });
+      }
+    this.#members.set(key, members);
+    return members;
+  }
+}
+
+function icmpClasses(rules: readonly DataplaneRule[]): readonly Traffic[] {
+  const matches = rules.flatMap((rule) => [rule.icmp ?? [], rule.not_icmp ?? []].flat());
+  if (matches.length === 0) return [{ protocol: "icmp" }];
+  const types = matches.map(({ type }) => type);
+  return partition(ALL_VALUES.icmpTypes, types).flatMap((icmpTypes) => {
+    const codes = matches.flatMap(({ type, code }) => (type === icmpTypes[0]?.first ? (code ?? []) : []));
+    return partition(ALL_VALUES.icmpCodes, codes).map((icmpCodes) => ({ protocol: "icmp", icmpTypes, icmpCodes }));
+  });
+}
+
+function otherClasses(rules: readonly DataplaneRule[]): readonly Traffic[] {
+  const mentioned = rules.flatMap((rule) => [rule.protocol ?? [], rule.not_protocol ?? []].flat().map(numberOf));
+  return partition(ALL_VALUES.numbers, mentioned).map((numbers) => ({ protocol: "other", numbers }));
+}
+
+/** Partitions `whole` into one part for each of `values` that it contains, and one part for the rest. */
+function partition(whole: readonly PortRange[], values: readonly number[]): readonly (readonly PortRange[])[] {
+  const distinct = new Set(values);
+  const ranges = splitRanges(whole, [...distinct].map(single));
+  return [...Map.groupBy(ranges, ({ first }) => (distinct.has(first) ? first : "rest")).values()];
+}
+
+function numberOf(protocol: RuleProtocol): number {
+  return "number" in protocol ? protocol.number : (protocolNumber(protocol.name) ?? 0);
+}
+
+function single(value: number): PortRange {
+  return { first: value, last: value };
+}

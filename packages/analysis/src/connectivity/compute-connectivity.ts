@@ -1,0 +1,234 @@
+import { compareStrings, must } from "@bulrush/base";
+import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
+import { canonicalDomain, patternsMatching } from "@bulrush/model";
+import { AddressTraits } from "../classes/address-traits.ts";
+import type { Endpoint } from "../classes/endpoint-classes.ts";
+import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
+import { allRules } from "../classes/policy-chain.ts";
+import { type Explainer, FlowError, isDomainName } from "@bulrush/verdict";
+import { ConnectionTable, type Target } from "./connection-table.ts";
+import type { Connectivity, ConnectivityOptions, Peer } from "./connectivity.ts";
+import { classifyMembers } from "./members.ts";
+import { isShareNamed, overlaps, type Share, sharesOf } from "./peers.ts";
+import { type Party, Reachability } from "./reachability.ts";
+
+/** The defaults of `maxSteps` and `maxConnections`. */
+export const CONNECTIVITY_LIMITS = { maxSteps: 5_000_000, maxConnections: 100_000 } as const;
+
+/** A party with the peers, or the external addresses, that it represents. */
+interface Group {
+  readonly party: Party;
+  readonly targets: readonly Target[];
+}
+
+/**
+ * Computes who may reach whom under the enforced policies, with the verdicts of `Explainer.explain`. Traffic between a
+ * pod and its own node is not described. A domain name is listed only for the workloads whose rules mention it.
+ *
+ * @throws FlowError with the code FLOW_ENDPOINT_UNKNOWN if `from` or `to` names nothing.
+ */
+export function computeConnectivity(explainer: Explainer, options: ConnectivityOptions = {}): Connectivity {
+  const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, maxConnections = CONNECTIVITY_LIMITS.maxConnections } = options;
+  const states = [explainer.state];
+  const traits = new AddressTraits(states, allRules(explainer.state, explainer.failsafe));
+  const external = classifyExternal(states, traits);
+  const classes = classifyMembers(explainer, traits, external, options.hostNetworkPods ?? []);
+  const shares = sharesOf(explainer, classes, options);
+  const namespaces = options.namespaces && new Set(options.namespaces);
+  const isInScope = ({ namespace }: Peer): boolean => namespace !== undefined && (namespaces?.has(namespace) ?? true);
+  const isSource = targetFilter(shares.flat(), options, "from");
+  const isDestination = targetFilter(shares.flat(), options, "to");
+  const isInside = (target: Target): boolean => "peer" in target && isInScope(target.peer);
+  const table = new ConnectionTable();
+  const incomplete = new Set<string>();
+  let steps = 0;
+  for (const family of [4, 6] as const) {
+    const groups = groupsOf(family, traits, classes, shares, external);
+    const reachability = new Reachability(explainer, traits, family);
+    const inside = narrow(groups, (target) => isSource(target) && isInside(target));
+    const outside = narrow(groups, (target) => isSource(target) && !isInside(target));
+    const pairs = [
+      domainPairs(reachability, inside, isDestination),
+      candidatePairs(reachability, inside, narrow(groups, isDestination)),
+      candidatePairs(
+        reachability,
+        outside,
+        narrow(groups, (target) => isDestination(target) && isInside(target)),
+      ),
+    ];
+    const takeStep = (): boolean => {
+      if (++steps + reachability.evaluations > maxSteps) incomplete.add(`the limit of ${maxSteps} steps was reached`);
+      else if (table.size > maxConnections) incomplete.add(`the limit of ${maxConnections} connections was reached`);
+      else return true;
+      return false;
+    };
+    fillTable(
+      table,
+      reachability,
+      family,
+      pairs.values().flatMap((list) => list),
+      takeStep,
+    );
+    steps += reachability.evaluations;
+    for (const reason of reachability.classifier.incomplete) incomplete.add(reason);
+  }
+  const peers = new Map(shares.flat().flatMap(({ peer }) => (isInScope(peer) ? [[peer.id, peer]] : [])));
+  const rows = [...table.rows().take(maxConnections + 1)];
+  if (rows.length > maxConnections) incomplete.add(`the limit of ${maxConnections} connections was reached`);
+  const connections = rows.slice(0, maxConnections).map(({ from, to, ...connection }) => {
+    peers.set(from.id, from).set(to.id, to);
+    return { from: from.id, to: to.id, ...connection };
+  });
+  return {
+    peers: [...peers.values()].sort((a, b) => compareStrings(a.id, b.id)),
+    connections: connections.sort((a, b) => compareStrings(a.from, b.from) || compareStrings(a.to, b.to)),
+    incomplete: [...incomplete],
+  };
+}
+
+/** A source and a destination. An empty pair counts as a step, so that the limit also bounds the search. */
+type Pair = readonly [source?: Group, destination?: Group];
+
+/** Adds the allowed traffic of `pairs` to `table`. Stops when `takeStep` reports that a limit is reached. */
+function fillTable(
+  table: ConnectionTable,
+  reachability: Reachability,
+  family: Family,
+  pairs: Iterable<Pair>,
+  takeStep: () => boolean,
+): void {
+  for (const [source, destination] of pairs) {
+    if (!takeStep()) return;
+    if (source === undefined || destination === undefined) continue;
+    const traffic = reachability.between(source.party, destination.party);
+    if (traffic.length === 0) continue;
+    for (const from of source.targets)
+      for (const to of destination.targets) {
+        if (!takeStep()) return;
+        table.add(from, to, family, traffic);
+      }
+  }
+}
+
+/** Returns the classes that have an address of `family`, or nothing if no endpoint has one. */
+function groupsOf(
+  family: Family,
+  traits: AddressTraits,
+  classes: readonly (readonly Endpoint[])[],
+  shares: readonly (readonly Share[])[],
+  external: readonly ExternalClass[],
+): readonly Group[] {
+  const nodeOf = ({ resolved }: Endpoint): string | undefined => resolved.workload?.id.hostname;
+  const internal = classes.flatMap((members, i) => {
+    const endpoint = must(members[0], "endpoint");
+    const address = endpoint.addresses.find((candidate) => candidate.family === family);
+    if (address === undefined) return [];
+    const remote = members.find((member) => nodeOf(member) !== nodeOf(endpoint));
+    return { party: { address, traits: traits.of(address), endpoint, remote }, targets: shares[i] ?? [] };
+  });
+  if (internal.length === 0) return [];
+  return [
+    ...internal,
+    ...external
+      .filter(({ address }) => address.family === family)
+      .map((target) => ({ party: { address: target.address, traits: traits.of(target.address) }, targets: [target] })),
+  ];
+}
+
+/** Keeps the matching targets of each group, and drops the groups that have none. */
+function narrow(groups: readonly Group[], isKept: (target: Target) => boolean): readonly Group[] {
+  return groups
+    .map(({ party, targets }) => ({ party, targets: targets.filter(isKept) }))
+    .filter(({ targets }) => targets.length > 0);
+}
+
+/**
+ * Yields the pairs that may be allowed to connect, without visiting all pairs. A source can reach only the destinations
+ * that are not isolated and those whose rules refer to it. An isolated source can also reach only the destinations that
+ * its own rules refer to, so the shorter of the two lists is used.
+ */
+function* candidatePairs(
+  reachability: Reachability,
+  sources: readonly Group[],
+  destinations: readonly Group[],
+): Generator<Pair> {
+  const members = indexBy(destinations, ({ party }) => party.traits.map(({ reference }) => reference));
+  const referrers = indexBy(destinations, ({ party }) => reachability.references(party, "ingress"));
+  const open: Group[] = [];
+  for (const destination of sources.length === 0 ? [] : destinations) {
+    yield [];
+    if (reachability.isOpen(destination.party, "ingress")) open.push(destination);
+  }
+  const sizeOf = (lists: readonly (readonly Group[])[]): number => lists.reduce((sum, { length }) => sum + length, 0);
+  for (const source of sources) {
+    yield [];
+    let lists = [
+      open,
+      ...reachability.sourceReferences(source.party).map((reference) => referrers.get(reference) ?? []),
+    ];
+    if (!reachability.isOpen(source.party, "egress")) {
+      const referred = [...reachability.references(source.party, "egress")].map(
+        (reference) => members.get(reference) ?? [],
+      );
+      if (sizeOf(referred) < sizeOf(lists)) lists = referred;
+    }
+    for (const destination of new Set(lists.flat())) yield [source, destination];
+  }
+}
+
+/** Yields each source with each selected domain name pattern in its egress rules. */
+function* domainPairs(
+  reachability: Reachability,
+  sources: readonly Group[],
+  isDestination: (target: Target) => boolean,
+): Generator<Pair> {
+  const groups = new Map<string, Group>();
+  for (const source of sources)
+    for (const domain of reachability.domains(source.party)) {
+      // A wildcard pattern, used as a name, matches the same patterns as the names that only it covers.
+      const group = groups.get(domain) ?? {
+        party: { address: undefined, traits: [], domain },
+        targets: [{ peer: { id: domain, kind: "domain" }, endpoints: [] }],
+      };
+      groups.set(domain, group);
+      if (group.targets.every(isDestination)) yield [source, group];
+    }
+}
+
+function indexBy(groups: readonly Group[], keysOf: (group: Group) => Iterable<string>): ReadonlyMap<string, Group[]> {
+  const index = new Map<string, Group[]>();
+  for (const group of groups)
+    for (const key of keysOf(group)) {
+      const list = index.get(key);
+      if (list === undefined) index.set(key, [group]);
+      else list.push(group);
+    }
+  return index;
+}
+
+/** Returns the predicate for the option `from` or `to`. */
+function targetFilter(
+  shares: readonly Share[],
+  options: ConnectivityOptions,
+  field: "from" | "to",
+): (target: Target) => boolean {
+  const filter = options[field];
+  if (filter === undefined) return () => true;
+  const named = new Set(shares.filter((share) => isShareNamed(share, filter)));
+  const cidr = parseCidr(filter);
+  const isDomain =
+    field === "to" && named.size === 0 && filter.includes(".") && isDomainName(filter.replace(/^\*/, "x"));
+  if (named.size === 0 && cidr === undefined && !isDomain)
+    throw new FlowError(`No namespace, workload, pod or host endpoint is named "${filter}"`, {
+      code: "FLOW_ENDPOINT_UNKNOWN",
+      data: { name: filter },
+    });
+  const patterns = isDomain ? patternsMatching(canonicalDomain(filter)) : [];
+  const isEndpointAddress = cidr !== undefined && isHostCidr(cidr) && named.size > 0;
+  return (target) => {
+    if ("peer" in target) return target.peer.kind === "domain" ? patterns.includes(target.peer.id) : named.has(target);
+    // A name can resolve to any address, so it also selects the addresses that no rule lists.
+    if (isDomain) return target.blocks[0].parent === undefined;
+    return cidr !== undefined && !isEndpointAddress && target.blocks.some((block) => overlaps(block, cidr));
+  };
+}

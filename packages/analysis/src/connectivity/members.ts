@@ -1,0 +1,68 @@
+import { must } from "@bulrush/base";
+import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
+import type { PodResource } from "@bulrush/model";
+import type { AddressTraits } from "../classes/address-traits.ts";
+import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
+import type { ExternalClass } from "../classes/external-addresses.ts";
+import { type Explainer, podOwner } from "@bulrush/verdict";
+
+/** A workload endpoint, a host endpoint, or a pod that uses the host network. */
+export interface Member extends Endpoint {
+  /** The pod and its workload, each as `namespace/name`. Absent for a host endpoint. */
+  readonly pod?: { readonly name: string; readonly owner: string };
+  /** The node whose addresses a host endpoint or a pod in the host network sends from. */
+  readonly node?: string | undefined;
+}
+
+/** Returns the addresses from which a member may send: its own, and the other addresses of its `node`. */
+export function sourceAddresses({ state }: Explainer, { addresses, node }: Member): readonly Address[] {
+  const others = node === undefined ? [] : (state.hostMetadata.get(node)?.other_addrs ?? []);
+  return [...addresses, ...others.flatMap((text) => parseAddress(text) ?? [])];
+}
+
+/** Returns the classes of endpoints, followed by the classes of `hostNetworkPods`. */
+export function classifyMembers(
+  explainer: Explainer,
+  traits: AddressTraits,
+  external: readonly ExternalClass[],
+  hostNetworkPods: readonly PodResource[],
+): readonly (readonly Member[])[] {
+  const classes = classifyEndpoints([explainer], traits, false).map((members) =>
+    members.map(([only]): Member => {
+      const endpoint = must(only, "endpoint");
+      const id = endpoint.resolved.workload?.id;
+      return id === undefined
+        ? { ...endpoint, node: endpoint.resolved.host?.name }
+        : { ...endpoint, pod: { name: id.workload, owner: explainer.ownerOf(id) } };
+    }),
+  );
+  const hostEndpoints = Map.groupBy(classes.flat(), ({ resolved }) => resolved.host?.name);
+  const pods = hostNetworkPods.map(({ metadata, spec, status }): Member => {
+    const name = `${metadata.namespace ?? "default"}/${metadata.name}`;
+    const node = spec?.nodeName ?? "";
+    const hosts = hostEndpoints.get(node) ?? [];
+    const known = (status?.podIPs?.map(({ ip }) => ip) ?? [status?.podIP]).flatMap(
+      (ip) => parseAddress(ip ?? "") ?? [],
+    );
+    // The first class is that of the IPv4 addresses that no rule lists.
+    const addresses = known.length > 0 ? known : [must(external[0], "external class").address];
+    const host = hosts.length === 0 ? undefined : { name: node };
+    return {
+      id: name,
+      node: host?.name ?? explainer.nodeOf(node)?.metadata.name,
+      end: host === undefined ? { address: formatAddress(must(addresses[0], "address")) } : { host: node },
+      resolved: { workload: undefined, host, address: undefined },
+      addresses,
+      chain: {
+        tiers: hosts.flatMap(({ chain }) => chain.tiers),
+        profiles: hosts.flatMap(({ chain }) => chain.profiles),
+        attributes: "",
+      },
+      hostTiers: [],
+      pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
+    };
+  });
+  const keyOf = (member: Member): string =>
+    JSON.stringify([sourceAddresses(explainer, member).map((address) => traits.keyOf(address)), member.resolved.host]);
+  return [...classes, ...Map.groupBy(pods, keyOf).values()];
+}

@@ -1,0 +1,219 @@
+import { ipSetsOfRule } from "@bulrush/calc";
+import type { Address, Family } from "@bulrush/ip";
+import type { DataplaneRule } from "@bulrush/proto";
+import type { AddressTraits, Trait } from "../classes/address-traits.ts";
+import { chainRules, failsafeRules, netsOf } from "../classes/policy-chain.ts";
+import { TrafficClassifier } from "../classes/traffic-classes.ts";
+import {
+  ALL_TRAFFIC,
+  intersectionOf,
+  samplePacket,
+  type Traffic,
+  type TrafficSet,
+  unionOf,
+} from "../classes/traffic-set.ts";
+import {
+  type Direction,
+  evaluateHosts,
+  evaluateWorkload,
+  type Explainer,
+  type MatchContext,
+  parseProtocol,
+  type ResolvedEnd,
+  sourceToRemotePod,
+} from "@bulrush/verdict";
+import { type Member, sourceAddresses } from "./members.ts";
+
+/** A class of endpoints or external addresses, or a domain name, in one IP version. */
+export interface Party {
+  readonly address: Address | undefined;
+  readonly traits: readonly Trait[];
+  /** The endpoint that represents the class. */
+  readonly endpoint?: Member;
+  /** A member on a different node from `endpoint`, if the class has one. */
+  readonly remote?: Member | undefined;
+  readonly domain?: string;
+}
+
+/** The egress or ingress policy of a class of workloads. */
+interface Side {
+  readonly rules: readonly DataplaneRule[];
+  /** The CIDRs and IP set IDs in `rules`. Peers that agree on these are treated alike. */
+  readonly references: ReadonlySet<string>;
+  /** The allowed traffic, by the peer's traits among `references`. */
+  readonly allowed: Map<string, TrafficSet>;
+}
+
+/** A peer that no CIDR or IP set contains. */
+const UNMATCHED_PEER: Party = { address: undefined, traits: [] };
+const EXTERNAL_END: ResolvedEnd = { workload: undefined, host: undefined, address: undefined };
+
+/**
+ * Computes the traffic that is allowed between parties of one IP version. A workload's policy is evaluated once for
+ * each kind of peer that it distinguishes, not once for each pair.
+ *
+ * Invariant: equal sets that this class returns are the same object.
+ */
+export class Reachability {
+  /** The number of packet evaluations so far. */
+  evaluations = 0;
+  readonly classifier: TrafficClassifier;
+  readonly #explainer: Explainer;
+  readonly #traits: AddressTraits;
+  readonly #family: Family;
+  readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
+  readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
+  readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
+
+  constructor(explainer: Explainer, traits: AddressTraits, family: Family) {
+    this.#traits = traits;
+    this.#explainer = explainer;
+    this.#family = family;
+    this.classifier = new TrafficClassifier([explainer.state]);
+  }
+
+  /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
+  between(sender: Party, destination: Party): TrafficSet {
+    const source = this.#withSourceAddress(sender, destination);
+    const egress = this.#allowed(source, "egress", destination);
+    if (egress.length === 0) return egress;
+    const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
+    if (allowed.length === 0 || !(hasHostPolicy(source) || hasHostPolicy(destination))) return allowed;
+    return this.#intersect(allowed, this.#allowedByHosts(source, destination));
+  }
+
+  /** Returns the CIDRs and IP set IDs that contain an address from which `party` may send. */
+  sourceReferences({ endpoint, traits }: Party): readonly string[] {
+    const addresses = endpoint?.node === undefined ? [] : sourceAddresses(this.#explainer, endpoint);
+    return [...traits, ...addresses.flatMap((address) => this.#traits.of(address))].map(({ reference }) => reference);
+  }
+
+  /** Gives a party in the host network the address from which its node reaches the pods of `destination`. */
+  #withSourceAddress(source: Party, destination: Party): Party {
+    const explainer = this.#explainer;
+    const name = source.endpoint?.node;
+    if (name === undefined) return source;
+    const { resolved, addresses = [] } = representative(destination, source) ?? {};
+    const [node, peer] = [explainer.nodeOf(name), resolved?.workload?.id.hostname];
+    const pod = addresses.find(({ family }) => family === this.#family);
+    if (node === undefined || peer === undefined || pod === undefined) return source;
+    const { address } = sourceToRemotePod(explainer.state, node, explainer.nodeOf(peer), pod);
+    return address === undefined ? source : { ...source, address, traits: this.#traits.of(address) };
+  }
+
+  /** Returns whether `party` allows any traffic with peers that none of its `references` contains. */
+  isOpen(party: Party, direction: Direction): boolean {
+    return this.#allowed(party, direction, UNMATCHED_PEER).length > 0;
+  }
+
+  /** Returns the CIDRs and IP set IDs in the rules of `party`. */
+  references(party: Party, direction: Direction): ReadonlySet<string> {
+    return this.#side(party, direction).references;
+  }
+
+  /** Returns the domain name patterns in the egress rules of `party`. */
+  domains(party: Party): ReadonlySet<string> {
+    return new Set(this.#side(party, "egress").rules.flatMap((rule) => rule.dst_domains ?? []));
+  }
+
+  #side(party: Party, direction: Direction): Side {
+    let side = this.#sides[direction].get(party);
+    if (side === undefined) {
+      const rules = party.endpoint?.resolved.workload
+        ? chainRules(this.#explainer.state, party.endpoint.chain, direction)
+        : [];
+      const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...ipSetsOfRule(rule)]));
+      this.#sides[direction].set(party, (side = { rules, references, allowed: new Map() }));
+    }
+    return side;
+  }
+
+  #allowed(party: Party, direction: Direction, peer: Party): TrafficSet {
+    const workload = party.endpoint?.resolved.workload;
+    if (workload === undefined) return ALL_TRAFFIC;
+    const side = this.#side(party, direction);
+    let key = peer.domain ?? "";
+    for (const { reference, id } of peer.traits) if (side.references.has(reference)) key += ` ${id}`;
+    let allowed = side.allowed.get(key);
+    if (allowed === undefined) {
+      const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
+      allowed = this.#select(
+        side.rules,
+        source,
+        destination,
+        (context) => evaluateWorkload(context, workload, direction, {}).verdict === "allow",
+      );
+      side.allowed.set(key, allowed);
+    }
+    return allowed;
+  }
+
+  #allowedByHosts(from: Party, to: Party): TrafficSet {
+    const { state, failsafe } = this.#explainer;
+    const chains = [from, to].flatMap(({ endpoint }) => {
+      if (endpoint === undefined) return [];
+      return endpoint.resolved.host === undefined ? { tiers: endpoint.hostTiers, profiles: [] } : endpoint.chain;
+    });
+    const rules = chains.flatMap((chain) => [
+      ...chainRules(state, chain, "egress"),
+      ...chainRules(state, chain, "ingress"),
+    ]);
+    const source = representative(from, to)?.resolved ?? EXTERNAL_END;
+    const destination = representative(to, from)?.resolved ?? EXTERNAL_END;
+    return this.#select([...rules, ...failsafeRules(state, failsafe)], from, to, (context) => {
+      // Finding a node's host endpoints scans those of all nodes, so every 16 of them count as one evaluation.
+      this.evaluations += state.hostEndpoints.size >> 4;
+      const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, { failsafe });
+      return verdicts.every(({ verdict }) => verdict !== "deny");
+    });
+  }
+
+  /** Returns the union of the traffic classes of `rules` whose sample packet is allowed. */
+  #select(
+    rules: readonly DataplaneRule[],
+    source: Party,
+    { address: destination, domain }: Party,
+    isAllowed: (context: MatchContext) => boolean,
+  ): TrafficSet {
+    const ipVersion = this.#family;
+    const contextOf = (traffic: Traffic): MatchContext => {
+      const { protocol, port, sourcePort, icmp } = samplePacket(traffic);
+      const headers = { protocol: parseProtocol(protocol, ipVersion), port, sourcePort, icmp };
+      const packet = {
+        ipVersion,
+        source: source.address,
+        destination,
+        ...headers,
+        ...(domain !== undefined && { domain }),
+      };
+      return { state: this.#explainer.state, packet, describeIpSet: undefined };
+    };
+    const classes = this.classifier.classify(rules);
+    this.evaluations += classes.length;
+    return this.#intern(unionOf(classes.filter((traffic) => isAllowed(contextOf(traffic)))));
+  }
+
+  #intersect(a: TrafficSet, b: TrafficSet): TrafficSet {
+    let results = this.#intersections.get(a);
+    if (results === undefined) this.#intersections.set(a, (results = new Map()));
+    let result = results.get(b);
+    if (result === undefined) results.set(b, (result = this.#intern(intersectionOf(a, b))));
+    return result;
+  }
+
+  #intern(set: TrafficSet): TrafficSet {
+    const key = JSON.stringify(set);
+    if (!this.#sets.has(key)) this.#sets.set(key, set);
+    return this.#sets.get(key) ?? set;
+  }
+}
+
+function hasHostPolicy({ endpoint }: Party): boolean {
+  return endpoint !== undefined && (endpoint.resolved.host !== undefined || endpoint.hostTiers.length > 0);
+}
+
+/** Prefers a pod that is not on the host endpoint's node, because traffic within a node bypasses the host endpoint. */
+function representative({ endpoint, remote }: Party, other: Party): Member | undefined {
+  const node = other.endpoint?.node;
+  return node !== undefined && endpoint?.resolved.workload?.id.hostname === node ? (remote ?? endpoint) : endpoint;
+}

@@ -1,0 +1,118 @@
+/**
+ * Reads policies as an API server with strict field validation does. The schemas differ from it on purpose, because
+ * Typha must accept whatever a server of any version has stored, and must fail closed on an ambiguous file.
+ */
+import { nearestName } from "@bulrush/base";
+import { problemOf, resourceIdOf } from "@bulrush/convert";
+import { formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
+import {
+  canonicalSpelling,
+  errorAt,
+  type FieldPath,
+  formatPath,
+  isObject,
+  type Issue,
+  type JsonObject,
+  validateResource,
+  warningAt,
+} from "@bulrush/model";
+import { type ManifestObject, type ParsedManifest, readObject } from "@bulrush/datastore/manifests";
+import { objectAt } from "./object-at.ts";
+
+type FieldType = readonly [expects: string, test: (value: unknown) => boolean];
+
+const TEXT: FieldType = ["a string", (value) => typeof value === "string"];
+const INTEGER: FieldType = ["a whole number", Number.isInteger];
+const LIST: FieldType = ["a list", Array.isArray];
+const TIME: FieldType = [
+  "an RFC 3339 time",
+  (value) => /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)$/.test(String(value)),
+];
+const MAP: FieldType = ["an object", isObject];
+
+/** The fields of ObjectMeta in k8s.io/apimachinery. */
+const METADATA_FIELDS: ReadonlyMap<string, FieldType> = new Map(
+  Object.entries({
+    name: TEXT,
+    generateName: TEXT,
+    namespace: TEXT,
+    selfLink: TEXT,
+    uid: TEXT,
+    resourceVersion: TEXT,
+    generation: INTEGER,
+    creationTimestamp: TIME,
+    deletionTimestamp: TIME,
+    deletionGracePeriodSeconds: INTEGER,
+    labels: MAP,
+    annotations: MAP,
+    ownerReferences: LIST,
+    finalizers: LIST,
+    managedFields: LIST,
+  }),
+);
+
+/** The paths in a Kubernetes NetworkPolicy at which the server decodes null as an empty string or an empty object. */
+const NULL_STRING = /(?:^metadata\.(?:labels|annotations)|\.matchLabels|\.values)[.[]/;
+const NULL_OBJECT = /^spec\.(?:in|e)gress\[\d+\](?:\.ports\[\d+\])?$/;
+
+/** Like `readObject`, for a policy kind. The additional errors do not prevent analysis. */
+export function readPolicy(object: ManifestObject, namespace: string | undefined): ParsedManifest {
+  const written = objectAt(object.value);
+  const issues: Issue[] = [...metadataIssues(objectAt(written, "metadata"))];
+  const isKubernetes = written["apiVersion"] === "networking.k8s.io/v1";
+  const value = isKubernetes ? decode(written, [], issues) : written;
+  const { resources, problems } = readObject({ ...object, value }, namespace);
+  const resource = resources[0]?.resource;
+  if (resource === undefined || issues.length === 0) return { resources, problems };
+  const reported = new Set([...problems, ...validateResource(resource)].map(({ path = [] }) => formatPath(path)));
+  const added = issues
+    .filter(({ path }) => !reported.has(formatPath(path)))
+    .map((issue) => problemOf(resourceIdOf(resource), issue, { ...object.position, line: object.lineOf(issue.path) }));
+  return { resources, problems: [...problems, ...added] };
+}
+
+function rejected(path: FieldPath, message: string): Issue {
+  return { ...errorAt(path, message), enforceable: true };
+}
+
+function* metadataIssues(metadata: JsonObject): Iterable<Issue> {
+  for (const [name, value] of Object.entries(metadata)) {
+    const [expects, test] = METADATA_FIELDS.get(name) ?? [];
+    if (test === undefined) {
+      const nearest = nearestName(name, METADATA_FIELDS.keys());
+      yield rejected(["metadata", name], `Unknown field${nearest ? `; did you mean "${nearest}"?` : ""}`);
+    } else if (value !== null && !test(value)) yield rejected(["metadata", name], `Expected ${expects}`);
+  }
+}
+
+/** Returns a part of a Kubernetes NetworkPolicy as the server decodes it, and appends its issues. */
+function decode(value: unknown, path: FieldPath, issues: Issue[]): unknown {
+  const field = formatPath(path);
+  const reason = rejectionOf(field, value);
+  if (reason !== undefined) issues.push(rejected(path, reason));
+  if (value === null && (NULL_STRING.test(field) || NULL_OBJECT.test(field))) {
+    const [zero, meaning] = NULL_OBJECT.test(field) ? [{}, "{}, which matches everything"] : ["", '""'];
+    issues.push(
+      warningAt(path, `The value is missing. An API server reads it as ${meaning}; a file datastore rejects it`),
+    );
+    return zero;
+  }
+  if (Array.isArray(value)) return value.map((item, i) => decode(item, [...path, i], issues));
+  if (!isObject(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, child]) => [name, decode(child, [...path, name], issues)]),
+  );
+}
+
+function rejectionOf(field: string, value: unknown): string | undefined {
+  if (field === "status") return "Unknown field; Kubernetes 1.28 removed it";
+  if (field === "spec.policyTypes" && Array.isArray(value) && value.length > 2) return "Expected at most 2 entries";
+  if (/\.ports\[\d+\]\.protocol$/.test(field) && value === "") return 'Expected one of "TCP", "UDP", "SCTP", found ""';
+  if (!/\.ipBlock\.(?:cidr|except\[\d+\])$/.test(field)) return undefined;
+  const cidr = parseCidr(canonicalSpelling(String(value)));
+  if (cidr === undefined) return undefined;
+  const isLegacy = parseCidr(String(value)) === undefined;
+  if (!isLegacy && isMasked(cidr)) return undefined;
+  const fault = isLegacy ? "has leading zeros or is IPv4-mapped" : "has host bits set";
+  return `"${String(value)}" ${fault}, which Kubernetes 1.36 rejects; did you mean ${formatCidr(maskCidr(cidr))}?`;
+}

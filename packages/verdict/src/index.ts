@@ -1,0 +1,28 @@
+export { FlowError } from "./errors.ts";
+export { explainFlow } from "./flow/explain-flow.ts";
+export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
+export { type FlowText, parseFlow } from "./flow/parse-flow.ts";
+export { targetsOf } from "./flow/service-backends.ts";
+export { Explainer, type ExplainerOptions } from "./flow/explainer.ts";
+export type {
+  ExplainStep,
+  Flow,
+  FlowEnd,
+  FlowVerdict,
+  HostVerdict,
+  Outcome,
+  SideVerdict,
+} from "./flow/flow.ts";
+export { nodeEndsText } from "./flow/node-ends-text.ts";
+export { podsOfFlow } from "./flow/packet.ts";
+export { type Direction } from "./flow/evaluate-policies.ts";
+export { evaluateWorkload } from "./flow/explain-flow.ts";
+export { type FailsafePorts, LINK_LOCAL_TYPES } from "./flow/failsafe.ts";
+export { hostEndpointNode } from "./flow/host-endpoint-node.ts";
+export { type ResolvedEnd } from "./flow/host-endpoints.ts";
+export { evaluateHosts } from "./flow/host-path.ts";
+export { isDomainName } from "./flow/known-ends.ts";
+export { type MatchContext } from "./flow/match-rule.ts";
+export { sourceToRemotePod } from "./flow/node-source.ts";
+export { type Packet, endAddresses, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
+export { podOwner } from "./flow/pod-owner.ts";

@@ -1,0 +1,1 @@
+export { randomFlow } from "./random-flow.ts";
