@@ -122,10 +122,7 @@ for (const layout of HOST_ENDPOINT_LAYOUTS)
           sourcePort: pick([80, 443, 5000]),
         };
         const { from, to, protocol, port, sourcePort } = flow;
-        // Skip flows from a host to its own workloads. They are always allowed, which `bulrushctl explain` reports only
-        // in a note.
-        const isOpen = from === "host" && LOCAL_PEERS.has(to);
-        if (from === to || isOpen || !(LOCAL_PEERS.has(from) || LOCAL_PEERS.has(to))) continue;
+        if (from === to || !(LOCAL_PEERS.has(from) || LOCAL_PEERS.has(to))) continue;
         const explanation = fixture.explainer.explain({
           source: endOf(from),
           destination: endOf(to),

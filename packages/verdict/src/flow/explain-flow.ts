@@ -16,6 +16,8 @@ import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
 export interface ExplainDetails {
+  /** The host whose graph produced the state. Omit it for the graph of all hosts. */
+  readonly hostname?: string;
   /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Explains which selector terms exclude an address from an IP set. */
@@ -40,8 +42,8 @@ export interface ExplainDetails {
 /**
  * Evaluates the first packet of a flow against the source's egress policy and the destination's ingress policy.
  *
- * No policy applies to a side that is not a known endpoint. A workload can always reach itself. A host that the flow
- * names can always reach its local workloads. If the flow gives only the host's address, that exemption is a note.
+ * No policy applies to a side that is not a known endpoint. A workload can always reach itself. A host can always
+ * reach its local workloads, from any of its addresses.
  *
  * A named host sends from the address that the kernel would choose. A note says so if the verdict depends on an address
  * that the datastore does not show.
@@ -125,9 +127,9 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
   const dropped = tunnelDrop(state, resolved, details.tunnels);
   const egress = dropped.egress ?? (source.workload && evaluate(context, source.workload, "egress", details));
-  const node = namedSourceNode(resolved);
+  const node = source.host?.name;
   const ingress =
-    node !== undefined && node === destination.workload?.id.hostname
+    node !== undefined && destination.workload && node === (destination.workload.id.hostname ?? details.hostname)
       ? allowedWithoutPolicy("traffic from a node to its own workloads is always allowed")
       : (dropped.ingress ?? (destination.workload && evaluate(context, destination.workload, "ingress", details)));
   const path: HostPath =

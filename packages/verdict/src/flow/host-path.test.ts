@@ -355,13 +355,18 @@ test("host endpoints: selects the endpoint by address and notes an ambiguous cho
 test("host endpoints: traffic within a host skips named interfaces and gets a note", () => {
   const denyPolicy = onTwo("p", [DENY], { apply_on_forward: true });
   const toWorkload = explain([...TWO_HOSTS, denyPolicy], { source: { host: "two" }, destination: { workload: "b" } });
-  assert.deepEqual(
-    [toWorkload.hosts, toWorkload.notes],
-    [undefined, ["two can always reach its local workloads, regardless of their policy"]],
-  );
+  assert.equal(toWorkload.hosts, undefined);
   const toHost = explain([...TWO_HOSTS, denyPolicy], { source: { workload: "b" } });
   assert.equal(toHost.hosts, undefined);
   assert.match(toHost.notes?.[0] ?? "", /DefaultEndpointToHostAction/);
+});
+
+test("a node reaches its own workloads however the flow names the node", () => {
+  const closed = [...TWO_HOSTS, policy("closed", { selector: "all()", types: ["ingress"] })];
+  for (const source of [{ host: "two" }, { hostEndpoint: "two/eth0" }, { address: "192.168.0.2" }]) {
+    const verdictTo = (name: string): string => explain(closed, { source, destination: { workload: name } }).verdict;
+    assert.deepEqual([verdictTo("b"), verdictTo("a")], ["allow", "deny"], JSON.stringify(source));
+  }
 });
 
 test("host endpoints: reports the staged and next outcomes", () => {

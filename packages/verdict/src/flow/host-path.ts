@@ -89,7 +89,7 @@ export function evaluateHosts(
     const match = wildcardEndpoint(context.state, host);
     if (match !== undefined) evaluateStages(match, direction, stages);
   };
-  if (isLocal) pushAll(notes, sameHostNotes(from, source, destination));
+  if (isLocal) pushAll(notes, sameHostNotes(source, destination));
   if (from !== undefined && source.workload !== undefined)
     evaluateWorkloadInterface(
       from,
@@ -138,9 +138,7 @@ function hostOf(end: ResolvedEnd): string | undefined {
   return end.workload?.id.hostname ?? end.host?.name;
 }
 
-function sameHostNotes(host: string, source: ResolvedEnd, destination: ResolvedEnd): string[] {
-  if (source.workload === undefined && destination.workload !== undefined)
-    return [`${host} can always reach its local workloads, regardless of their policy`];
+function sameHostNotes(source: ResolvedEnd, destination: ResolvedEnd): string[] {
   if (source.workload !== undefined && destination.workload === undefined)
     return [
       `for traffic from a workload to its host, DefaultEndpointToHostAction (default: Drop) applies after the workload's egress policy`,
