@@ -25,4 +25,5 @@ export { isDomainName } from "./flow/known-ends.ts";
 export { type MatchContext } from "./flow/match-rule.ts";
 export { sourceToRemotePod } from "./flow/node-source.ts";
 export { type Packet, endAddresses, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
+export { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";

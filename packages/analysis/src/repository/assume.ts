@@ -12,6 +12,7 @@ import {
   validateResource,
 } from "@bulrush/model";
 import { type AddressPlan, planAddresses } from "./addresses.ts";
+import { withAssumedBackends } from "./backends.ts";
 import { readRepository } from "./read.ts";
 import { formatNames, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
 import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
@@ -99,7 +100,7 @@ export function assumeCluster(repository: Repository, options: AssumeOptions = {
     notes.push(`Assumed Namespaces whose only label is their name: ${formatNames(namespaces)}`);
   return {
     ...repository,
-    resources: [...resources, ...assumed],
+    resources: withAssumedBackends([...resources, ...assumed]),
     problems: [...repository.problems, ...problems],
     notes,
   };

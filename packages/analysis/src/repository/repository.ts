@@ -19,7 +19,7 @@ export interface RepositoryResource extends ManifestResource {
   readonly workload?: Workload;
   /** Set on a Pod whose address is assumed. */
   readonly hasAssumedAddress?: true;
-  /** Set on a Namespace, ServiceAccount or Node that no manifest defines. `source` is its first reference. */
+  /** Set on a Namespace, ServiceAccount, Node or EndpointSlice that no manifest defines. `source` is its first reference. */
   readonly isAssumed?: true;
 }
 

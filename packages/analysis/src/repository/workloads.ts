@@ -149,10 +149,11 @@ function withoutUnreadFields(spec: unknown): unknown {
     Array.isArray(list)
       ? list.map((item) => (isObject(item) ? { name: item["name"], ports: item["ports"] } : item))
       : list;
-  const { nodeName, hostNetwork, serviceAccountName, serviceAccount, containers, initContainers } = spec;
+  const { nodeName, hostname, hostNetwork, serviceAccountName, serviceAccount, containers, initContainers } = spec;
   const account = serviceAccountName || serviceAccount;
   return {
     nodeName,
+    hostname,
     hostNetwork,
     serviceAccountName: account,
     containers: trim(containers),

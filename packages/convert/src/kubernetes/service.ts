@@ -1,4 +1,4 @@
-/** Services and EndpointSlices can reach every agent, so they are reduced to the fields that policy uses. */
+/** Services and EndpointSlices can reach every agent, so they are reduced to the fields that verdicts depend on. */
 import {
   type EndpointSliceResource,
   OVER_BUDGET_LABEL,
@@ -14,8 +14,12 @@ export function trimService(service: ServiceResource): Resource {
     ...envelopeOf(service),
     ...(spec && {
       spec: {
-        ...pick(spec, "type", "clusterIP", "clusterIPs", "externalIPs", "loadBalancerIP"),
-        ...(spec.ports && { ports: spec.ports.map((port) => pick(port, "name", "protocol", "port", "nodePort")) }),
+        ...pick(spec, "type", "clusterIP", "clusterIPs", "externalIPs", "loadBalancerIP", "externalName", "selector"),
+        ...(spec.externalTrafficPolicy === "Local" && pick(spec, "externalTrafficPolicy")),
+        ...(spec.internalTrafficPolicy === "Local" && pick(spec, "internalTrafficPolicy")),
+        ...(spec.ports && {
+          ports: spec.ports.map((port) => pick(port, "name", "protocol", "port", "targetPort", "nodePort")),
+        }),
       },
     }),
     ...(ingress && { status: { loadBalancer: { ingress } } }),
@@ -31,7 +35,7 @@ export function trimEndpointSlice(slice: EndpointSliceResource): EndpointSliceRe
       metadata: { ...envelope.metadata, labels: pick(metadata.labels, SERVICE_NAME_LABEL, OVER_BUDGET_LABEL) },
     }),
     ...pick(slice, "addressType"),
-    ...(endpoints && { endpoints: endpoints.map((endpoint) => pick(endpoint, "addresses")) }),
+    ...(endpoints && { endpoints: endpoints.map((endpoint) => pick(endpoint, "addresses", "hostname")) }),
     ...(ports && { ports: ports.map((port) => pick(port, "name", "protocol", "port")) }),
   };
 }

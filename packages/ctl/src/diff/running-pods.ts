@@ -1,5 +1,5 @@
 /** Matches the workloads of a proposed change with the pods that the baseline already has. */
-import { isPodOf, type Repository, type RepositoryResource } from "@bulrush/analysis/repository";
+import { isPodOf, type Repository, type RepositoryResource, withAssumedBackends } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type PodResource, type ResourceMetadata, type WorkloadEndpoint } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 
@@ -32,7 +32,7 @@ export function withRunningPods(change: Repository, baseline: ClusterState): Rep
     const name = `${pod.metadata.name}-${(entry.workload ?? pod).kind.toLowerCase()}`;
     return [{ ...entry, resource: { ...pod, metadata: { ...pod.metadata, name } } }];
   });
-  return { ...change, resources };
+  return { ...change, resources: withAssumedBackends(resources) };
 }
 
 function standsFor({ resource, workload }: RepositoryResource, pod: RunningPod): boolean {

@@ -1,5 +1,5 @@
 import { builtInResources, convertResources } from "@bulrush/convert";
-import type { RepositoryResource } from "@bulrush/analysis/repository";
+import { type RepositoryResource, withUpdatedBackends } from "@bulrush/analysis/repository";
 import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 
 /** Resources to apply to and delete from a cluster state. */
@@ -8,7 +8,10 @@ export interface StateChange {
   readonly remove: readonly RepositoryResource[];
 }
 
-/** Returns the key-value pairs after a change. Keys that the change does not mention are preserved. */
+/**
+ * Returns the key-value pairs after a change. Keys that the change does not mention are preserved, except that
+ * EndpointSlices follow the pods and selectors.
+ */
 export function applyChange(before: readonly Update[], change: StateChange): readonly Update[] {
   const after = new Map(before.map((update) => [update.path, update]));
   for (const { path } of convertWritten(change.remove)) after.delete(path);
@@ -24,7 +27,7 @@ export function applyChange(before: readonly Update[], change: StateChange): rea
   for (const update of convertResources(change.apply.filter(({ isAssumed }) => isAssumed)).updates)
     if (isProfile(update.key) && !after.has(update.path) && !profilesInUse.has(update.key.name))
       after.set(update.path, update);
-  return [...after.values()];
+  return withUpdatedBackends(before, [...after.values()]);
 }
 
 function isProfile(key: Update["key"]) {

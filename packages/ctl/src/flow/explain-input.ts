@@ -13,7 +13,6 @@ import {
 import type { PodResource, Update } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
-import { derivedBackends } from "./derived-backends.ts";
 
 /** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
 export interface Explainer {
@@ -26,7 +25,7 @@ export interface Explainer {
    * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Other flows are
    * unchanged.
    */
-  targets(text: FlowText): FlowTargets;
+  targets(text: FlowText): ReturnType<typeof targetsOf>;
   /** The combined dataplane state of all hosts. */
   readonly state: DataplaneState;
   /**
@@ -35,9 +34,6 @@ export interface Explainer {
    */
   explain(flow: Flow, full?: boolean): FlowVerdict;
 }
-
-/** The resolved destinations of a flow. `note` is set if a Service's backends were derived from its selector. */
-type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
 
 /** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
 export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
@@ -48,17 +44,10 @@ export async function explainerFor({ updates, resources }: Omit<ClusterState, "p
   const explainer = new FlowExplainer(options);
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
-  const derived = derivedBackends(resources.map(({ resource }) => resource));
-  const known = [...updates, ...derived.updates];
   const assumptions = assumptionsOf(resources);
   return {
     updates,
-    targets(text) {
-      const targets = targetsOf(known, text);
-      if (!("service" in targets) || !derived.services.has(targets.service)) return targets;
-      const note = `Service ${targets.service} has no EndpointSlice in the manifests; the pods that it selects are assumed to be its backends`;
-      return { ...targets, note };
-    },
+    targets: (text) => targetsOf(updates, text),
     ends: knownEnds(explainer.state, updates, pods),
     core: explainer,
     state: explainer.state,

@@ -47,6 +47,7 @@ export const podSpec = object({
   /** A pod on the host's network has no endpoint. */
   hostNetwork: boolean,
   serviceAccountName: string(),
+  hostname: string(),
   containers: list(container),
   initContainers: list(container),
 });
@@ -104,6 +105,9 @@ export const serviceSpec = object({
   loadBalancerIP: string(),
   ports: list(servicePort),
   selector: record(string()),
+  externalName: string(),
+  externalTrafficPolicy: string(),
+  internalTrafficPolicy: string(),
 });
 export const serviceStatus = object({
   loadBalancer: object({ ingress: list(object({ ip: string(orEmpty(address)) })) }),
@@ -118,6 +122,7 @@ export const endpointSliceFields = {
       addresses: list(string()),
       /** Validated but not used: policy rules match the endpoints of a Service whether or not they are ready. */
       conditions: object({ ready: boolean, serving: boolean, terminating: boolean }),
+      hostname: string(),
       nodeName: string(),
     }),
   ),

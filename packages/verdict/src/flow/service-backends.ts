@@ -1,9 +1,12 @@
 import { nearestName } from "@bulrush/base";
 import { type EndpointSliceResource, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
+import { isAssumedSlice } from "../service/selected-slices.ts";
 import type { FlowText } from "./parse-flow.ts";
 
 /** The flows to evaluate after expanding a service destination, or an error message. */
-type FlowTargets = { readonly service?: string; readonly flows: readonly FlowText[] } | { readonly problem: string };
+type FlowTargets =
+  | { readonly service?: string; readonly note?: string; readonly flows: readonly FlowText[] }
+  | { readonly problem: string };
 
 /**
  * Expands a flow to `service:NAMESPACE/NAME` into one flow per EndpointSlice address and target port, because pod
@@ -13,7 +16,18 @@ export function targetsOf(updates: readonly Update[], flow: FlowText): FlowTarge
   const [, service] = /^service:(.*)$/.exec(typeof flow.to === "string" ? flow.to : "") ?? [];
   if (service === undefined) return { flows: [flow] };
   const flows = backendFlows(updates, service, flow);
-  return typeof flows === "string" ? { problem: flows } : { service, flows };
+  if (typeof flows === "string") return { problem: flows };
+  const isAssumed = updates.some(({ key, value }) => {
+    const slice = value as EndpointSliceResource;
+    return (
+      "kind" in key &&
+      key.kind === "KubernetesEndpointSlice" &&
+      serviceOfSlice(slice) === service &&
+      isAssumedSlice(slice)
+    );
+  });
+  const note = `Service ${service} has no EndpointSlice in the manifests; the pods that it selects are assumed to be its backends`;
+  return { service, flows, ...(isAssumed && { note }) };
 }
 
 function backendFlows(updates: readonly Update[], service: string, flow: FlowText): readonly FlowText[] | string {

@@ -1,0 +1,111 @@
+/** Does the work of the EndpointSlice controller, so that flows and rules that name a Service find its pods. */
+import { isFinishedPod } from "@bulrush/convert";
+import {
+  type EndpointSliceResource,
+  formatKey,
+  isBlocking,
+  type PodResource,
+  sameValue,
+  serviceOfSlice,
+  type ServiceResource,
+  type Update,
+  validateResource,
+} from "@bulrush/model";
+import { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "@bulrush/verdict";
+import type { RepositoryResource } from "./repository.ts";
+
+/** Adds assumed EndpointSlices for each Service that has a selector and no slices. Replaces earlier assumed slices. */
+export function withAssumedBackends(all: readonly RepositoryResource[]): RepositoryResource[] {
+  const resources = all.filter(({ resource, isAssumed }) => !isAssumed || resource.kind !== "EndpointSlice");
+  const valid = (kind: string): RepositoryResource[] =>
+    resources.filter(({ resource }) => resource.kind === kind && !validateResource(resource).some(isBlocking));
+  const withSlices = new Set(valid("EndpointSlice").map(({ resource }) => serviceOfSlice(resource)));
+  const services = valid("Service").filter(({ resource }) => !withSlices.has(nameOf(resource)));
+  if (services.length === 0) return resources;
+  const pods = Map.groupBy(
+    valid("Pod").flatMap(({ resource }) => selectablePod(resource as PodResource)),
+    ({ namespace }) => namespace,
+  );
+  const slices = services.flatMap(({ resource, source }) =>
+    selectedSlices(resource as ServiceResource, pods.get(resource.metadata.namespace ?? "") ?? []).map(
+      (slice): RepositoryResource => ({ resource: slice, source, isAssumed: true }),
+    ),
+  );
+  return [...resources, ...slices];
+}
+
+function selectablePod(pod: PodResource): SelectablePod[] {
+  if (isFinishedPod(pod)) return [];
+  const { metadata, spec, status } = pod;
+  const addresses = status?.podIPs?.length ? status.podIPs.map(({ ip }) => ip) : [status?.podIP ?? ""];
+  const ports = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].flatMap((each) => each.ports ?? []);
+  return [
+    {
+      namespace: metadata.namespace ?? "",
+      name: metadata.name,
+      labels: new Map(Object.entries(metadata.labels ?? {})),
+      addresses: addresses.filter((address) => address !== ""),
+      ports: ports.map((port) => ({
+        name: port.name ?? "",
+        protocol: port.protocol || "TCP",
+        port: port.containerPort,
+      })),
+      hostname: spec?.hostname || undefined,
+    },
+  ];
+}
+
+/**
+ * Returns `after` with new EndpointSlices for each Service that selects other pods or ports than in `before`. A Service
+ * whose slices the change itself writes keeps them, and loses its assumed ones.
+ */
+export function withUpdatedBackends(before: readonly Update[], after: readonly Update[]): Update[] {
+  const [old, next] = [servicesOf(before), servicesOf(after)];
+  const result = new Map(after.map((update) => [update.path, update]));
+  const put = (slice: EndpointSliceResource): void => void result.set(updateOf(slice).path, updateOf(slice));
+  for (const name of new Set([...old.names, ...next.names])) {
+    const [slices, oldSlices] = [next.slicesOf(name), old.slicesOf(name)];
+    const isWritten = slices.some((slice) => !oldSlices.some((other) => sameValue(slice, other)));
+    if (isWritten) for (const slice of slices.filter(isAssumedSlice)) result.delete(updateOf(slice).path);
+    const selected = next.selectedBy(name);
+    const isSameSelector = sameValue(old.selectorOf(name), next.selectorOf(name));
+    if (isWritten || (isSameSelector && sameValue(old.selectedBy(name), selected))) continue;
+    for (const slice of slices) {
+      // Host-network pods have no workload endpoints, so only the slices show that the selector matches them.
+      const endpoints = (slice.endpoints ?? []).filter(({ addresses }) => !addresses?.some(old.isPodAddress));
+      if (isSameSelector && endpoints.length > 0) put({ ...slice, endpoints });
+      else result.delete(updateOf(slice).path);
+    }
+    for (const slice of selected) put(slice);
+  }
+  return [...result.values()];
+}
+
+function servicesOf(updates: readonly Update[]) {
+  const values = (kind: string): unknown[] =>
+    updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value] : []));
+  const services = new Map((values("KubernetesService") as ServiceResource[]).map((each) => [nameOf(each), each]));
+  const slices = Map.groupBy(values("KubernetesEndpointSlice") as EndpointSliceResource[], serviceOfSlice);
+  const pods = selectablePods(updates);
+  const addresses = new Set([...pods.values()].flat().flatMap((pod) => pod.addresses));
+  return {
+    names: services.keys(),
+    isPodAddress: (address: string) => addresses.has(address),
+    slicesOf: (name: string) => slices.get(name) ?? [],
+    selectorOf: (name: string) => services.get(name)?.spec?.selector ?? {},
+    selectedBy(name: string) {
+      const service = services.get(name);
+      return service ? selectedSlices(service, pods.get(service.metadata.namespace ?? "") ?? []) : [];
+    },
+  };
+}
+
+function nameOf({ metadata }: Pick<ServiceResource, "metadata">): string {
+  return `${metadata.namespace}/${metadata.name}`;
+}
+
+function updateOf(slice: EndpointSliceResource): Update {
+  const { name, namespace = "" } = slice.metadata;
+  const key = { type: "Resource", kind: "KubernetesEndpointSlice", namespace, name } as const;
+  return { key, path: formatKey(key), value: slice, revision: "", type: "new" };
+}

@@ -1,0 +1,95 @@
+/** Predicts the EndpointSlices that Kubernetes creates for a Service with a selector. */
+import {
+  type EndpointSliceResource,
+  SERVICE_NAME_LABEL,
+  type ServiceResource,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+
+/** A pod that a Service may select. */
+export interface SelectablePod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly labels: ReadonlyMap<string, string>;
+  readonly addresses: readonly string[];
+  /** The named ports. A protocol can have either case. */
+  readonly ports: readonly { readonly name: string; readonly protocol: string; readonly port: number }[];
+  /** The pod's name in the DNS records of a headless Service, if it has one. */
+  readonly hostname?: string | undefined;
+}
+
+const ASSUMED_SUFFIX = "-assumed";
+
+/** Returns whether {@link selectedSlices} made an EndpointSlice. Its name tells, because conversion drops labels. */
+export function isAssumedSlice({ metadata }: EndpointSliceResource): boolean {
+  return metadata.name.endsWith(ASSUMED_SUFFIX);
+}
+
+/**
+ * Returns the EndpointSlices of the pods that a valid Service selects: one for each IP family and set of target ports,
+ * because a named port can have a different number in each pod. A Service without a selector has none.
+ */
+export function selectedSlices(service: ServiceResource, pods: readonly SelectablePod[]): EndpointSliceResource[] {
+  const { name, namespace = "default" } = service.metadata;
+  const selector = Object.entries(service.spec?.selector ?? {});
+  if (selector.length === 0 || service.spec?.type === "ExternalName") return [];
+  const endpoints = pods
+    .filter((pod) => pod.namespace === namespace && selector.every(([key, value]) => pod.labels.get(key) === value))
+    .flatMap((pod) => pod.addresses.map((address) => ({ pod, address, ports: targetPorts(service, pod) })))
+    .filter(({ address }) => servesFamilyOf(service, address));
+  const groups = Map.groupBy(endpoints, ({ address, ports }) => JSON.stringify([address.includes(":"), ports]));
+  return [...groups.values()].map((group) => {
+    const { address = "", ports = [] } = group[0] ?? {};
+    return {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: {
+        name: `${name}-${address.toLowerCase().replaceAll(/[.:]/g, "-")}${ASSUMED_SUFFIX}`,
+        namespace,
+        labels: { [SERVICE_NAME_LABEL]: name },
+      },
+      addressType: address.includes(":") ? "IPv6" : "IPv4",
+      endpoints: group.map(({ address, pod: { hostname } }) => ({
+        addresses: [address],
+        ...(hostname !== undefined && { hostname }),
+      })),
+      ports,
+    };
+  });
+}
+
+/** Returns the pods among the updates, by namespace. */
+export function selectablePods(updates: readonly Update[]): ReadonlyMap<string, readonly SelectablePod[]> {
+  const pods = updates.flatMap(({ key, value }): SelectablePod[] => {
+    if (key.type !== "WorkloadEndpoint" || value === undefined) return [];
+    const { labels, ports, ipv4_nets, ipv6_nets } = value as WorkloadEndpoint;
+    const [namespace = "", name = ""] = key.workload.split("/");
+    const addresses = [...ipv4_nets, ...ipv6_nets].map((net) => net.replace(/\/\d+$/, ""));
+    return [{ namespace, name, labels, addresses, ports: ports ?? [] }];
+  });
+  return Map.groupBy(pods, ({ namespace }) => namespace);
+}
+
+/** Returns a Service's cluster IPs. A headless Service has none, and so does a manifest that leaves them to the cluster. */
+export function clusterIPsOf({ spec }: ServiceResource): string[] {
+  const all = spec?.clusterIPs?.length ? spec.clusterIPs : [spec?.clusterIP ?? ""];
+  return all.filter((text) => text !== "" && text !== "None");
+}
+
+function servesFamilyOf(service: ServiceResource, address: string): boolean {
+  const clusterIPs = clusterIPsOf(service);
+  return clusterIPs.length === 0 || clusterIPs.some((ip) => ip.includes(":") === address.includes(":"));
+}
+
+function targetPorts({ spec }: ServiceResource, pod: SelectablePod) {
+  return (spec?.ports ?? []).flatMap((servicePort) => {
+    const protocol = servicePort.protocol || "TCP";
+    const target = servicePort.targetPort || servicePort.port;
+    const port =
+      typeof target === "number"
+        ? target
+        : pod.ports.find((each) => each.name === target && each.protocol.toUpperCase() === protocol)?.port;
+    return port === undefined ? [] : [{ name: servicePort.name ?? "", protocol, port }];
+  });
+}
