@@ -1,4 +1,5 @@
 export { FlowError } from "./errors.ts";
+export { decidedBy } from "./flow/decided-by.ts";
 export { explainFlow } from "./flow/explain-flow.ts";
 export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";

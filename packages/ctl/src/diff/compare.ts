@@ -8,7 +8,7 @@ import {
   unionOf,
 } from "@bulrush/analysis";
 import type { Explainer, FlowVerdict, Outcome } from "@bulrush/verdict";
-import { decidedBy } from "../flow/print-verdict.ts";
+import { decidedBy } from "@bulrush/verdict";
 import { analyzeImpact } from "./change-impact.ts";
 import { comparedClasses, domainClass, type EndpointClass, type Member } from "./compared-classes.ts";
 import { type CandidateFlow, flowsOf } from "./flows.ts";

@@ -1,5 +1,12 @@
 import { printable, pushAll } from "@bulrush/base";
-import { type ExplainStep, type HostVerdict, nodeEndsText, type Outcome, type SideVerdict } from "@bulrush/verdict";
+import {
+  decidedBy,
+  type ExplainStep,
+  type HostVerdict,
+  nodeEndsText,
+  type Outcome,
+  type SideVerdict,
+} from "@bulrush/verdict";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
@@ -129,16 +136,6 @@ function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[
 function outcomeText(outcome: Outcome, out: Output): string {
   const decider = decidedBy(outcome);
   return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${outcome.why}` : ` by ${decider}`}`;
-}
-
-/**
- * Formats the cause of a verdict: "policy, rule 0 (tier t)", "the end of tier t", or "" if no policy or tier decided.
- */
-export function decidedBy(side: Pick<Outcome, "tier" | "policy" | "rule">): string {
-  const rule = side.rule === null ? "" : `, rule ${side.rule}`;
-  const tier = side.tier === "" ? "" : ` (tier ${side.tier})`;
-  if (side.policy !== "") return `${side.policy}${rule}${tier}`;
-  return side.tier === "" ? "" : `the end of tier ${side.tier}`;
 }
 
 function stepText(step: ExplainStep, out: Output): string {

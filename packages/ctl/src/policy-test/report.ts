@@ -1,7 +1,7 @@
 import { pluralize, printable, pushAll } from "@bulrush/base";
-import { type FlowText, nodeEndsText } from "@bulrush/verdict";
+import { decidedBy, type FlowText, nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
-import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
+import { verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
 import type { FlowResult, TestResult } from "./run-tests.ts";
 
 /** Maximum number of failing flows printed per test. */

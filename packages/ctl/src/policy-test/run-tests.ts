@@ -1,7 +1,6 @@
 import { pushAll } from "@bulrush/base";
-import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/verdict";
+import { decidedBy, type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/verdict";
 import type { Explainer } from "../flow/explain-input.ts";
-import { decidedBy } from "../flow/print-verdict.ts";
 import type { PolicyTest, SideExpectation } from "./test-file.ts";
 
 /** A mismatch between an expected and an actual value in a policy test. */
