@@ -768,6 +768,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip

@@ -2,8 +2,8 @@ export { FlowError } from "./errors.ts";
 export { explainFlow } from "./flow/explain-flow.ts";
 export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";
-export { targetsOf } from "./flow/service-backends.ts";
-export { Explainer, type ExplainerOptions } from "./flow/explainer.ts";
+export { type FlowTargets, Services } from "./service/services.ts";
+export { Explainer } from "./flow/explainer.ts";
 export type {
   ExplainStep,
   Flow,

@@ -1,5 +1,5 @@
 import { DataplaneState, type IpSetDescription, workloadIdText } from "@bulrush/calc";
-import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/verdict";
+import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
 import type {
   DataplaneConfig,
   DataplaneCounters,
@@ -139,14 +139,17 @@ export class LiveDataplane implements DataplaneHandle {
     pending: readonly Update[] = [],
   ): HostExplanation {
     const { hostEndpoints } = this.#state;
-    const parsed = parseFlow(text, knownEnds(this.#state, pending));
+    const ends = knownEnds(this.#state, pending);
+    const targets = new Services(this.#state, ends).targetsOf(text);
+    if ("problem" in targets) return targets;
+    const parsed = parseFlow(targets.flows[0] ?? text, ends);
     const blocked = this.#notices.filter(({ kind }) => kind === "BlockedPod");
     if ("problem" in parsed) {
       const reasons = blocked.filter(({ subject }) => subject === text.from || subject === text.to).map(problemText);
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
-      const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true, tunnels: this.#settings });
+      const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true, settings: this.#settings });
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),

@@ -163,7 +163,7 @@ export class Reachability {
     return this.#select([...rules, ...failsafeRules(state, failsafe)], from, to, (context) => {
       // Finding a node's host endpoints scans those of all nodes, so every 16 of them count as one evaluation.
       this.evaluations += state.hostEndpoints.size >> 4;
-      const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, { failsafe });
+      const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, this.#explainer);
       return verdicts.every(({ verdict }) => verdict !== "deny");
     });
   }

@@ -6,7 +6,7 @@ import {
   knownEnds,
   nodeEndsText,
   parseFlow,
-  targetsOf,
+  Services,
 } from "@bulrush/verdict";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
@@ -62,17 +62,17 @@ export class LoadedGraph {
   explain(input: FlowInput): ExplainResult {
     const [from, to, protocol, port] = [input.from, input.to, input.protocol, input.port].map((text) => text.trim());
     const text: FlowText = { ...input, from, to, protocol, port };
-    const targets = targetsOf(this.#updates, text);
+    if (this.#endpoints === undefined) return { ok: false, problem: "No snapshot is loaded yet" };
+    const targets = new Services(this.#explainer.state, this.#endpoints, this.#updates).targetsOf(text);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
     const explanations: FlowExplanation[] = [];
     for (const target of targets.flows) {
-      if (this.#endpoints === undefined) return { ok: false, problem: "No snapshot is loaded yet" };
       const parsed = parseFlow(target, this.#endpoints);
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
         const flow = { ...input, to: String(target.to), port: String(target.port) };
         const verdict = this.#explainer.explain(parsed.flow, true);
-        const notes = [...nodeEndsText(verdict), ...(verdict.notes ?? [])];
+        const notes = [...nodeEndsText(verdict), ...(verdict.notes ?? []), ...(targets.note ? [targets.note] : [])];
         explanations.push({ flow, verdict: { ...verdict, ...(notes.length > 0 && { notes }) } });
       } catch (error) {
         return { ok: false, problem: (error as Error).message };

@@ -166,7 +166,7 @@ test("explain evaluates each backend of a Service", async () => {
   );
   assert.match(second?.error ?? "", /has no port TCP 81/);
   const byAddress = await explainAsJson("-f", path, "--from", "198.51.100.1", "--to", "10.96.0.9", "--port", "80");
-  assert.match(byAddress.notes?.[0] ?? "", /address of service shop\/front/);
+  assert.deepEqual([byAddress.verdict, byAddress.backends], ["mixed", result.backends]);
   const rows: readonly (readonly [to: string, port: string, err: RegExp])[] = [
     ["service:shop/none", "80", /Unknown service "shop\/none"/],
     ["service:shop/front", "81", /has no port TCP 81; it has TCP 80/],

@@ -44,7 +44,7 @@ export const explain: Command = {
     {
       name: "to",
       value: "POD|IP",
-      doc: "Destination: any form accepted by --from, a domain name, or service:NAMESPACE/NAME for all of its backends.",
+      doc: "Destination: any form accepted by --from, a domain name, or a Service by service:NAMESPACE/NAME, DNS name, address or node port.",
     },
     {
       name: "protocol",
@@ -152,8 +152,13 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
         ? verdictRecord(verdict, withSteps)
         : { to, port: flow.port, ...verdictRecord(verdict, withSteps) },
     );
-    await printValue(io.out, format, service === undefined ? records[0] : { service, backends: records });
+    await printValue(io.out, format, service === undefined ? records[0] : { service, ...serviceRecord(records) });
     return 0;
+  }
+  if (new Set(verdicts.map(({ verdict }) => verdict)).size > 1) {
+    const allowed = verdicts.filter(({ verdict }) => verdict === "allow").length;
+    const summary = `Service ${service} has ${verdicts.length} paths to its backends, and policy allows ${allowed}`;
+    await io.out.write(`${io.out.style("yellow", "mixed")}  ${summary}\n\n`);
   }
   for (const [i, { to, flow, verdict }] of results.entries()) {
     if (i > 0) await io.out.write("\n");
@@ -216,8 +221,14 @@ function explainFlow(
     if (targets.service === undefined) return record;
     backends.push({ to: target.to, port: target.port, ...record });
   }
-  const verdicts = new Set(backends.map(({ verdict }) => verdict));
-  return { verdict: verdicts.size === 1 ? [...verdicts][0] : "mixed", backends };
+  return { service: targets.service, ...serviceRecord(backends) };
+}
+
+/** Combines the records of a Service's backends. `egress` and `ingress` are those of a denied backend, if there is one. */
+function serviceRecord(backends: readonly Record<string, unknown>[]): Record<string, unknown> {
+  const { verdict, egress, ingress } = backends.find((backend) => backend["verdict"] === "deny") ?? backends[0] ?? {};
+  const isMixed = backends.some((backend) => backend["verdict"] !== verdict);
+  return { verdict: isMixed ? "mixed" : verdict, egress, ingress, backends };
 }
 
 function withNote(verdict: FlowVerdict, note: string | undefined): FlowVerdict {

@@ -1,14 +1,13 @@
-import { type DataplaneState, probeSettings } from "@bulrush/calc";
-import { loadFelixConfig } from "@bulrush/config";
+import type { DataplaneState } from "@bulrush/calc";
 import {
   Explainer as FlowExplainer,
-  type ExplainerOptions,
   type Flow,
+  type FlowTargets,
   type FlowText,
   type FlowVerdict,
   type KnownEnds,
   knownEnds,
-  targetsOf,
+  Services,
 } from "@bulrush/verdict";
 import type { PodResource, Update } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
@@ -25,7 +24,7 @@ export interface Explainer {
    * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Other flows are
    * unchanged.
    */
-  targets(text: FlowText): ReturnType<typeof targetsOf>;
+  targets(text: FlowText): FlowTargets;
   /** The combined dataplane state of all hosts. */
   readonly state: DataplaneState;
   /**
@@ -37,18 +36,16 @@ export interface Explainer {
 
 /** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
 export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
-  const options: ExplainerOptions = {
-    ...agentSettingsOf(updates),
-    deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
-  };
-  const explainer = new FlowExplainer(options);
+  const explainer = new FlowExplainer({ deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)) });
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
   const assumptions = assumptionsOf(resources);
+  const ends = knownEnds(explainer.state, updates, pods);
+  let services: Services | undefined;
   return {
     updates,
-    targets: (text) => targetsOf(updates, text),
-    ends: knownEnds(explainer.state, updates, pods),
+    targets: (text) => (services ??= new Services(explainer.state, ends, updates)).targetsOf(text),
+    ends,
     core: explainer,
     state: explainer.state,
     explain(flow, full = false) {
@@ -71,11 +68,4 @@ function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string
     notes.set(name, `${name} ${role}, with the assumed address ${(resource as PodResource).status?.podIP}`);
   }
   return notes;
-}
-
-/** Returns the failsafe ports and tunnel settings of the global FelixConfiguration. */
-function agentSettingsOf(updates: readonly Update[]): ExplainerOptions {
-  const { values } = loadFelixConfig({ layers: probeSettings(updates, "").layers });
-  const failsafe = { inbound: values.FailsafeInboundHostPorts, outbound: values.FailsafeOutboundHostPorts };
-  return { failsafe, tunnels: values };
 }

@@ -1,23 +1,22 @@
 import { assert } from "@bulrush/base";
 import type { IpSetDescription, DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
-import type { NodeResource } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
+import { builtIn, builtInVerdicts } from "./built-in.ts";
 import type { Decision, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
-import type { FailsafePorts } from "./failsafe.ts";
+import { type FailsafePorts, failsafeSettings } from "./failsafe.ts";
+import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { addressOfHost } from "./host-endpoints.ts";
-import { type HostPath, evaluateHosts } from "./host-path.ts";
+import { evaluateHops } from "./host-path.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
+import { type NodeSettings, nodeSettings } from "./node-settings.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
 import { type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
-import { type TunnelConfig, tunnelDrop } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 /** Optional inputs that add detail to an explanation. */
-export interface ExplainDetails {
-  /** The host whose graph produced the state. Omit it for the graph of all hosts. */
-  readonly hostname?: string;
+export interface ExplainDetails extends Partial<NodeLookup> {
   /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Explains which selector terms exclude an address from an IP set. */
@@ -31,13 +30,13 @@ export interface ExplainDetails {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** The settings of the built-in rules for tunnel endpoints. Defaults to the agent's defaults. */
-  readonly tunnels?: TunnelConfig | undefined;
-  /** Enables host endpoint evaluation with these failsafe ports. If unset, host endpoints are ignored. */
+  /** Without `settingsOf`: the settings of every node, in addition to the defaults. */
+  readonly settings?: Partial<NodeSettings> | undefined;
+  /** Without `settingsOf`: enables host endpoint evaluation with these failsafe ports. */
   readonly hosts?: FailsafePorts;
-  /** Looks up a Node. If unset, a node always sends from its primary address. */
-  readonly nodeOf?: (name: string) => NodeResource | undefined;
 }
+
+let defaultSettings: NodeSettings | undefined;
 
 /**
  * Evaluates the first packet of a flow against the source's egress policy and the destination's ingress policy.
@@ -74,9 +73,9 @@ function nodeEnd(name: string, address: Address | undefined, role?: string): Nod
   return { name, ...(address && { address: formatAddress(address) }), ...(role !== undefined && { role }) };
 }
 
-/** Returns the name of the node that is the source, unless the flow gives the source as an address. */
-function namedSourceNode({ source }: ResolvedFlow): string | undefined {
-  return source.address === undefined ? source.host?.name : undefined;
+/** Returns the name of the node that is the source, unless the flow gives an address or the route is that of a Service. */
+function namedSourceNode({ source, original }: ResolvedFlow): string | undefined {
+  return source.address === undefined && original === undefined ? source.host?.name : undefined;
 }
 
 function nodeSource(state: DataplaneState, flow: ResolvedFlow, { nodeOf }: ExplainDetails): NodeSource {
@@ -120,26 +119,31 @@ function localAddressNotes(
 }
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
-  const { packet, source, destination } = resolved;
+  const { packet, source, destination, original } = resolved;
   const { describeIpSet, describeMember } = details;
-  const context: MatchContext = { state, packet, describeIpSet, describeMember };
-  const isHairpin = source.workload !== undefined && source.workload === destination.workload;
-  const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
-  const dropped = tunnelDrop(state, resolved, details.tunnels);
-  const egress = dropped.egress ?? (source.workload && evaluate(context, source.workload, "egress", details));
-  const node = source.host?.name;
-  const ingress =
-    node !== undefined && destination.workload && node === (destination.workload.id.hostname ?? details.hostname)
-      ? allowedWithoutPolicy("traffic from a node to its own workloads is always allowed")
-      : (dropped.ingress ?? (destination.workload && evaluate(context, destination.workload, "ingress", details)));
-  const path: HostPath =
-    details.hosts === undefined
-      ? { verdicts: [], notes: [] }
-      : evaluateHosts(context, resolved, { ...details, failsafe: details.hosts });
+  const contextOf = (hop?: Hop): MatchContext => ({
+    state,
+    packet: hop?.packet ?? packet,
+    describeIpSet,
+    describeMember,
+  });
+  const hops = hopsOf(state, resolved, { ...details, settingsOf: details.settingsOf ?? sameSettings(details) });
+  // A packet to the workload's own address does not leave the workload.
+  const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
+  const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
+  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], details);
+  const fixed = builtInVerdicts(state, resolved, hops);
+  const egress =
+    fixed.egress ?? (source.workload && evaluateWorkload(contextOf(hops[0]), source.workload, "egress", details));
+  const ingress = path.isUntranslated
+    ? builtIn("deny", "doNotTrack policy allows the packet, so the node does not translate it to the backend")
+    : (fixed.ingress ??
+      (destination.workload && evaluateWorkload(contextOf(hops.at(-1)), destination.workload, "ingress", details)));
   const { verdicts: hosts, notes } = path;
   const workloads = [egress, ingress].filter((side) => side !== undefined);
   const verdicts = [...workloads, ...hosts].map(({ verdict }) => verdict);
-  const allNotes = [...serviceNotes(state, packet), ...domainNotes(packet), ...notes];
+  const allNotes = [...serviceNotes(state, packet), ...domainNotes(packet), ...masqueradeNotes(hops), ...notes];
+  if (fixed.note !== undefined) allNotes.push(fixed.note);
   return {
     verdict: combineVerdicts(verdicts),
     ipVersion: packet.ipVersion,
@@ -156,28 +160,23 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   };
 }
 
-const HAIRPIN_REASON = "traffic from a workload to itself, including through a service, is always allowed";
+function sameSettings({ settings, hosts }: ExplainDetails): () => NodeSettings {
+  defaultSettings ??= nodeSettings();
+  const all = settings || hosts ? { ...defaultSettings, ...settings, ...failsafeSettings(hosts) } : defaultSettings;
+  return () => all;
+}
+
+/** Returns a note for each node that hides the source address from the next one. */
+function masqueradeNotes(hops: readonly Hop[]): string[] {
+  return hops.slice(0, -1).flatMap(({ node, masquerade }) => {
+    if (masquerade === undefined) return [];
+    const address = masquerade.source === undefined ? "its address" : formatAddress(masquerade.source);
+    return `node ${node} masquerades the connection, so policy on the next node sees ${address} as the source`;
+  });
+}
 
 function combineVerdicts(verdicts: readonly (Decision["verdict"] | "none")[]): "allow" | "deny" {
   return verdicts.includes("deny") ? "deny" : "allow";
-}
-
-/** Allows traffic from a workload to itself, unless the endpoint is inactive or has no address. */
-function evaluateHairpin(
-  context: MatchContext,
-  workload: StateWorkload,
-  direction: Direction,
-  details: ExplainDetails,
-): SideVerdict {
-  const address = direction === "egress" ? context.packet.source : context.packet.destination;
-  if (workload.endpoint.state !== "active" || address === undefined)
-    return evaluateWorkload(context, workload, direction, details);
-  return allowedWithoutPolicy(HAIRPIN_REASON);
-}
-
-function allowedWithoutPolicy(why: string): SideVerdict {
-  const decision: Decision = { verdict: "allow", tier: "", policy: "", rule: null, why };
-  return { ...decision, steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "allow", why }] };
 }
 
 /** Evaluates the egress or ingress policy of one workload. */
@@ -195,8 +194,7 @@ export function evaluateWorkload(
       endpoint.state === "active"
         ? `the endpoint has no IPv${packet.ipVersion} address`
         : `the endpoint is ${endpoint.state}, so all traffic is denied`;
-    const decision: Decision = { verdict: "deny", tier: "", policy: "", rule: null, why };
-    return { ...decision, steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "deny", why }] };
+    return builtIn("deny", why);
   }
   const lists: PolicyLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
   const result = evaluatePolicies(context, lists);

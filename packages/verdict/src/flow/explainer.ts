@@ -3,15 +3,18 @@ import type { NodeResource, Update } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
-import type { FailsafePorts } from "./failsafe.ts";
+import { type FailsafePorts, failsafeSettings } from "./failsafe.ts";
+import { hostEndpointNode } from "./host-endpoint-node.ts";
+import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
 /** Settings that affect a verdict in addition to the datastore contents. */
 export interface ExplainerOptions {
   readonly config?: Partial<CalcGraphConfig>;
-  /** Ports that host endpoints always allow. Defaults to no ports. */
+  /** Replaces the failsafe ports of every node, as an agent's environment would. */
   readonly failsafe?: FailsafePorts;
-  readonly tunnels?: ExplainDetails["tunnels"];
+  /** Replaces the tunnel settings of every node. */
+  readonly tunnels?: Partial<NodeSettings>;
   /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
 }
@@ -25,19 +28,17 @@ export interface ExplainerOptions {
 export class Explainer {
   /** The accumulated output of the calculation graph. Callers must not modify it. */
   readonly state: DataplaneState = new DataplaneState();
-  /** The ports that host endpoints always allow. */
-  readonly failsafe: FailsafePorts;
   readonly #graph: CalcGraph;
   readonly #directory = new LabelDirectory();
   readonly #deletedByStaged: ReadonlySet<string>;
-  readonly #tunnels: ExplainDetails["tunnels"];
+  readonly #settings: SettingsDirectory;
+  #failsafe: FailsafePorts | undefined;
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
     const { config, failsafe } = options;
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
-    this.#tunnels = options.tunnels;
-    this.failsafe = failsafe ?? { inbound: [], outbound: [] };
+    this.#settings = new SettingsDirectory({ ...options.tunnels, ...failsafeSettings(failsafe) });
     this.#graph = new CalcGraph({
       hostname: "*",
       sink: (message) => {
@@ -51,8 +52,10 @@ export class Explainer {
   update(updates: readonly Update[]): void {
     this.#graph.onUpdates(updates);
     this.#directory.onUpdates(updates);
+    this.#settings.onUpdates(updates);
     if (!this.#isInSync) this.#graph.onStatusUpdated("in-sync");
     this.#isInSync = true;
+    this.#failsafe = undefined;
     this.#graph.flush();
   }
 
@@ -63,6 +66,22 @@ export class Explainer {
    */
   ownerOf(id: WorkloadEndpointID): string {
     return this.#directory.ownerOf(id);
+  }
+
+  /** Returns the settings that the FelixConfigurations give a node's agent. */
+  settingsOf(node: string): NodeSettings {
+    return this.#settings.settingsOf(node);
+  }
+
+  /** The ports that are failsafe ports on at least one node with a host endpoint. */
+  get failsafe(): FailsafePorts {
+    if (this.#failsafe !== undefined) return this.#failsafe;
+    const nodes = [...this.state.hostEndpoints.keys()].map((id) => this.settingsOf(hostEndpointNode(id)));
+    const union = (name: `Failsafe${"In" | "Out"}boundHostPorts`): FailsafePorts["inbound"] => [
+      ...new Map(nodes.flatMap((node) => node[name]).map((port) => [JSON.stringify(port), port])).values(),
+    ];
+    this.#failsafe = { inbound: union("FailsafeInboundHostPorts"), outbound: union("FailsafeOutboundHostPorts") };
+    return this.#failsafe;
   }
 
   /** Returns the Node with this name, if there is one. */
@@ -79,8 +98,7 @@ export class Explainer {
    */
   explain(flow: Flow, full = false): FlowVerdict {
     const details: ExplainDetails = {
-      tunnels: this.#tunnels,
-      hosts: this.failsafe,
+      settingsOf: (node) => this.settingsOf(node),
       describeIpSet: (id) => this.#graph.describeIpSet(id),
       nodeOf: (name) => this.nodeOf(name),
     };

@@ -1,21 +1,20 @@
-import { type Address, containsAddress, parseCidr } from "@bulrush/ip";
+import type { FailsafePort } from "@bulrush/config";
+import type { Address } from "@bulrush/ip";
 import type { HostVerdict } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
+import { inNets } from "./match-rule.ts";
+import type { NodeSettings } from "./node-settings.ts";
 import { type Packet, protocolText } from "./packet.ts";
-
-/** A port that stays open on host endpoints regardless of policy. */
-export interface FailsafePort {
-  readonly protocol: "tcp" | "udp" | "sctp";
-  /** The destination port: on the host for inbound traffic, on the peer for outbound traffic. */
-  readonly port: number;
-  /** Restricts the failsafe port to peers in this CIDR. If unset, all peers are allowed. */
-  readonly net?: string;
-}
 
 /** The values of the agent settings FailsafeInboundHostPorts and FailsafeOutboundHostPorts. */
 export interface FailsafePorts {
   readonly inbound: readonly FailsafePort[];
   readonly outbound: readonly FailsafePort[];
+}
+
+/** Returns the ports as agent settings. */
+export function failsafeSettings(ports: FailsafePorts | undefined): Partial<NodeSettings> {
+  return ports ? { FailsafeInboundHostPorts: ports.inbound, FailsafeOutboundHostPorts: ports.outbound } : {};
 }
 
 /**
@@ -28,7 +27,7 @@ export function failsafeReason(
   packet: Packet,
   direction: Direction,
   stage: HostVerdict["stage"],
-  { inbound, outbound }: FailsafePorts,
+  { FailsafeInboundHostPorts: inbound, FailsafeOutboundHostPorts: outbound }: NodeSettings,
 ): string | undefined {
   if (stage === "forward") return undefined;
   if (packet.ipVersion === 6 && packet.protocol === 58 && LINK_LOCAL_TYPES.has(packet.icmp?.type ?? -1))
@@ -50,10 +49,8 @@ function isOpen(
   port: number | undefined,
   peer: Address | undefined,
 ): boolean {
-  return ports.some((entry) => {
-    if (entry.protocol !== protocol || entry.port !== port) return false;
-    if (entry.net === undefined) return true;
-    const net = parseCidr(entry.net);
-    return net !== undefined && peer !== undefined && containsAddress(net, peer);
-  });
+  return ports.some(
+    (entry) =>
+      entry.protocol === protocol && entry.port === port && (entry.net === undefined || inNets([entry.net], peer)),
+  );
 }

@@ -30,6 +30,19 @@ export interface Flow {
    * if the source and destination have only IPv6 in common.
    */
   readonly ipVersion?: 4 | 6;
+  /** Set if a node translates the destination (DNAT). `destination` and `port` are then those of the backend. */
+  readonly original?: OriginalDestination;
+}
+
+/** The destination that a client addressed, such as a Service's cluster IP and port. */
+export interface OriginalDestination {
+  /** Absent if it is not known, as for a manifest that leaves the cluster IP to the cluster. */
+  readonly address?: string | undefined;
+  readonly port?: number | undefined;
+  /** The node that translates. Defaults to the source's node, or else the destination's. */
+  readonly node?: string | undefined;
+  /** Whether that node also replaces the source with its own address, if it sends the packet to another machine. */
+  readonly masquerade?: boolean;
 }
 
 /**

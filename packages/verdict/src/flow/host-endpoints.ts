@@ -33,12 +33,16 @@ export function hostEndpointsOf(state: DataplaneState, host: string): HostEndpoi
  * Returns the host endpoint that a packet most likely traverses. The order of preference is: the endpoint named in the
  * flow, an endpoint with the flow's address, an endpoint with the node's address, the `*` endpoint, the lowest ID.
  */
-export function findHostEndpoint(state: DataplaneState, host: string, end: ResolvedEnd): HostEndpointMatch | undefined {
+export function findHostEndpoint(
+  state: DataplaneState,
+  host: string,
+  end?: ResolvedEnd,
+): HostEndpointMatch | undefined {
   const candidates = hostEndpointsOf(state, host);
-  const named = candidates.find(({ id }) => id === end.host?.endpoint);
+  const named = candidates.find(({ id }) => id === end?.host?.endpoint);
   if (named !== undefined) return named;
   const byFlowAddress =
-    end.host !== undefined && end.address !== undefined ? withAddress(candidates, [formatAddress(end.address)]) : [];
+    end?.host !== undefined && end.address !== undefined ? withAddress(candidates, [formatAddress(end.address)]) : [];
   if (byFlowAddress.length === 1) return byFlowAddress[0];
   const byNodeAddress = withAddress(candidates, nodeAddresses(state, host));
   const wildcard = candidates.find(isWildcard);
@@ -67,8 +71,18 @@ export function hostWithAddress(
 ): { readonly name: string; readonly endpoint?: string } | undefined {
   for (const [id, endpoint] of state.hostEndpoints)
     if (expectedAddresses(endpoint).has(address)) return { name: hostEndpointNode(id), endpoint: id };
+  const name = nodeWithAddress(state, address);
+  return name === undefined ? undefined : { name };
+}
+
+/** Returns whether a Node lists the address, even if a workload has it too. */
+export function isNodeAddress(state: DataplaneState, address: Address): boolean {
+  return nodeWithAddress(state, formatAddress(address)) !== undefined;
+}
+
+function nodeWithAddress(state: DataplaneState, address: string): string | undefined {
   for (const [name, node] of state.hostMetadata)
-    if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return { name };
+    if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return name;
   return undefined;
 }
 

@@ -1,12 +1,21 @@
 import { assert, pushAll } from "@bulrush/base";
+import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { Decision, HostVerdict } from "./flow.ts";
-import { findHostEndpoint, type HostEndpointMatch, wildcardEndpoint, type ResolvedEnd } from "./host-endpoints.ts";
+import {
+  findHostEndpoint,
+  type HostEndpointMatch,
+  hostWithAddress,
+  wildcardEndpoint,
+  type ResolvedEnd,
+} from "./host-endpoints.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
-import { type FailsafePorts, failsafeReason } from "./failsafe.ts";
-import type { Packet, ResolvedFlow } from "./packet.ts";
+import { failsafeReason } from "./failsafe.ts";
+import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
+import type { ResolvedFlow } from "./packet.ts";
+import { tunnelExemption } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 export interface HostPath {
@@ -17,95 +26,115 @@ export interface HostPath {
    * It cannot be derived from `verdicts`, because a staged policy can change which stages are reached.
    */
   readonly staged?: Decision["verdict"];
+  /** Whether doNotTrack policy allows the packet on the node that would translate it. NAT needs connection tracking. */
+  readonly isUntranslated?: boolean;
 }
 
 /** The options from `ExplainDetails` that apply to host endpoints. */
 interface HostOptions {
-  readonly failsafe: FailsafePorts;
   readonly whatIf?: boolean;
   readonly replacedByStaged?: ReadonlySet<string>;
 }
 
+/** The stages of one host endpoint that a packet traverses in one direction. */
+interface Traversal {
+  readonly match: HostEndpointMatch | undefined;
+  readonly direction: Direction;
+  readonly stages: readonly HostVerdict["stage"][];
+}
+
+/** Evaluates only the host endpoints on the path of a flow. */
+export function evaluateHosts(context: MatchContext, flow: ResolvedFlow, lookup: NodeLookup): HostPath {
+  return evaluateHops(context, flow, hopsOf(context.state, flow, lookup), {});
+}
+
 /**
- * Evaluates the host endpoints on the path of a flow. The packet's interface is not known offline, so
- * `findHostEndpoint` picks the likely endpoint, and a note reports an ambiguous choice.
- *
- * ```
- *                     source host                    destination host
- * host traffic:       untracked -> normal            untracked -> pre-dnat -> normal
- * workload traffic:   (workload egress) -> forward   untracked -> pre-dnat -> forward -> (workload ingress)
- * ```
- *
- * An allow in the untracked or pre-dnat stage skips the remaining host stages for that direction.
- *
- * A wildcard (`*`) host endpoint also covers workload interfaces. Traffic from a workload traverses its pre-dnat policy
- * and, if forwarded, its forward ingress policy. Traffic forwarded to a workload traverses its forward egress policy.
- * Traffic within one host traverses no other host endpoint.
+ * Evaluates the host endpoints of each hop. The packet's interface is not known offline, so `findHostEndpoint` picks
+ * the likely endpoint, and a note reports an ambiguous choice. An allow or deny ends the stages of its direction.
  */
-export function evaluateHosts(
+export function evaluateHops(
   context: MatchContext,
-  { packet, source, destination }: ResolvedFlow,
+  flow: ResolvedFlow,
+  hops: readonly Hop[],
   options: HostOptions,
 ): HostPath {
   const verdicts: HostVerdict[] = [];
-  const notes: string[] = [];
-  const from = hostOf(source);
-  const to = hostOf(destination);
-  const isLocal = from !== undefined && from === to;
+  const notes = new Set<string>();
   const enforced = { hasStaged: false, isDenied: false };
-  const evaluateStages = (
-    match: HostEndpointMatch,
-    direction: Direction,
-    stages: readonly HostVerdict["stage"][],
-  ): void => {
-    const results: HostVerdict[] = [];
-    for (const stage of stages) {
-      const verdict = evaluateStage(context, match, direction, stage, options);
-      if (verdict !== undefined) results.push(verdict);
-      // Stop at the first allow or deny, unless `whatIf` is set. In that case, evaluate the remaining stages too,
-      // because enforcing a staged policy could let the packet reach them.
-      if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
+  let isUntranslated = false;
+  for (const hop of context.state.hostEndpoints.size === 0 ? [] : hops) {
+    for (const { match, direction, stages } of traversalsOf(context.state, hop, flow)) {
+      if (match === undefined) continue;
+      const results: HostVerdict[] = [];
+      for (const stage of stages) {
+        const verdict = evaluateStage(context, hop, match, direction, stage, options);
+        if (verdict !== undefined) results.push(verdict);
+        // With `whatIf`, evaluate the remaining stages too, because a staged policy could let the packet reach them.
+        if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
+      }
+      pushAll(
+        verdicts,
+        untilDecided(results, ({ verdict }) => verdict),
+      );
+      isUntranslated ||= hop.translates && results[0]?.stage === "untracked" && results[0].verdict === "allow";
+      enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
+      const stagedDecision = untilDecided(results, stagedVerdict).at(-1);
+      enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
+      if (results.length > 0 && match.assumption !== undefined) notes.add(match.assumption);
     }
-    const isEvaluated = results.length > 0;
-    pushAll(
-      verdicts,
-      untilDecided(results, ({ verdict }) => verdict),
+  }
+  const [first, last] = [hops[0], hops.at(-1)];
+  const isMasqueraded = hops.some(({ masquerade }) => masquerade !== undefined);
+  if (first?.from === "workload" && last?.to === "host" && first !== last && !isMasqueraded && verdicts.length > 0)
+    notes.add(
+      `host endpoint policy on ${last.node} sees the source address after any SNAT; assuming ${addressText(last)} is not translated`,
     );
-    enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
-    const stagedDecision = untilDecided(results, stagedVerdict).at(-1);
-    enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
-    if (isEvaluated && match.assumption !== undefined) notes.push(match.assumption);
-  };
-  const evaluateHostInterface = (host: string, end: ResolvedEnd, direction: Direction): void => {
-    const match = findHostEndpoint(context.state, host, end);
-    if (match !== undefined)
-      evaluateStages(match, direction, stagesOf(direction, end.workload !== undefined, match.endpoint.name === "*"));
-  };
-  const evaluateWorkloadInterface = (
-    host: string,
-    direction: Direction,
-    stages: readonly HostVerdict["stage"][],
-  ): void => {
-    const match = wildcardEndpoint(context.state, host);
-    if (match !== undefined) evaluateStages(match, direction, stages);
-  };
-  if (isLocal) pushAll(notes, sameHostNotes(source, destination));
-  if (from !== undefined && source.workload !== undefined)
-    evaluateWorkloadInterface(
-      from,
-      "ingress",
-      isLocal && destination.workload === undefined ? ["pre-dnat"] : ["pre-dnat", "forward"],
-    );
-  if (from !== undefined && !isLocal) evaluateHostInterface(from, source, "egress");
-  if (to !== undefined && !isLocal) evaluateHostInterface(to, destination, "ingress");
-  if (to !== undefined && destination.workload !== undefined && !(isLocal && source.workload === undefined))
-    evaluateWorkloadInterface(to, "egress", ["forward"]);
-  const isWorkloadToRemote = !isLocal && source.workload !== undefined && destination.workload === undefined;
-  if (isWorkloadToRemote && to !== undefined && verdicts.length > 0)
-    notes.push(
-      `host endpoint policy on ${to} sees the source address after any SNAT; assuming ${addressText(packet)} is not translated`,
-    );
-  return { verdicts, notes, ...(enforced.hasStaged && { staged: enforced.isDenied ? "deny" : "allow" }) };
+  const staged = enforced.isDenied ? "deny" : "allow";
+  return { verdicts, notes: [...notes], isUntranslated, ...(enforced.hasStaged && { staged }) };
+}
+
+/**
+ * Returns the host endpoint stages of a hop in order. The wildcard (`*`) endpoint also covers the loopback interface
+ * and, for preDNAT and applyOnForward policy, workload interfaces.
+ * ```
+ * from network:  untracked ─> pre-dnat ─┬─> normal                        to host
+ * from workload:              pre-dnat ─┴─> forward ingress ─> forward egress   to workload or network
+ * from host:     untracked ─> normal egress                               to network, or through loopback to host
+ * ```
+ */
+function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: ResolvedFlow): Traversal[] {
+  const { node, from, to } = hop;
+  const wildcard = wildcardEndpoint(state, node);
+  const uplink = (end?: ResolvedEnd): HostEndpointMatch | undefined => findHostEndpoint(state, node, end);
+  if (from !== "host") {
+    const match = from === "workload" ? wildcard : uplink(to === "host" ? destination : undefined);
+    if (to === "host")
+      return [
+        {
+          match,
+          direction: "ingress",
+          stages: from === "workload" ? ["pre-dnat"] : ["untracked", "pre-dnat", "normal"],
+        },
+      ];
+    return [
+      { match, direction: "ingress", stages: ["untracked", "pre-dnat", "forward"] },
+      { match: to === "workload" ? wildcard : uplink(), direction: "egress", stages: ["forward"] },
+    ];
+  }
+  // doNotTrack policy precedes DNAT, so it applies at the interface that leads to the original destination.
+  const original = hop.arriving.destination;
+  const isToSelf = original !== undefined && hostWithAddress(state, formatAddress(original))?.name === node;
+  const match = uplink(source);
+  const hasUntracked = hop.translates ? !isToSelf : to === "network";
+  const untracked = hasUntracked ? (["untracked"] as const) : [];
+  if (to === "network") return [{ match, direction: "egress", stages: [...untracked, "normal"] }];
+  const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
+  if (to === "workload") return [beforeDnat];
+  return [
+    beforeDnat,
+    { match: wildcard, direction: "egress", stages: ["normal"] },
+    { match: wildcard, direction: "ingress", stages: ["pre-dnat", "normal"] },
+  ];
 }
 
 /** Returns the results of a host endpoint's policy stages, ending with the first that allows or denies the flow. */
@@ -121,29 +150,8 @@ function stagedVerdict({ verdict, staged }: HostVerdict): HostVerdict["verdict"]
   return staged?.verdict ?? verdict;
 }
 
-/** Returns the policy stages that a packet traverses. Forwarded packets traverse the raw table only on ingress. */
-function stagesOf(direction: Direction, isForwarded: boolean, isWildcard: boolean): readonly HostVerdict["stage"][] {
-  if (isForwarded && direction === "egress") return ["forward"];
-  const last = isForwarded ? "forward" : "normal";
-  // doNotTrack policy does not apply to a wildcard endpoint, because it would also match workload traffic.
-  const untracked = isWildcard ? [] : (["untracked"] as const);
-  return direction === "ingress" ? [...untracked, "pre-dnat", last] : [...untracked, last];
-}
-
-function addressText(packet: Packet): string {
+function addressText({ packet }: Hop): string {
   return packet.source === undefined ? "the source" : formatAddress(packet.source);
-}
-
-function hostOf(end: ResolvedEnd): string | undefined {
-  return end.workload?.id.hostname ?? end.host?.name;
-}
-
-function sameHostNotes(source: ResolvedEnd, destination: ResolvedEnd): string[] {
-  if (source.workload !== undefined && destination.workload === undefined)
-    return [
-      `for traffic from a workload to its host, DefaultEndpointToHostAction (default: Drop) applies after the workload's egress policy`,
-    ];
-  return [];
 }
 
 /**
@@ -151,17 +159,25 @@ function sameHostNotes(source: ResolvedEnd, destination: ResolvedEnd): string[] 
  * The "normal" stage always has a verdict, even without policies.
  */
 function evaluateStage(
-  context: MatchContext,
+  flowContext: MatchContext,
+  hop: Hop,
   { id, endpoint }: HostEndpointMatch,
   direction: Direction,
   stage: HostVerdict["stage"],
-  { failsafe, whatIf, replacedByStaged }: HostOptions,
+  { whatIf, replacedByStaged }: HostOptions,
 ): HostVerdict | undefined {
+  // doNotTrack policy does not apply to a wildcard endpoint, because it would also match workload traffic.
+  if (stage === "untracked" && endpoint.name === "*") return undefined;
   const lists = listsOf(endpoint, direction, stage);
   const hasPolicy = lists.tiers.some((tier) => tier[`${direction}_policies`].length > 0);
   if (stage !== "normal" && !hasPolicy) return undefined;
   const base = { endpoint: id, direction, stage };
-  const exemption = failsafeReason(context.packet, direction, stage, failsafe);
+  // A packet of the host itself is translated before it returns through the loopback interface.
+  const isBeforeDnat = stage === "untracked" || (stage === "pre-dnat" && hop.from !== "host");
+  const context = { ...flowContext, packet: isBeforeDnat ? hop.arriving : hop.packet };
+  const exemption =
+    (stage === "normal" ? tunnelExemption(context.state, hop, direction) : undefined) ??
+    failsafeReason(context.packet, direction, stage, hop.settings);
   if (exemption !== undefined) {
     const why = `${exemption}, so it is exempt from host endpoint policy`;
     // In the untracked and pre-dnat stages, a failsafe match skips only the current stage.

@@ -196,7 +196,8 @@ function icmpText(icmp: IcmpMatch): string {
   return icmp.code === undefined ? `${icmp.type}` : `${icmp.type} code ${icmp.code}`;
 }
 
-function inNets(nets: readonly string[], address: Address | undefined): boolean {
+/** Returns whether a known address is in one of the CIDRs. */
+export function inNets(nets: readonly string[], address: Address | undefined): boolean {
   if (address === undefined) return false;
   return nets.some((net) => {
     const cidr = parseCidr(net);

@@ -7,6 +7,7 @@ import {
   podNetworkAddresses,
   type TunnelKind,
 } from "@bulrush/model";
+import type { IPAMPoolUpdate } from "@bulrush/proto";
 
 /** The address from which a node connects to a pod. */
 export interface NodeSource {
@@ -112,7 +113,7 @@ function podNetworkOf(
 }
 
 /** Returns the smallest IP pool that contains `pod`. */
-function poolOf(state: DataplaneState, pod: Address) {
+export function poolOf(state: DataplaneState, pod: Address): IPAMPoolUpdate["pool"] | undefined {
   const lengthOf = ({ cidr }: { readonly cidr: string }): number => parseCidr(cidr)?.prefixLength ?? 0;
   return [...state.ipamPools.values()]
     .map(({ pool }) => pool)

@@ -1,7 +1,7 @@
 import { type DataplaneState, workloadIdText } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
-import type { Flow, FlowEnd } from "./flow.ts";
+import type { Flow, FlowEnd, OriginalDestination } from "./flow.ts";
 import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
@@ -32,6 +32,7 @@ export interface ResolvedFlow {
   readonly packet: Packet;
   readonly source: ResolvedEnd;
   readonly destination: ResolvedEnd;
+  readonly original?: Omit<OriginalDestination, "address"> & { readonly address: Address | undefined };
 }
 
 export function protocolNumber(name: string): number | undefined {
@@ -81,6 +82,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
     },
     source,
     destination,
+    ...(flow.original && { original: { ...flow.original, address: parseAddress(flow.original.address ?? "") } }),
   };
 }
 
@@ -96,7 +98,8 @@ export interface Addresses {
   readonly 6: Address | undefined;
 }
 
-function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
+/** Finds the workload or node of one end. Throws like {@link resolveFlow}. */
+export function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
   if ("address" in end) {
     const address = parseAddress(end.address);
     if (address === undefined) throw invalidFlowError(`"${end.address}" is not an IP address`);

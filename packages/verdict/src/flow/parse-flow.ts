@@ -1,4 +1,4 @@
-import { PROTOCOL_NUMBERS, protocolNumber } from "@bulrush/model";
+import { isObject, PROTOCOL_NUMBERS, protocolNumber } from "@bulrush/model";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { KnownEnds } from "./known-ends.ts";
 
@@ -12,6 +12,8 @@ export interface FlowText {
   readonly icmpType?: unknown;
   readonly icmpCode?: unknown;
   readonly ipVersion?: unknown;
+  /** An `OriginalDestination`. Set by `Services.targetsOf`, never by the user. */
+  readonly original?: unknown;
 }
 
 export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };
@@ -65,6 +67,7 @@ export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
       ...(sourcePort !== undefined && { sourcePort }),
       ...(icmp !== undefined && { icmp }),
       ...(ipVersion !== undefined && { ipVersion }),
+      ...(isObject(text.original) && { original: text.original }),
     },
   };
 }

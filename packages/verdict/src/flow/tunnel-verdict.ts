@@ -1,50 +1,60 @@
+/**
+ * The built-in rules for tunnel packets. The datastore does not show the tunnel devices of other programs, so this covers
+ * only the standard tunnels and the agent's own devices.
+ */
 import type { DataplaneState } from "@bulrush/calc";
-import { containsAddress, parseCidr } from "@bulrush/ip";
-import { isOpenToWorkloads, standardTunnels, type TunnelSettings } from "@bulrush/model";
-import type { SideVerdict } from "./flow.ts";
-import type { ResolvedFlow } from "./packet.ts";
+import type { Address } from "@bulrush/ip";
+import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
+import type { Hop } from "./hops.ts";
+import { isNodeAddress } from "./host-endpoints.ts";
+import { inNets } from "./match-rule.ts";
 
-/** The agent settings that the built-in rules for tunnel endpoints depend on. */
-export interface TunnelConfig extends TunnelSettings {
-  readonly ExternalNodesCIDRList: readonly string[];
+const UDP = 17;
+
+/** Returns the description of the packets that a node drops to protect a tunnel endpoint, if the hop's is one of them. */
+export function tunnelDrop(state: DataplaneState, hop: Hop): string | undefined {
+  const traffic = trafficOf(hop);
+  const { from, to, packet, settings } = hop;
+  if (traffic === undefined || from === "host") return undefined;
+  // A named node can lack an address, as the assumed node of a repository does.
+  const isToNode = packet.destination ? isNodeAddress(state, packet.destination) : packet.domain === undefined;
+  if (to !== "host" && !isToNode) return undefined;
+  if (from === "workload")
+    return isOpenToWorkloads(traffic, settings) ? undefined : `${traffic.type} packets from workloads to nodes`;
+  if (to === "host" && !hasDevice(state, hop, traffic)) return undefined;
+  if (hop.translates) return `${traffic.type} packets to a node after DNAT`;
+  return isPeer(state, hop, packet.source) ? undefined : `${traffic.type} packets that are not from a peer`;
 }
 
-const DEFAULTS: TunnelConfig = {
-  VXLANPort: 4789,
-  AllowVXLANPacketsFromWorkloads: false,
-  AllowIPIPPacketsFromWorkloads: false,
-  ExternalNodesCIDRList: [],
-};
+/** Returns why a packet of the agent's own tunnels is exempt from the normal policy of a host endpoint, if it is. */
+export function tunnelExemption(state: DataplaneState, hop: Hop, direction: "ingress" | "egress"): string | undefined {
+  if (isWireguard(hop)) return "the packet belongs to the agent's WireGuard tunnel";
+  const traffic = trafficOf(hop);
+  const peer = direction === "ingress" ? hop.packet.source : hop.packet.destination;
+  if (traffic === undefined || !hasDevice(state, hop, traffic) || !isPeer(state, hop, peer)) return undefined;
+  return `the packet belongs to the agent's ${traffic.type} tunnel`;
+}
 
-/**
- * Returns the side on which a built-in rule drops a tunnel packet to a node, if one does. The datastore does not show the
- * tunnel devices of other programs, so the result covers only the standard tunnels and the agent's own devices.
- */
-export function tunnelDrop(
-  { encapsulation, hostMetadata }: DataplaneState,
-  { packet, source, destination }: ResolvedFlow,
-  config: TunnelConfig = DEFAULTS,
-): { readonly egress?: SideVerdict; readonly ingress?: SideVerdict } {
-  const isNode = (name = ""): boolean => hostMetadata.has(name);
-  if (!isNode(destination.host?.name) || isNode(source.host?.name)) return {};
-  const traffic = standardTunnels(config).find(
+/** Returns whether the packet goes to the port of an enabled WireGuard device, which authenticates its senders itself. */
+export function isWireguard({ packet: { ipVersion, protocol, port }, settings }: Hop): boolean {
+  if (protocol !== UDP) return false;
+  return ipVersion === 4
+    ? settings.WireguardEnabled && port === settings.WireguardListeningPort
+    : settings.WireguardEnabledV6 && port === settings.WireguardListeningPortV6;
+}
+
+function trafficOf({ packet, settings }: Hop): TunnelTraffic | undefined {
+  return standardTunnels(settings).find(
     ({ port, protocol }) => protocol === packet.protocol && (port === undefined || port === packet.port),
   );
-  if (traffic === undefined) return {};
-  if (source.workload !== undefined)
-    return isOpenToWorkloads(traffic, config)
-      ? {}
-      : { egress: builtInDeny(`${traffic.type} packets from workloads to nodes`) };
-  const hasVxlan = packet.ipVersion === 4 ? encapsulation?.vxlan_enabled : encapsulation?.vxlan_enabled_v6;
-  const hasIpip = packet.ipVersion === 4 && encapsulation?.ipip_enabled;
-  const hasDevice = traffic.port === config.VXLANPort ? hasVxlan : traffic.type === "IPIP" && hasIpip;
-  const isPeer = config.ExternalNodesCIDRList.flatMap((text) => parseCidr(text) ?? []).some(
-    (cidr) => packet.source !== undefined && containsAddress(cidr, packet.source),
-  );
-  return hasDevice && !isPeer ? { ingress: builtInDeny(`${traffic.type} packets that are not from a peer`) } : {};
 }
 
-function builtInDeny(packets: string): SideVerdict {
-  const rule = { tier: "", policy: "", rule: null, why: `a built-in rule drops ${packets}` };
-  return { ...rule, verdict: "deny", steps: [{ ...rule, outcome: "ended", action: "deny" }] };
+function hasDevice({ encapsulation }: DataplaneState, { packet, settings }: Hop, traffic: TunnelTraffic): boolean {
+  if (traffic.port !== settings.VXLANPort)
+    return traffic.type === "IPIP" && packet.ipVersion === 4 && encapsulation?.ipip_enabled === true;
+  return (packet.ipVersion === 4 ? encapsulation?.vxlan_enabled : encapsulation?.vxlan_enabled_v6) === true;
+}
+
+function isPeer(state: DataplaneState, { settings }: Hop, address: Address | undefined): boolean {
+  return address === undefined || isNodeAddress(state, address) || inNets(settings.ExternalNodesCIDRList, address);
 }

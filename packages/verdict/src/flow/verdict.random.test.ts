@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import {
+  entriesOf,
   Coverage,
   DEFAULT_CALC_CONFIG,
   type KV,
@@ -13,7 +14,8 @@ import {
   shrink,
   type View,
 } from "@bulrush/calc/testing";
-import { formatKey } from "@bulrush/model";
+import { type Address, formatAddress } from "@bulrush/ip";
+import { allNodeAddresses, type NodeResource, formatKey } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { SideVerdict } from "./flow.ts";
@@ -116,6 +118,19 @@ const HAIRPIN_VERDICT: NaiveVerdict = {
   reasons: ["to itself"],
 };
 
+/** Returns the hosts whose host endpoint or Node has the address. */
+function hostsWithAddress({ contents }: View, address: Address | undefined): string[] {
+  const has = (texts: readonly string[]): boolean => address !== undefined && texts.includes(formatAddress(address));
+  return [
+    ...entriesOf(contents, "HostEndpoint").flatMap(([{ hostname }, value]) =>
+      has([...value.expected_ipv4_addrs, ...value.expected_ipv6_addrs]) ? hostname : [],
+    ),
+    ...entriesOf(contents, "Resource").flatMap(([{ kind, name }, value]) =>
+      kind === "Node" && has(allNodeAddresses(value as NodeResource)) ? name : [],
+    ),
+  ];
+}
+
 type OnVerdict = (verdict: "allow" | "deny", side?: NaiveVerdict) => void;
 
 /** Compares explainFlow() with the naive reference evaluator. Returns the difference, or undefined if they agree. */
@@ -123,7 +138,12 @@ function findMismatch(rig: GraphHarness, view: View, random: RandomFlow, onVerdi
   const { flow, packet, source, destination } = random;
   const hairpin = source === destination && source?.state === "active" ? HAIRPIN_VERDICT : undefined;
   const egress = source && (hairpin ?? evaluateNaively(view, source, "egress", packet));
-  const ingress = destination && (hairpin ?? evaluateNaively(view, destination, "ingress", packet));
+  const owners = source === undefined ? hostsWithAddress(view, packet.source) : [];
+  const node = entriesOf(view.contents, "WorkloadEndpoint").find(([, value]) => value === destination)?.[0].hostname;
+  // An address that several hosts claim does not tell which of them sends.
+  if (new Set(owners).size > 1) return undefined;
+  const fromOwnNode = node !== undefined && owners[0] === node ? { ...HAIRPIN_VERDICT, reasons: [] } : undefined;
+  const ingress = destination && (hairpin ?? fromOwnNode ?? evaluateNaively(view, destination, "ingress", packet));
   const sides = [egress, ingress].filter((side) => side !== undefined);
   const verdict = sides.every((side) => side.verdict === "allow") ? "allow" : "deny";
   try {

@@ -14,7 +14,7 @@ export interface SelectablePod {
   readonly labels: ReadonlyMap<string, string>;
   readonly addresses: readonly string[];
   /** The named ports. A protocol can have either case. */
-  readonly ports: readonly { readonly name: string; readonly protocol: string; readonly port: number }[];
+  readonly ports: readonly { readonly name: string; readonly protocol: string | number; readonly port: number }[];
   /** The pod's name in the DNS records of a headless Service, if it has one. */
   readonly hostname?: string | undefined;
 }
@@ -89,7 +89,7 @@ function targetPorts({ spec }: ServiceResource, pod: SelectablePod) {
     const port =
       typeof target === "number"
         ? target
-        : pod.ports.find((each) => each.name === target && each.protocol.toUpperCase() === protocol)?.port;
+        : pod.ports.find((each) => each.name === target && String(each.protocol).toUpperCase() === protocol)?.port;
     return port === undefined ? [] : [{ name: servicePort.name ?? "", protocol, port }];
   });
 }

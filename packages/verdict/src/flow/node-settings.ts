@@ -1,0 +1,59 @@
+import { probeSettings } from "@bulrush/calc";
+import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import type { Update } from "@bulrush/model";
+
+/** The settings of a node's agent. The action is undefined if only the agent's environment could set it. */
+export interface NodeSettings extends Omit<FelixConfig, "DefaultEndpointToHostAction"> {
+  readonly DefaultEndpointToHostAction: FelixConfig["DefaultEndpointToHostAction"] | undefined;
+}
+
+/** Returns the settings that these configuration updates give a node, by the agent's own rules of precedence. */
+export function nodeSettings(updates: Iterable<Update> = [], node = ""): NodeSettings {
+  const { values, origins } = loadFelixConfig({ layers: probeSettings(updates, node).layers });
+  return origins.has("DefaultEndpointToHostAction") ? values : { ...values, DefaultEndpointToHostAction: undefined };
+}
+
+/** Tracks the FelixConfigurations of a cluster: the global one, those with a node selector, and those of one node. */
+export class SettingsDirectory {
+  readonly #overrides: Partial<NodeSettings>;
+  readonly #shared = new Map<string, Update>();
+  /** The Node and the HostConfig keys of each node, by path. */
+  readonly #byNode = new Map<string, Map<string, Update>>();
+  readonly #cache = new Map<string, NodeSettings>();
+
+  constructor(overrides: Partial<NodeSettings>) {
+    this.#overrides = overrides;
+  }
+
+  onUpdates(updates: readonly Update[]): void {
+    for (const update of updates) {
+      const known = this.#mapOf(update);
+      if (known === undefined) continue;
+      if (update.value === undefined) known.delete(update.path);
+      else known.set(update.path, update);
+      this.#cache.clear();
+    }
+  }
+
+  settingsOf(node: string): NodeSettings {
+    let settings = this.#cache.get(node);
+    if (settings !== undefined) return settings;
+    const updates = [...this.#shared.values(), ...(this.#byNode.get(node)?.values() ?? [])];
+    const isSpecific = updates.some(({ key }) => key.type === "HostConfig" || isKind(key, "FelixConfiguration"));
+    settings = isSpecific || node === "" ? { ...nodeSettings(updates, node), ...this.#overrides } : this.settingsOf("");
+    this.#cache.set(node, settings);
+    return settings;
+  }
+
+  #mapOf({ key }: Update): Map<string, Update> | undefined {
+    if (key.type === "GlobalConfig" || isKind(key, "FelixConfiguration")) return this.#shared;
+    const node = key.type === "HostConfig" ? key.hostname : key.type === "Resource" && key.kind === "Node" && key.name;
+    if (node === false) return undefined;
+    if (!this.#byNode.has(node)) this.#byNode.set(node, new Map());
+    return this.#byNode.get(node);
+  }
+}
+
+function isKind(key: Update["key"], kind: string): boolean {
+  return key.type === "Resource" && key.kind === kind;
+}

@@ -1,0 +1,39 @@
+/** Where kube-proxy translates and masquerades (https://kubernetes.io/docs/reference/networking/virtual-ips/). */
+import type { ServiceResource } from "@bulrush/model";
+import type { OriginalDestination } from "../flow/flow.ts";
+import type { ResolvedEnd } from "../flow/host-endpoints.ts";
+
+/** How a client addresses a Service. A load balancer IP is an external IP. */
+export type Frontend = "cluster-ip" | "external-ip" | "node-port";
+
+/**
+ * Returns the ways in which a client's connection can reach a backend; none if a traffic policy rules the backend out.
+ * A load balancer can choose any node, so the result then has the backend's node and one of the other `nodes`.
+ *
+ * @param addressed `node` is the node that has the destination address, if one does.
+ */
+export function translations(
+  { spec }: ServiceResource,
+  addressed: { readonly frontend: Frontend; readonly node?: string | undefined },
+  client: ResolvedEnd | undefined,
+  backend: ResolvedEnd,
+  nodes: readonly string[],
+): Pick<OriginalDestination, "node" | "masquerade">[] {
+  const [own, backendNode] = [nodeOf(client), nodeOf(backend)];
+  const isPod = client?.workload !== undefined;
+  const known = addressed.frontend === "node-port" ? addressed.node : (own ?? addressed.node);
+  const node = known ?? backendNode;
+  if (addressed.frontend === "cluster-ip")
+    return spec?.internalTrafficPolicy === "Local" && node !== backendNode ? [] : [{ node, masquerade: !isPod }];
+  if (spec?.externalTrafficPolicy === "Local") {
+    // The policy does not restrict pods or the translating node itself.
+    if (isPod || (own !== undefined && own === node)) return [{ node, masquerade: !isPod }];
+    return node === backendNode ? [{ node, masquerade: false }] : [];
+  }
+  const other = known === undefined ? nodes.find((name) => name !== backendNode) : undefined;
+  return [node, ...(other === undefined ? [] : [other])].map((name) => ({ node: name, masquerade: true }));
+}
+
+function nodeOf(end: ResolvedEnd | undefined): string | undefined {
+  return end?.workload?.id.hostname ?? end?.host?.name;
+}

@@ -1,0 +1,284 @@
+import { compareStrings, nearestName } from "@bulrush/base";
+import type { DataplaneState } from "@bulrush/calc";
+import { formatAddress, parseAddress } from "@bulrush/ip";
+import {
+  canonicalDomain,
+  type EndpointSliceResource,
+  patternsMatching,
+  serviceOfSlice,
+  type ServiceResource,
+  type Update,
+} from "@bulrush/model";
+import type { ServiceUpdate } from "@bulrush/proto";
+import type { ResolvedEnd } from "../flow/host-endpoints.ts";
+import type { KnownEnds } from "../flow/known-ends.ts";
+import { endAddresses, protocolText, resolveEnd } from "../flow/packet.ts";
+import type { FlowText } from "../flow/parse-flow.ts";
+import { type Frontend, translations } from "./kube-proxy.ts";
+import { clusterIPsOf, isAssumedSlice, selectablePods, selectedSlices } from "./selected-slices.ts";
+import { isClusterName, podRecordAddress, type ServiceName, serviceNames } from "./service-name.ts";
+
+/** The flows that a flow stands for, with the Service (`namespace/name`) that leads to them, or an error message. */
+export type FlowTargets =
+  | { readonly service?: string; readonly note?: string; readonly flows: readonly FlowText[] }
+  | { readonly problem: string };
+
+type ServicePort = NonNullable<NonNullable<ServiceResource["spec"]>["ports"]>[number];
+
+/** A flow's destination as a Service. `address` is absent if the flow gives a name. */
+interface Target extends ServiceName {
+  readonly frontend: Frontend;
+  readonly address?: string | undefined;
+  /** The node that the destination address belongs to. */
+  readonly node?: string | undefined;
+}
+
+const MAX_ALIASES = 8;
+const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
+
+/** Resolves the destinations of flows that are Services, as cluster DNS and kube-proxy do. It reads its input once. */
+export class Services {
+  readonly #state: DataplaneState;
+  readonly #ends: KnownEnds;
+  readonly #updates: readonly Update[] | undefined;
+  readonly #services: ReadonlyMap<string, ServiceResource>;
+  readonly #slices: ReadonlyMap<string | undefined, readonly EndpointSliceResource[]>;
+  /** The Services of each cluster IP, external IP and load balancer IP, and of each node port as `:PORT`. */
+  readonly #frontends: ReadonlyMap<string, readonly (Target & { readonly key: string })[]>;
+  #pods: ReturnType<typeof selectablePods> | undefined;
+
+  /** @param updates The datastore's contents. An agent has none, so it recognizes a Service but cannot resolve it. */
+  constructor(state: DataplaneState, ends: KnownEnds, updates?: readonly Update[]) {
+    [this.#state, this.#ends, this.#updates] = [state, ends, updates];
+    const values = (kind: string): unknown[] =>
+      (updates ?? []).flatMap(({ key, value }) =>
+        key.type === "Resource" && key.kind === kind && value ? [value] : [],
+      );
+    const services = updates
+      ? (values("KubernetesService") as ServiceResource[])
+      : [...state.services.values()].map(asResource);
+    this.#services = new Map(services.map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]));
+    this.#slices = Map.groupBy(values("KubernetesEndpointSlice") as EndpointSliceResource[], serviceOfSlice);
+    this.#frontends = Map.groupBy(
+      [...this.#services].flatMap(([name, each]) => frontendsOf(name, each)),
+      ({ key }) => key,
+    );
+  }
+
+  /**
+   * Expands a flow to a Service into one flow per backend, each with its original destination. The Service is
+   * `service:NAMESPACE/NAME`, a DNS name, one of its addresses, or a node and a node port. The port can be a name.
+   * Returns any other flow unchanged, and a problem for a name, a port or backends that the input does not have.
+   */
+  targetsOf(flow: FlowText, aliases = 0): FlowTargets {
+    if (typeof flow.to !== "string") return { flows: [flow] };
+    const podAddress = podRecordAddress(flow.to);
+    if (parseAddress(podAddress ?? "")) return { flows: [{ ...flow, to: podAddress }] };
+    const source = this.#resolve(flow.from);
+    const target = this.#byAddress(flow, flow.to) ?? this.#byName(flow.to, source);
+    if (target === undefined) return { flows: [flow] };
+    const { service } = target;
+    const resource = this.#services.get(service);
+    if (resource === undefined) {
+      const suggestion = nearestName(service, [...this.#services.keys()]);
+      const hint = suggestion === undefined ? "" : `; did you mean "${suggestion}"?`;
+      return { problem: `Unknown service "${service}"${flow.to.startsWith("service:") ? "" : ` (${flow.to})`}${hint}` };
+    }
+    if (this.#updates === undefined)
+      return {
+        problem: `${flow.to} is the Service "${service}", whose backends the agent does not know; use --live, or name a backend`,
+      };
+    if (resource.spec?.type !== "ExternalName") return this.#backendFlows(flow, resource, target, source);
+    if (aliases >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
+    const name = canonicalDomain(resource.spec.externalName ?? "");
+    const port = portOf(resource, flow, "port")?.port ?? flow.port;
+    const targets = this.targetsOf({ ...flow, port, to: parseAddress(name) ? name : `${name}.` }, aliases + 1);
+    return "problem" in targets ? targets : { service, note: `Service ${service} is an alias of ${name}`, ...targets };
+  }
+
+  #resolve(text: unknown): ResolvedEnd | undefined {
+    const end = typeof text === "string" ? this.#ends.find(text, "from") : undefined;
+    return end === undefined || "problem" in end ? undefined : resolveEnd(this.#state, end);
+  }
+
+  #byAddress(flow: FlowText, to: string): Target | undefined {
+    const end = this.#services.size === 0 ? undefined : this.#resolve(to);
+    if (end === undefined) return undefined;
+    const [address, node] = [end.address && formatAddress(end.address), end.host?.name];
+    const byAddress = this.#frontends.get(address ?? "") ?? [];
+    const byNodePort = (node === undefined ? undefined : this.#frontends.get(`:${Number(flow.port)}`)) ?? [];
+    const found = [...byAddress, ...byNodePort].find(({ service, frontend }) =>
+      portOf(this.#services.get(service), flow, frontend === "node-port" ? "nodePort" : "port"),
+    );
+    // An external IP can also be the address of a node or a pod, which receives the other ports.
+    const target = found ?? ((end.host ?? end.workload) ? undefined : byAddress[0]);
+    return target && { ...target, address, node };
+  }
+
+  #byName(to: string, source: ResolvedEnd | undefined): Target | undefined {
+    if (to.startsWith("service:")) return { service: to.slice("service:".length), frontend: "cluster-ip" };
+    if (parseAddress(to) !== undefined) return undefined;
+    const names = serviceNames(to, source?.workload?.id.workload.match(/^(.*)\//)?.[1]);
+    const found = names.find(({ service }) => this.#services.has(service));
+    if (found !== undefined) return { ...found, frontend: "cluster-ip" };
+    // Without such a Service, the name is external, unless it looks like a mistake and no rule expects it.
+    const service = names.at(-1)?.service ?? canonicalDomain(to);
+    const isInNamespace = to.split(".").length === 2 && this.#state.namespaces.has(service.split("/")[0] ?? "");
+    const isInternal = to.includes(".cluster.local") || ((isClusterName(to) || isInNamespace) && !this.#isInRule(to));
+    return isInternal ? { service, frontend: "cluster-ip" } : undefined;
+  }
+
+  #isInRule(domain: string): boolean {
+    const patterns = patternsMatching(canonicalDomain(domain));
+    return [...this.#state.policies.values()].some(({ policy }) =>
+      policy.outbound_rules.some(({ dst_domains }) => dst_domains?.some((pattern) => patterns.includes(pattern))),
+    );
+  }
+
+  #backendFlows(
+    flow: FlowText,
+    resource: ServiceResource,
+    target: Target,
+    source: ResolvedEnd | undefined,
+  ): FlowTargets {
+    const { service, hostname } = target;
+    // DNS answers with the addresses of the pods, and nothing translates the port.
+    const isDirect =
+      hostname !== undefined || [resource.spec?.clusterIP, resource.spec?.clusterIPs?.[0]].includes("None");
+    const keepsPort = isDirect && (flow.port === undefined || !Number.isNaN(Number(flow.port)));
+    const port = portOf(resource, flow, target.frontend === "node-port" ? "nodePort" : "port");
+    if (port === undefined && !keepsPort) return { problem: noSuchPort(service, resource, flow) };
+    const stored = this.#slices.get(service);
+    const slices = stored ?? selectedSlices(resource, this.#podsIn(service));
+    const all = slices.flatMap((slice) => {
+      const number = keepsPort ? flow.port : targetPortOf(slice, port);
+      if (number === undefined && !keepsPort) return [];
+      return (slice.endpoints ?? []).flatMap((endpoint) =>
+        (endpoint.addresses ?? []).flatMap((to) => {
+          const end = parseAddress(to) && this.#resolve(to);
+          const isWanted = hostname === undefined || hostname === endpoint.hostname || this.#hasHostname(end, hostname);
+          return end && isWanted ? [{ to, port: number, end }] : [];
+        }),
+      );
+    });
+    const family = this.#familyOf(
+      flow,
+      target,
+      source,
+      all.map(({ end }) => end),
+    );
+    const backends = new Map(
+      all.filter(({ end }) => end.address?.family === family).map((each) => [`${each.to} ${String(each.port)}`, each]),
+    );
+    const address = target.address ?? this.#addressOf(resource, target, family);
+    const nodes = [...this.#state.hostMetadata.keys()].sort(compareStrings);
+    const flows = [...backends.values()].flatMap(({ to, port: number, end }): FlowText[] => {
+      const direct = { ...flow, to, port: number };
+      if (isDirect) return [direct];
+      const clientPort = target.frontend === "node-port" ? port?.nodePort : port?.port;
+      return translations(resource, target, source, end, nodes).map((translation) => ({
+        ...direct,
+        original: { address, port: clientPort, ...translation },
+      }));
+    });
+    if (flows.length === 0) {
+      const which =
+        hostname === undefined ? `IPv${family} backends on this port` : `pod with the hostname "${hostname}"`;
+      const where = backends.size > 0 ? " on the node that receives the flow, and its traffic policy is Local" : "";
+      return { problem: `Service "${service}" has no ${which}${where}` };
+    }
+    if (stored !== undefined && !stored.some(isAssumedSlice)) return { service, flows };
+    const note = `Service ${service} has no EndpointSlice in the ${stored ? "manifests" : "datastore"}; the pods that it selects are assumed to be its backends`;
+    return { service, flows, note };
+  }
+
+  /** Returns the IP version that the flow gives, or else the first that the source and a backend have. */
+  #familyOf(
+    flow: FlowText,
+    { address }: Target,
+    source: ResolvedEnd | undefined,
+    backends: readonly ResolvedEnd[],
+  ): 4 | 6 {
+    const given = parseAddress(address ?? "")?.family ?? source?.address?.family ?? Number(flow.ipVersion);
+    if (given === 4 || given === 6) return given;
+    const offered = ([4, 6] as const).filter((family) => backends.some((end) => end.address?.family === family));
+    return offered.find((family) => source && endAddresses(this.#state, source)[family]) ?? offered[0] ?? 4;
+  }
+
+  #addressOf(resource: ServiceResource, { node }: Target, family: 4 | 6): string | undefined {
+    if (node === undefined) return clusterIPsOf(resource).find((ip) => parseAddress(ip)?.family === family);
+    const address = endAddresses(this.#state, resolveEnd(this.#state, { host: node }))[family];
+    return address && formatAddress(address);
+  }
+
+  #podsIn(name: string) {
+    this.#pods ??= selectablePods(this.#updates ?? []);
+    return this.#pods.get(name.split("/")[0] ?? "") ?? [];
+  }
+
+  /** Matches a backend's dashed address, the name of a StatefulSet's pod, or any ordinal if the pod is a stand-in. */
+  #hasHostname(backend: ResolvedEnd | undefined, hostname: string): boolean {
+    if (backend?.address && formatAddress(backend.address).replaceAll(/[.:]/g, "-") === hostname) return true;
+    const id = backend?.workload?.id.workload ?? "";
+    const pod = this.#podsIn(id).find(({ namespace, name }) => `${namespace}/${name}` === id);
+    const podName = pod?.labels.get(POD_NAME_LABEL);
+    if (podName === undefined || podName === pod?.name) return pod?.name === hostname;
+    return podName.replace(/\d+$/, "") === hostname.replace(/\d+$/, "");
+  }
+}
+
+function frontendsOf(service: string, resource: ServiceResource): (Target & { readonly key: string })[] {
+  const { spec, status } = resource;
+  const ingress = (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
+  const at = (frontend: Frontend, texts: readonly (string | undefined)[]) =>
+    texts
+      .flatMap((text) => parseAddress(text ?? "") ?? [])
+      .map((ip) => ({ service, frontend, key: formatAddress(ip) }));
+  return [
+    ...at("cluster-ip", clusterIPsOf(resource)),
+    ...at("external-ip", [...(spec?.externalIPs ?? []), ...ingress, spec?.loadBalancerIP]),
+    ...(spec?.ports ?? []).flatMap(({ nodePort }) =>
+      nodePort ? { service, frontend: "node-port" as const, key: `:${nodePort}` } : [],
+    ),
+  ];
+}
+
+function protocolOf({ protocol }: FlowText): string {
+  const text = String(protocol);
+  return (/^\d+$/.test(text) ? protocolText(Number(text)) : text).toUpperCase();
+}
+
+function portOf(
+  service: ServiceResource | undefined,
+  flow: FlowText,
+  field: "port" | "nodePort",
+): ServicePort | undefined {
+  return service?.spec?.ports?.find(
+    (port) =>
+      (port.protocol || "TCP") === protocolOf(flow) &&
+      (port[field] === Number(flow.port) || (port.name || null) === flow.port),
+  );
+}
+
+function targetPortOf({ ports }: EndpointSliceResource, port: ServicePort | undefined): number | undefined {
+  const isSame = (other: Partial<ServicePort>): boolean =>
+    (other.name ?? "") === (port?.name ?? "") && (other.protocol || "TCP") === (port?.protocol || "TCP");
+  return ports?.find(isSame)?.port ?? undefined;
+}
+
+function noSuchPort(service: string, { spec }: ServiceResource, flow: FlowText): string {
+  const ports = (spec?.ports ?? []).map(
+    ({ protocol, port, name }) => `${protocol || "TCP"} ${port}${name ? ` (${name})` : ""}`,
+  );
+  const requested = flow.port === undefined ? "(none given)" : String(flow.port as string | number);
+  return `Service "${service}" has no port ${protocolOf(flow)} ${requested}; it has ${ports.join(", ") || "none"}`;
+}
+
+function asResource({ name, namespace, ...service }: ServiceUpdate): ServiceResource {
+  const spec = {
+    clusterIPs: service.cluster_ips,
+    externalIPs: [...service.external_ips, ...service.loadbalancer_ingress_ips, service.loadbalancer_ip],
+    ports: service.ports.map(({ protocol, port, node_port }) => ({ protocol, port, nodePort: node_port })),
+  };
+  return { apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec } as ServiceResource;
+}
