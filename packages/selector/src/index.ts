@@ -1,5 +1,5 @@
 export { SelectorError } from "./errors.ts";
-export type { LabelReader } from "./evaluate.ts";
+export { evaluateNode, type LabelReader } from "./evaluate.ts";
 export { explainMismatch } from "./explain.ts";
 export {
   compareLabel,

@@ -27,13 +27,12 @@ export type EndpointVersions = readonly (Endpoint | undefined)[];
  * first, and the order is deterministic. Each host endpoint is a class of its own. A pod that replaces another pod
  * of its workload counts as a version of that pod.
  *
- * @param byNode Whether to separate workloads by node wherever the node has a host endpoint, which is necessary to tell
- * traffic to their own node from traffic to another. Otherwise, only nodes with `hostTiers` separate workloads.
+ * @param nodeKeyOf Separates workloads whose nodes give different results. `index` is that of the state.
  */
 export function classifyEndpoints(
   explainers: readonly Explainer[],
   traits: AddressTraits,
-  byNode: boolean,
+  nodeKeyOf: (endpoint: Endpoint, index: number) => unknown,
 ): readonly (readonly EndpointVersions[])[] {
   const hostTiers = explainers.map(({ state }) => hostTiersByNode(state));
   const workloads = versionsOf(explainers, (state, i) =>
@@ -46,10 +45,7 @@ export function classifyEndpoints(
   );
   const keyOf = (endpoint: Endpoint | undefined, i: number): unknown => {
     if (endpoint === undefined) return null;
-    const { chain, addresses, resolved } = endpoint;
-    const node = resolved.workload?.id.hostname ?? "";
-    const isSeparated = endpoint.hostTiers.length > 0 || (byNode && hostTiers[i]?.has(node) === true);
-    return [chain, addresses.map((address) => traits.keyOf(address)), isSeparated && node];
+    return [endpoint.chain, endpoint.addresses.map((address) => traits.keyOf(address)), nodeKeyOf(endpoint, i)];
   };
   const classes = Map.groupBy(workloads, (versions) => JSON.stringify(versions.map(keyOf)));
   return [...classes.values(), ...hosts.map((host) => [host])];

@@ -1,6 +1,6 @@
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import { type Direction, type FailsafePorts, LINK_LOCAL_TYPES } from "@bulrush/verdict";
+import { builtInMatches, type Direction, type Explainer, hostEndpointNode } from "@bulrush/verdict";
 
 /** The tiers and profiles that apply to one endpoint, in evaluation order. */
 export interface PolicyChain {
@@ -26,27 +26,14 @@ export function chainRules(
   ].flatMap((lists) => lists?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"] ?? []);
 }
 
-/** Returns every rule that can affect a verdict: those of all active policies and profiles, and the failsafe rules. */
-export function allRules(state: DataplaneState, failsafe: FailsafePorts): readonly DataplaneRule[] {
+/** Returns every rule that can affect a verdict: those of all active policies and profiles, and the built-in ones. */
+export function allRules(explainer: Explainer): readonly DataplaneRule[] {
+  const { state } = explainer;
   const lists = [...[...state.policies.values()].map(({ policy }) => policy), ...state.profiles.values()];
+  const nodes = [...state.hostEndpoints.keys()].map((id) => explainer.settingsOf(hostEndpointNode(id)));
   return [
     ...lists.flatMap(({ inbound_rules, outbound_rules }) => [...inbound_rules, ...outbound_rules]),
-    ...failsafeRules(state, failsafe),
-  ];
-}
-
-/** Returns rules that mention the ports, networks and ICMPv6 types that `failsafeReason` distinguishes. */
-export function failsafeRules(state: DataplaneState, { inbound, outbound }: FailsafePorts): readonly DataplaneRule[] {
-  if (state.hostEndpoints.size === 0) return [];
-  const base = { action: "allow", ip_version: "ANY", rule_id: "" } as const;
-  return [
-    ...[...inbound, ...outbound].map(({ protocol, port, net }) => ({
-      ...base,
-      protocol: { name: protocol },
-      dst_ports: [{ first: port, last: port }],
-      ...(net !== undefined && { dst_net: [net] }),
-    })),
-    ...[...LINK_LOCAL_TYPES].map((type) => ({ ...base, icmp: { type } })),
+    ...builtInMatches(state, nodes),
   ];
 }
 

@@ -30,7 +30,7 @@ interface Group {
 export function computeConnectivity(explainer: Explainer, options: ConnectivityOptions = {}): Connectivity {
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, maxConnections = CONNECTIVITY_LIMITS.maxConnections } = options;
   const states = [explainer.state];
-  const traits = new AddressTraits(states, allRules(explainer.state, explainer.failsafe));
+  const traits = new AddressTraits(states, allRules(explainer));
   const external = classifyExternal(states, traits);
   const classes = classifyMembers(explainer, traits, external, options.hostNetworkPods ?? []);
   const shares = sharesOf(explainer, classes, options);

@@ -27,7 +27,9 @@ export function classifyMembers(
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
 ): readonly (readonly Member[])[] {
-  const classes = classifyEndpoints([explainer], traits, false).map((members) =>
+  const nodeKeyOf = ({ hostTiers, resolved }: Endpoint): unknown =>
+    hostTiers.length > 0 && resolved.workload?.id.hostname;
+  const classes = classifyEndpoints([explainer], traits, nodeKeyOf).map((members) =>
     members.map(([only]): Member => {
       const endpoint = must(only, "endpoint");
       const id = endpoint.resolved.workload?.id;

@@ -2,7 +2,7 @@ import { ipSetsOfRule } from "@bulrush/calc";
 import type { Address, Family } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { AddressTraits, Trait } from "../classes/address-traits.ts";
-import { chainRules, failsafeRules, netsOf } from "../classes/policy-chain.ts";
+import { chainRules, netsOf } from "../classes/policy-chain.ts";
 import { TrafficClassifier } from "../classes/traffic-classes.ts";
 import {
   ALL_TRAFFIC,
@@ -13,6 +13,7 @@ import {
   unionOf,
 } from "../classes/traffic-set.ts";
 import {
+  builtInMatches,
   type Direction,
   evaluateHosts,
   evaluateWorkload,
@@ -149,7 +150,7 @@ export class Reachability {
   }
 
   #allowedByHosts(from: Party, to: Party): TrafficSet {
-    const { state, failsafe } = this.#explainer;
+    const { state } = this.#explainer;
     const chains = [from, to].flatMap(({ endpoint }) => {
       if (endpoint === undefined) return [];
       return endpoint.resolved.host === undefined ? { tiers: endpoint.hostTiers, profiles: [] } : endpoint.chain;
@@ -160,7 +161,12 @@ export class Reachability {
     ]);
     const source = representative(from, to)?.resolved ?? EXTERNAL_END;
     const destination = representative(to, from)?.resolved ?? EXTERNAL_END;
-    return this.#select([...rules, ...failsafeRules(state, failsafe)], from, to, (context) => {
+    const nodes = [source, destination].flatMap(({ workload, host }) => workload?.id.hostname ?? host?.name ?? []);
+    const builtIn = builtInMatches(
+      state,
+      nodes.map((node) => this.#explainer.settingsOf(node)),
+    );
+    return this.#select([...rules, ...builtIn], from, to, (context) => {
       // Finding a node's host endpoints scans those of all nodes, so every 16 of them count as one evaluation.
       this.evaluations += state.hostEndpoints.size >> 4;
       const { verdicts } = evaluateHosts(context, { packet: context.packet, source, destination }, this.#explainer);

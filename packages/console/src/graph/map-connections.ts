@@ -51,5 +51,6 @@ function endText(end: FlowEnd): string {
   if ("workload" in end) return end.workload;
   if ("host" in end) return `node:${end.host}`;
   if ("hostEndpoint" in end) return `hostendpoint:${end.hostEndpoint}`;
-  return "address" in end ? end.address : end.domain;
+  if ("address" in end) return end.address;
+  return "domain" in end ? end.domain : "";
 }

@@ -3,7 +3,7 @@ import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
-import type { Comparison } from "../diff/compare.ts";
+import type { Comparison } from "@bulrush/analysis/diff";
 import { runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
 
 const SHOP = join(TESTDATA, "shop");

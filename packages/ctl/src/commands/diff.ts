@@ -1,21 +1,20 @@
+import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { positiveInteger } from "../cli/option-values.ts";
-import { type Comparison, compareStates } from "../diff/compare.ts";
 import { comparisonMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
 import { applyChange } from "../diff/state-change.ts";
-import { explainerFor } from "../flow/explain-input.ts";
 import { NAMESPACE_OPTION, summarizeInvalid } from "../input/manifests.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;
-const DEFAULT_MAX_FLOWS = 1_000_000;
+const DEFAULT_MAX_FLOWS = 10_000_000;
 
 export const diff: Command = {
   usage: [
@@ -60,7 +59,7 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
   const { before, after: applied, incomplete: unread } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
-  const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
+  const result = compareStates(analysisInput(before), analysisInput(after), maxFlows);
   const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
   const incomplete = [
     ...(invalidSummary === undefined ? [] : [`${invalidSummary}: fail-closed fallbacks were compared where available`]),

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
-import type { Comparison, FlowChange } from "./compare.ts";
+import type { Comparison, FlowChange } from "@bulrush/analysis/diff";
 import { comparisonMarkdown } from "./markdown.ts";
 
 const SHOP = join(TESTDATA, "shop");

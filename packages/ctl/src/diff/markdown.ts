@@ -1,8 +1,7 @@
 import { compareStrings, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
-import type { Comparison, FlowChange } from "./compare.ts";
-import type { Member } from "./compared-classes.ts";
-import { changedTrafficText } from "./print.ts";
+import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
+import { changedTrafficText, DNS_ADVICE } from "./print.ts";
 
 /** GitHub rejects a comment of more than 65,536 characters. The rest is left for the text that a CI job adds. */
 const MAX_BYTES = 60_000;
@@ -56,11 +55,12 @@ export function comparisonMarkdown(comparison: Comparison): string {
   return `${[head, ...sections, omitted === 0 ? "" : note].join("").trimEnd()}\n`;
 }
 
-function summary({ added, removed, incomplete }: Comparison, rows: readonly Row[]): string {
+function summary({ added, removed, incomplete, losesDns }: Comparison, rows: readonly Row[]): string {
   const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
   return [
     `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
     ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(incomplete)}`]),
+    ...(losesDns.length === 0 ? [] : [`> **This change breaks DNS** for ${formatNames(losesDns)}: ${DNS_ADVICE}.`]),
     ...(added.length === 0 ? [] : [`Added: ${formatNames(added)}`]),
     ...(removed.length === 0 ? [] : [`Removed: ${formatNames(removed)}`]),
     "",

@@ -1,23 +1,25 @@
 import { formatList, printable, pushAll } from "@bulrush/base";
 import { trafficText } from "@bulrush/analysis";
 import type { Output } from "../cli/io.ts";
-import type { Comparison, FlowChange, SideChange } from "./compare.ts";
+import type { Comparison, FlowChange, SideChange } from "@bulrush/analysis/diff";
+
+export const DNS_ADVICE = "allow egress to cluster DNS on UDP and TCP port 53";
 
 /** Formats a comparison as text: each changed flow with its deciding rules, followed by a summary. */
 export function comparisonText(comparison: Comparison, out: Output): string {
-  const { changes, added, removed, incomplete } = comparison;
+  const { changes, added, removed, incomplete, members, losesDns } = comparison;
   const lines: string[] = [];
-  // Changes that differ only in their source are printed on one line.
+  // Changes that differ only in their source are printed on one line. Peers outside the input get their own.
+  const groupKey = ({ from, to, sides, traffic }: FlowChange): string =>
+    JSON.stringify([members[from]?.[0]?.isPossible && from, to, sides, traffic]);
   for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
+  if (losesDns.length > 0)
+    lines.push(out.style("red", `warning: this change breaks DNS for ${formatList(losesDns)}: ${DNS_ADVICE}`));
   if (added.length > 0) lines.push(`added endpoints: ${formatList(added)}`);
   if (removed.length > 0) lines.push(`removed endpoints: ${formatList(removed)}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${printable(reason)}`));
   return `${lines.join("\n")}\n`;
-}
-
-function groupKey({ to, sides, traffic }: FlowChange): string {
-  return JSON.stringify([to, sides, traffic]);
 }
 
 function changeLines(changes: readonly FlowChange[], out: Output): string[] {

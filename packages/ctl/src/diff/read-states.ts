@@ -4,14 +4,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
-import {
-  convertRepository,
-  isEndpoint,
-  readRepositoryPaths,
-  reportNotes,
-  requireContent,
-  requireEndpoints,
-} from "../input/repository.ts";
+import { convertRepository, readRepositoryPaths, reportNotes, requireContent } from "../input/repository.ts";
 import { omissions } from "./omissions.ts";
 import { withRunningPods } from "./running-pods.ts";
 import { applyChange } from "./state-change.ts";
@@ -54,7 +47,6 @@ export async function readStates(
         resources: [...before.resources, ...applied.resources],
         problems,
       };
-  if (!before.updates.some(isEndpoint)) requireEndpoints(after);
   return { before, after, incomplete: omissions(...inputs, args.has("prune")) };
 }
 

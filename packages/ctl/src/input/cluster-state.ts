@@ -1,7 +1,8 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
+import type { Input } from "@bulrush/analysis/diff";
 import type { RepositoryResource } from "@bulrush/analysis/repository";
-import type { Problem } from "@bulrush/convert";
+import { type Problem, profileName } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -21,6 +22,18 @@ export interface ClusterState {
    * by the same fail-closed fallbacks that the agents enforce.
    */
   readonly problems: readonly Problem[];
+}
+
+/** Returns a state for the analyses that consider peers outside it. */
+export function analysisInput({ updates, resources }: ClusterState): Input {
+  const owners = resources.filter(
+    ({ resource }) => resource.kind === "Namespace" || resource.kind === "ServiceAccount",
+  );
+  const [assumed, written] = [true, undefined].map(
+    (flag) =>
+      new Set(owners.filter(({ isAssumed }) => isAssumed === flag).map(({ resource }) => profileName(resource))),
+  );
+  return { updates, assumedProfiles: assumed?.difference(written ?? new Set()) ?? new Set() };
 }
 
 const TIMEOUT_MS = 600_000;

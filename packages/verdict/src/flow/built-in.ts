@@ -1,9 +1,13 @@
 /** The rules that the agent programs around policy. Failsafe ports are in `failsafe.ts`. */
 import type { DataplaneState } from "@bulrush/calc";
+import { standardTunnels } from "@bulrush/model";
+import type { DataplaneRule } from "@bulrush/proto";
+import { LINK_LOCAL_TYPES } from "./failsafe.ts";
 import type { SideVerdict } from "./flow.ts";
 import type { Hop } from "./hops.ts";
 import { inNets } from "./match-rule.ts";
-import type { ResolvedFlow } from "./packet.ts";
+import type { NodeSettings } from "./node-settings.ts";
+import { protocolNumber, type ResolvedFlow } from "./packet.ts";
 import { isWireguard, tunnelDrop } from "./tunnel-verdict.ts";
 
 /** The verdicts that take the place of a workload's policy. A node that drops a packet of another machine is `ingress`. */
@@ -33,6 +37,45 @@ export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops:
     return {};
   const hairpin = builtIn("allow", "traffic from a workload to itself, including through a service, is always allowed");
   return { egress: hairpin, ingress: hairpin };
+}
+
+/**
+ * Returns rules that mention every protocol, port, ICMP type and network that a built-in rule tests, so that an analysis
+ * can tell which packets they treat alike. The actions mean nothing.
+ *
+ * @param nodes The settings of the nodes that are an end of the flow or have host endpoint policy for it.
+ */
+export function builtInMatches(state: DataplaneState, nodes: Iterable<NodeSettings>): DataplaneRule[] {
+  const rule = (fields: Partial<DataplaneRule>): DataplaneRule => ({
+    action: "allow",
+    ip_version: "ANY",
+    rule_id: "",
+    ...fields,
+  });
+  const single = (port: number | undefined) => (port === undefined ? [] : [{ first: port, last: port }]);
+  const traffic = (number: number, port?: number): DataplaneRule =>
+    rule({ protocol: { number }, dst_ports: single(port) });
+  const networks = (nets: readonly string[]): DataplaneRule[] =>
+    nets.length > 0 ? [rule({ src_net: nets, dst_net: nets })] : [];
+  return [
+    ...networks(serviceCidrs(state)),
+    ...[...new Set(nodes)].flatMap((settings) => [
+      ...[...settings.FailsafeInboundHostPorts, ...settings.FailsafeOutboundHostPorts].flatMap(
+        ({ protocol, port, net }) => [
+          traffic(protocolNumber(protocol) ?? 0, port),
+          ...networks(net === undefined ? [] : [net]),
+        ],
+      ),
+      ...[...LINK_LOCAL_TYPES].map((type) => rule({ icmp: { type } })),
+      ...standardTunnels(settings).map(({ protocol, port }) => traffic(protocol, port)),
+      ...[settings.WireguardListeningPort, settings.WireguardListeningPortV6].map((port) => traffic(17, port)),
+      ...networks(settings.ExternalNodesCIDRList),
+    ]),
+  ];
+}
+
+function serviceCidrs({ globalBgpConfig: bgp }: DataplaneState): string[] {
+  return bgp ? [...bgp.service_cluster_cidrs, ...bgp.service_external_cidrs, ...bgp.service_loadbalancer_cidrs] : [];
 }
 
 /** Returns the verdict of a rule that belongs to no policy. */
@@ -67,12 +110,9 @@ function hostService(hop: Hop, orchestrator: string | undefined): string | undef
   return port === 53 ? "DNS" : undefined;
 }
 
-function serviceLoop(
-  { globalBgpConfig: bgp }: DataplaneState,
-  { from, to, packet, settings }: Hop,
-): string | undefined {
-  if (bgp === undefined || from === "host" || to !== "network" || settings.ServiceLoopPrevention === "Disabled")
-    return undefined;
-  const cidrs = [...bgp.service_cluster_cidrs, ...bgp.service_external_cidrs, ...bgp.service_loadbalancer_cidrs];
-  return inNets(cidrs, packet.destination) ? "packets to a Service CIDR that no Service translates" : undefined;
+function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {
+  if (from === "host" || to !== "network" || settings.ServiceLoopPrevention === "Disabled") return undefined;
+  return inNets(serviceCidrs(state), packet.destination)
+    ? "packets to a Service CIDR that no Service translates"
+    : undefined;
 }

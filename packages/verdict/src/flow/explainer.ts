@@ -1,10 +1,9 @@
-import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
+import { CalcGraph, type CalcGraphConfig, DataplaneState, type IpSetDescription } from "@bulrush/calc";
 import type { NodeResource, Update } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import { type FailsafePorts, failsafeSettings } from "./failsafe.ts";
-import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
@@ -32,7 +31,6 @@ export class Explainer {
   readonly #directory = new LabelDirectory();
   readonly #deletedByStaged: ReadonlySet<string>;
   readonly #settings: SettingsDirectory;
-  #failsafe: FailsafePorts | undefined;
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
@@ -55,7 +53,6 @@ export class Explainer {
     this.#settings.onUpdates(updates);
     if (!this.#isInSync) this.#graph.onStatusUpdated("in-sync");
     this.#isInSync = true;
-    this.#failsafe = undefined;
     this.#graph.flush();
   }
 
@@ -73,15 +70,9 @@ export class Explainer {
     return this.#settings.settingsOf(node);
   }
 
-  /** The ports that are failsafe ports on at least one node with a host endpoint. */
-  get failsafe(): FailsafePorts {
-    if (this.#failsafe !== undefined) return this.#failsafe;
-    const nodes = [...this.state.hostEndpoints.keys()].map((id) => this.settingsOf(hostEndpointNode(id)));
-    const union = (name: `Failsafe${"In" | "Out"}boundHostPorts`): FailsafePorts["inbound"] => [
-      ...new Map(nodes.flatMap((node) => node[name]).map((port) => [JSON.stringify(port), port])).values(),
-    ];
-    this.#failsafe = { inbound: union("FailsafeInboundHostPorts"), outbound: union("FailsafeOutboundHostPorts") };
-    return this.#failsafe;
+  /** Returns the definition of an IP set of the state. */
+  describeIpSet(id: string): IpSetDescription | undefined {
+    return this.#graph.describeIpSet(id);
   }
 
   /** Returns the Node with this name, if there is one. */

@@ -1,4 +1,5 @@
 import type { WorkloadEndpointID } from "@bulrush/proto";
+import type { ResolvedEnd } from "./host-endpoints.ts";
 
 /**
  * The source or destination of a flow: a workload name (`namespace/pod` in Kubernetes), a workload endpoint ID, a node
@@ -11,7 +12,9 @@ export type FlowEnd =
   | { readonly hostEndpoint: string }
   | { readonly address: string }
   /** A destination outside the cluster whose canonical domain name the source has just resolved. */
-  | { readonly domain: string };
+  | { readonly domain: string }
+  /** An end that is not in the state, such as a pod that the input does not list. */
+  | { readonly assumed: ResolvedEnd };
 
 /** A flow to evaluate, described by the first packet of its connection. */
 export interface Flow {

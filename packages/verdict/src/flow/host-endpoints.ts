@@ -11,6 +11,8 @@ export interface ResolvedEnd {
   readonly host: { readonly name: string; readonly endpoint?: string } | undefined;
   /** The IP address, if the flow specifies it explicitly. */
   readonly address: Address | undefined;
+  /** For an end that is not in the state: whether an IP set would contain it, with the flow's protocol and port. */
+  readonly isMember?: ((setId: string) => boolean) | undefined;
 }
 
 export interface HostEndpointMatch {

@@ -207,10 +207,12 @@ export function inNets(nets: readonly string[], address: Address | undefined): b
 
 function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
   const member = isNodeSet(id) ? (context.destinationAsNode ?? address) : address;
-  return member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
+  if (member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined) return true;
+  return context.packet.isMember?.(id, address) === true;
 }
 
 function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {
+  if (context.packet.isMember?.(id, address) === true) return true;
   if (address === undefined || port === undefined) return false;
   const protocol = protocolText(context.packet.protocol);
   return context.state.ipSets.get(id)?.findPort(address, protocol, port) !== undefined;

@@ -26,6 +26,8 @@ export interface Packet {
   readonly sourcePort: number | undefined;
   readonly port: number | undefined;
   readonly icmp: { readonly type: number; readonly code?: number } | undefined;
+  /** Adds members to IP sets. `address` is the object in `source` or `destination`, which tells the two apart. */
+  readonly isMember?: (setId: string, address: Address | undefined) => boolean;
 }
 
 export interface ResolvedFlow {
@@ -79,6 +81,9 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),
       icmp: flow.icmp,
+      ...((source.isMember ?? destination.isMember) && {
+        isMember: (id, address) => [source, destination].some((end) => end.address === address && end.isMember?.(id)),
+      }),
     },
     source,
     destination,
@@ -100,6 +105,7 @@ export interface Addresses {
 
 /** Finds the workload or node of one end. Throws like {@link resolveFlow}. */
 export function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
+  if ("assumed" in end) return end.assumed;
   if ("address" in end) {
     const address = parseAddress(end.address);
     if (address === undefined) throw invalidFlowError(`"${end.address}" is not an IP address`);

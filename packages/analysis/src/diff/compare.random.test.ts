@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
-import type { Flow, FlowEnd } from "@bulrush/verdict";
-import type { Resource } from "@bulrush/model";
-import { type Explainer, explainerFor } from "../flow/explain-input.ts";
-import { compareStates, type FlowChange, sideChanges } from "./compare.ts";
+import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
+import type { Resource, Update } from "@bulrush/model";
+import { compareStates } from "./compare.ts";
+import type { FlowChange } from "./comparison.ts";
+import { sideChanges } from "./side-changes.ts";
 
 const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20;
 const FLOWS = 400;
@@ -127,7 +128,7 @@ class FixtureGenerator {
   }
 }
 
-test("compareStates() reports every flow whose verdict changes, and only verdict changes", async (t) => {
+test("compareStates() reports every flow whose verdict changes, and only verdict changes", (t) => {
   const counts = { changed: 0, same: 0, changes: 0 };
   for (let seed = SEED; seed < SEED + ITERATIONS; seed++) {
     const generate = new FixtureGenerator(seededRandom(seed));
@@ -136,17 +137,14 @@ test("compareStates() reports every flow whose verdict changes, and only verdict
     const updatedPolicies = policies.flatMap((policy) =>
       generate.chance(0.5) ? [policy] : generate.chance(0.3) ? [] : [generate.policy(policy.metadata.name)],
     );
-    const [before, after] = [
-      await explainerOf([...pods, ...policies]),
-      await explainerOf([...pods, ...updatedPolicies]),
-    ];
-    const comparison = compareStates(before.core, after.core, 1_000_000);
+    const [before, after] = [stateOf([...pods, ...policies]), stateOf([...pods, ...updatedPolicies])];
+    const comparison = compareStates(before, after, 1_000_000);
     assert.deepEqual(comparison.incomplete, [], `seed ${seed}`);
     counts.changes += comparison.changes.length;
     for (let i = 0; i < FLOWS; i++) {
       const flow = generate.flow();
       if (JSON.stringify(flow.source) === JSON.stringify(flow.destination)) continue;
-      const [a, b] = [before.explain(flow), after.explain(flow)];
+      const [a, b] = [before.explainer.explain(flow), after.explainer.explain(flow)];
       const sides = sideChanges(a, b);
       const isReported = comparison.changes.some(
         (change) => JSON.stringify(change.sides) === JSON.stringify(sides) && hasTraffic(change, flow),
@@ -170,10 +168,12 @@ test("compareStates() reports every flow whose verdict changes, and only verdict
   assert.ok(counts.changed > 100 && counts.same > 100 && counts.changes > 20, JSON.stringify(counts));
 });
 
-function explainerOf(resources: readonly Resource[]): Promise<Explainer> {
+function stateOf(resources: readonly Resource[]): { updates: readonly Update[]; explainer: Explainer } {
   const { updates, problems } = convertResources(resources);
   assert.deepEqual(problems, []);
-  return explainerFor({ updates, resources: [] });
+  const explainer = new Explainer();
+  explainer.update(updates);
+  return { updates, explainer };
 }
 
 function hasTraffic({ traffic }: FlowChange, flow: Flow): boolean {

@@ -1,0 +1,170 @@
+import { compareStrings } from "@bulrush/base";
+import { type Family, formatCidr } from "@bulrush/ip";
+import { NAMESPACE_LABEL } from "@bulrush/model";
+import { intersectionOf, isAllTraffic, type Traffic, unionOf } from "../classes/traffic-set.ts";
+import type { Cluster } from "../peers/cluster.ts";
+import { CLUSTER_DNS, isClusterDns } from "../peers/cluster-dns.ts";
+import { type Assignment, WILDCARD } from "../peers/conditions.ts";
+import { MAX_ALTERNATIVES } from "../peers/explore.ts";
+import type { Member, Party } from "../peers/parties.ts";
+import { describe } from "../peers/possible.ts";
+import type { Difference, PlacedEnd } from "../peers/search.ts";
+import type { ChangedTraffic, Comparison, FlowChange } from "./comparison.ts";
+import { sideChanges } from "./side-changes.ts";
+
+const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] };
+
+/** One end of a row. */
+interface Named {
+  readonly name: string;
+  readonly party: Party;
+  readonly members: readonly Member[];
+  readonly rank: number;
+}
+
+/** A {@link FlowChange} under construction. */
+interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
+  readonly source: Named;
+  readonly destination: Named;
+  /** What allows or denies the flow in the state in which it does not do so by default. */
+  readonly causes: readonly string[];
+  /** The traffic classes whose verdict changed, by IP version. */
+  readonly hits: Readonly<Record<Family, Traffic[]>>;
+}
+
+/**
+ * Merges differences into rows. An end has a rank above 0 if it is a remote possibility, such as a pod at an unusual
+ * address, or if a known workload stands for it. A row with such ends is listed only if it has a cause that no row of a
+ * lower rank has, so the list is empty only if nothing was added.
+ */
+export class ChangeTable {
+  readonly #rows = new Map<string, Row>();
+  readonly #cluster: Cluster;
+  readonly #order: ReadonlyMap<Party, number>;
+  /** The labels of the known pods, by namespace. */
+  readonly #labels: ReadonlyMap<string | undefined, readonly ReadonlyMap<string, string>[]>;
+
+  /** @param known The known parties, in the order in which to list them. */
+  constructor(cluster: Cluster, known: readonly Party[]) {
+    this.#cluster = cluster;
+    this.#order = new Map(known.map((party, i) => [party, i]));
+    const labels = cluster.pods.flatMap((pods) => [...pods.values()].map((pod) => pod.labels));
+    const dns = new Map<string, string>([CLUSTER_DNS.label, [NAMESPACE_LABEL, CLUSTER_DNS.namespace]]);
+    this.#labels = Map.groupBy([...labels, dns], (each) => each.get(NAMESPACE_LABEL));
+  }
+
+  get isEmpty(): boolean {
+    return this.#rows.size === 0;
+  }
+
+  add(found: Difference, from: Party, to: Party): void {
+    const [before, after] = found.verdicts;
+    const sides = sideChanges(before, after);
+    const causes = sides
+      .filter((side) => side.before.verdict !== side.after.verdict)
+      .flatMap((side) => [side.before, side.after])
+      .filter(({ verdict, by }) => verdict === "allow" || /\brule \d/.test(by))
+      .map(({ by }) => by);
+    const isOpened = after?.verdict === "allow";
+    for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {
+      const source = this.#name(from, found.source, assignment, isOpened, from.ends[0].name);
+      // A flow within a party goes to its second member.
+      const destination = this.#name(to, found.destination, assignment, isOpened, to.ends[from === to ? 1 : 0]?.name);
+      const key = JSON.stringify([source.name, destination.name, sides]);
+      const row = this.#rows.get(key) ?? {
+        source,
+        destination,
+        before: before?.verdict ?? "absent",
+        after: after?.verdict ?? "absent",
+        sides,
+        causes: causes.length > 0 ? causes : [JSON.stringify(sides)],
+        hits: { 4: [], 6: [] },
+      };
+      this.#rows.set(key, row);
+      row.hits[found.family].push(found.traffic);
+    }
+  }
+
+  /** @param families The IP versions that were compared. `dns` is the party of the assumed cluster DNS. */
+  result(families: readonly Family[], dns: Party | undefined): Pick<Comparison, "changes" | "members" | "losesDns"> {
+    const seen = new Set<string>();
+    const byRank = Map.groupBy(this.#rows.values(), ({ source, destination }) => source.rank + destination.rank);
+    const rows = [...byRank]
+      .sort(([a], [b]) => a - b)
+      .flatMap(([, group]) => {
+        const kept = group.filter(({ causes }) => causes.some((cause) => !seen.has(cause)));
+        for (const { causes } of kept) for (const cause of causes) seen.add(cause);
+        return kept;
+      })
+      .sort((a, b) => this.#compare(a.source, b.source) || this.#compare(a.destination, b.destination));
+    const isDns = ({ party }: Named): boolean =>
+      party === dns ||
+      party.ends.some(({ name }) =>
+        this.#cluster.pods.some((pods) => isClusterDns(pods.get(name)?.labels ?? new Map())),
+      );
+    const losers = rows.filter(
+      ({ after, destination, hits }) =>
+        after === "deny" && isDns(destination) && intersectionOf([...hits[4], ...hits[6]], [DNS_QUERY]).length > 0,
+    );
+    return {
+      changes: rows.map((row) => changeOf(row, families)),
+      members: Object.fromEntries(
+        rows.flatMap(({ source, destination }) => [source, destination].map(({ name, members }) => [name, members])),
+      ),
+      losesDns: [...new Set(losers.map(({ source }) => source.name))],
+    };
+  }
+
+  #compare(a: Named, b: Named): number {
+    const [x = 0, y = 0] = [a, b].map(({ party }) => this.#order.get(party) ?? this.#order.size);
+    return x - y || compareStrings(a.name, b.name);
+  }
+
+  #name(party: Party, { end, network }: PlacedEnd, assignment: Assignment, isOpened: boolean, name = ""): Named {
+    const { possible, possibleHost, suffix } = end;
+    if (possible === undefined) return { name, party, members: party.members, rank: party.rank };
+    const { text, namespace, labels, assumesLabels } = describe(
+      possible.spec,
+      possible.factsIn(assignment),
+      name || undefined,
+    );
+    const hasLabels = (pod: ReadonlyMap<string, string>): boolean =>
+      [...labels].every(([label, value]) => pod.has(label) && (value === WILDCARD || pod.get(label) === value));
+    // That a whole namespace gains access is news even if its known workloads are listed.
+    const isRepresented =
+      name === "" && (labels.size > 0 || !isOpened) && this.#labels.get(namespace)?.some(hasLabels) === true;
+    const parts = [
+      text,
+      network && `at an address in ${formatCidr(network.blocks[0].cidr)}`,
+      possibleHost && `behind ${describe(possibleHost.spec, possibleHost.factsIn(assignment)).text}`,
+      suffix,
+    ];
+    const id = parts.filter(Boolean).join(" ");
+    const rank = party.rank + Number(isRepresented) + Number(assumesLabels && name === "") + (network ? 4 : 0);
+    return { name: id, party, members: [{ id, isPossible: true }], rank };
+  }
+}
+
+/** Builds a {@link FlowChange}, merging adjacent traffic classes and IP versions with the same traffic. */
+function changeOf({ source, destination, before, after, sides, hits }: Row, families: readonly Family[]): FlowChange {
+  const sets = families
+    .filter((family) => [source, destination].every(({ party }) => party.families.includes(family)))
+    .map((family) => ({ family, set: unionOf(hits[family]) }));
+  const merged = new Map<string, ChangedTraffic>();
+  for (const { family, set } of sets)
+    for (const traffic of set) {
+      const key = JSON.stringify(traffic);
+      merged.set(key, { ...traffic, ipVersions: [...(merged.get(key)?.ipVersions ?? []), family] });
+    }
+  return {
+    from: source.name,
+    to: destination.name,
+    fromCount: source.party.count,
+    toCount: destination.party.count,
+    before,
+    after,
+    sides,
+    traffic: [...merged.values()],
+    isAllTraffic: sets.every(({ set }) => isAllTraffic(set)),
+  };
+}

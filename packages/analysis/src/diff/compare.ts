@@ -1,0 +1,119 @@
+import type { Family } from "@bulrush/ip";
+import { sameValue } from "@bulrush/model";
+import { netsOf } from "../classes/policy-chain.ts";
+import { Cluster, type Input } from "../peers/cluster.ts";
+import { Explorer } from "../peers/explore.ts";
+import { knownParties, type Party } from "../peers/parties.ts";
+import { PossibleParties } from "../peers/possible-parties.ts";
+import { LimitReached, Search } from "../peers/search.ts";
+import { ChangeTable } from "./change-table.ts";
+import type { Comparison } from "./comparison.ts";
+
+const DIRECTIONS = ["egress", "ingress"] as const;
+
+/**
+ * Finds the flows whose verdict differs between two states of a cluster. The inputs must have the policies that matter,
+ * but may lack any pod, Namespace, ServiceAccount, Service, network set, Node or host endpoint.
+ *
+ * If the result has no changes and is complete, no cluster that contains the inputs has a flow whose verdict differs.
+ * For an endpoint that exists in only one state, the flows that this state allows are the changes.
+ *
+ * @param maxFlows Bounds the time. Reaching it makes the result incomplete.
+ */
+export function compareStates(before: Input, after: Input, maxFlows: number): Comparison {
+  if (isSame(before, after)) return NO_CHANGES;
+  const cluster = new Cluster([before, after]);
+  const [known, possible, search] = [
+    knownParties(cluster),
+    new PossibleParties(cluster),
+    new Search(cluster, maxFlows),
+  ];
+  const parties = [...known.workloads, ...known.hosts, ...known.addresses];
+  const table = new ChangeTable(cluster, parties);
+  const subjects = [...known.workloads, ...known.hosts, ...possible.subjects(known.hosts)];
+  const hasNewSettings = cluster.settingsNodes.some((node) => {
+    const [old, next] = cluster.states.map(({ explainer }) => explainer.settingsOf(node));
+    return !sameValue(old, next);
+  });
+
+  /** Finds what the policies of `chosen` decide differently. */
+  const compareSubjects = (explorer: Explorer, chosen: readonly Party[]): void => {
+    for (const subject of chosen) {
+      for (const direction of DIRECTIONS) {
+        explorer.knownPeers(subject, direction);
+        explorer.possiblePeers(subject, direction);
+      }
+      if (possible.dns) explorer.pair(subject, "egress", possible.dns);
+      // Unless a rule or a setting singles nodes out, a node is like any other address.
+      for (const node of possible.nodes)
+        if (hasNewSettings || explorer.canMatch(subject.ends[0], "egress", node))
+          explorer.pair(subject, "egress", node);
+    }
+  };
+  /** Evaluates every subject with peers that no address can stand for. */
+  const compareWith = (explorer: Explorer, peers: readonly Party[]): void => {
+    for (const subject of subjects)
+      for (const peer of peers) for (const direction of DIRECTIONS) explorer.pair(subject, direction, peer);
+  };
+  const families: Family[] = [];
+  const incomplete: string[] = [];
+  try {
+    for (const family of [4, 6] as const) {
+      if (family === 6 && !table.isEmpty && !mentionsIpv6(cluster, parties)) break;
+      families.push(family);
+      const explorer = new Explorer({ cluster, search, known, possible }, family, (...found) => table.add(...found));
+      compareSubjects(explorer, subjects);
+      compareWith(explorer, known.hosts);
+      // What a changed pod inherits rarely decides, and trying it with every subject is slow.
+      const changed = table.isEmpty ? possible.changedPods() : [];
+      compareSubjects(explorer, changed);
+      compareWith(explorer, changed);
+    }
+  } catch (error) {
+    if (!(error instanceof LimitReached)) throw error;
+    incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
+  }
+  const [added = [], removed = []] = known.missing;
+  return {
+    ...table.result(families, possible.dns),
+    evaluatedFlows: search.flows,
+    incomplete: [...search.classifier.incomplete, ...incomplete],
+    endpointClasses: parties.length,
+    trafficClasses: search.trafficClasses,
+    added,
+    removed,
+  };
+}
+
+const NO_CHANGES: Comparison = {
+  changes: [],
+  members: {},
+  losesDns: [],
+  evaluatedFlows: 0,
+  incomplete: [],
+  endpointClasses: 0,
+  trafficClasses: 0,
+  added: [],
+  removed: [],
+};
+
+function isSame(before: Input, after: Input): boolean {
+  const values = new Map(before.updates.map(({ path, value }) => [path, value]));
+  return (
+    values.size === after.updates.length &&
+    after.updates.every(({ path, value }) => sameValue(values.get(path), value)) &&
+    sameValue([...(before.assumedProfiles ?? [])].sort(), [...(after.assumedProfiles ?? [])].sort())
+  );
+}
+
+/** Returns whether the input has an IPv6 address, or a rule for IPv6 only. */
+function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
+  const rules = states.flatMap(({ state }) =>
+    [...state.policies.values()].flatMap(({ policy }) => [...policy.inbound_rules, ...policy.outbound_rules]),
+  );
+  // The addresses that no rule lists are always one party.
+  return (
+    parties.filter(({ families }) => families.includes(6)).length > 1 ||
+    rules.some((rule) => rule.ip_version === 6 || netsOf(rule).includes("::/0"))
+  );
+}

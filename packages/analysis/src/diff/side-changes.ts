@@ -1,0 +1,33 @@
+import { decidedBy, type FlowVerdict, type Outcome } from "@bulrush/verdict";
+import { isPossibleHost } from "../peers/open-state.ts";
+import type { SideChange, SideDecision } from "./comparison.ts";
+
+/** Returns the sides of a flow whose verdict or deciding rule changed. */
+export function sideChanges(before: FlowVerdict | undefined, after: FlowVerdict | undefined): SideChange[] {
+  const [a, b] = [sidesOf(before), sidesOf(after)];
+  const out: SideChange[] = [];
+  for (const side of new Set([...a.keys(), ...b.keys()])) {
+    const [previous, current] = [a.get(side) ?? ABSENT, b.get(side) ?? ABSENT];
+    if (previous.verdict !== current.verdict || previous.by !== current.by)
+      out.push({ side, before: previous, after: current });
+  }
+  return out;
+}
+
+const ABSENT: SideDecision = { verdict: "absent", by: "" };
+
+function sidesOf({ egress, ingress, hosts = [] }: Partial<FlowVerdict> = {}): ReadonlyMap<string, SideDecision> {
+  const out = new Map<string, SideDecision>();
+  const add = (side: string, outcome: Outcome | undefined): void => {
+    if (outcome === undefined) return;
+    const decider = decidedBy(outcome);
+    out.set(side, { verdict: outcome.verdict, by: decider === "" ? outcome.why : decider });
+  };
+  add("egress", egress);
+  add("ingress", ingress);
+  for (const host of hosts) {
+    const place = isPossibleHost(host.endpoint) ? "the host endpoint" : `host endpoint ${host.endpoint}`;
+    add(`${host.direction} (${host.stage}) at ${place}`, host);
+  }
+  return out;
+}

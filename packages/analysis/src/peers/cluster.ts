@@ -1,0 +1,129 @@
+import { must } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
+import {
+  isPendingEndpoint,
+  NAMESPACE_PROFILE_PREFIX,
+  sameValue,
+  SERVICE_ACCOUNT_PROFILE_PREFIX,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import { parseProfileName } from "@bulrush/convert";
+import type { DataplaneRule } from "@bulrush/proto";
+import { builtInMatches } from "@bulrush/verdict";
+import { AddressTraits } from "../classes/address-traits.ts";
+import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
+import { allRules } from "../classes/policy-chain.ts";
+import type { Distinctions } from "./distinctions.ts";
+import { ANY_NODE, OpenState, scopedSettings } from "./open-state.ts";
+import { Possible, type PossibleSpec, type Surroundings } from "./possible.ts";
+
+/** One cluster state to analyze. It may be only a part of the cluster. */
+export interface Input {
+  /** The v1 key-value pairs. */
+  readonly updates: readonly Update[];
+  /** The profiles of the Namespaces and ServiceAccounts that are only assumed to exist, so that their labels are unknown. */
+  readonly assumedProfiles?: ReadonlySet<string>;
+}
+
+/** What the analysis of one or more states of a cluster needs to know about all of them. */
+export class Cluster implements Surroundings {
+  readonly states: readonly OpenState[];
+  readonly definedProfiles: ReadonlySet<string>;
+  readonly changed: Surroundings["changed"];
+  /** The namespaces that have a policy or that differ between the states. Any other is like an unknown one. */
+  readonly namespaces: readonly string[];
+  /** One node for each combination of settings that a node can have in the states. */
+  readonly settingsNodes: readonly string[];
+  /** The pods of each state, by `namespace/name`. */
+  readonly pods: readonly ReadonlyMap<string, WorkloadEndpoint>[];
+  /** Every rule of every state, including the built-in ones. */
+  readonly rules: readonly DataplaneRule[];
+  readonly traits: AddressTraits;
+  readonly external: readonly ExternalClass[];
+  readonly #networks = new Map<string, readonly ExternalClass[]>();
+  #possibles = 0;
+
+  constructor(inputs: readonly Input[]) {
+    const scoped = new Set(inputs.flatMap(({ updates }) => scopedSettings(updates)));
+    const opened = new Map([...new Set(inputs)].map((input) => [input, new OpenState(input.updates, scoped)]));
+    const states = (this.states = inputs.map((input) => must(opened.get(input), "state")));
+    const bySettings = Map.groupBy([ANY_NODE, ...scoped], (node) =>
+      JSON.stringify(states.map(({ explainer }) => explainer.settingsOf(node))),
+    );
+    this.settingsNodes = [...bySettings.values()].flatMap((nodes) => nodes.slice(0, 1));
+    this.pods = inputs.map(({ updates }) => podsOf(updates));
+    const profiles = inputs.map(({ assumedProfiles }, i) =>
+      [...(states[i]?.profileLabels.keys() ?? [])].filter((name) => !assumedProfiles?.has(name)),
+    );
+    this.definedProfiles = new Set(profiles.flat());
+    const changed = [...this.definedProfiles]
+      .filter((name) => {
+        const [first, ...rest] = states.map((it) => [it.profileLabels.get(name), it.state.profiles.get(name)]);
+        return rest.some((other) => !sameValue(first, other));
+      })
+      .flatMap((name) => parseProfileName(name) ?? []);
+    this.changed = {
+      namespaces: [...new Set(changed.map(({ namespace }) => namespace))].sort(),
+      accounts: [...new Set(changed.flatMap(({ serviceAccount }) => serviceAccount ?? []))].sort(),
+    };
+    const policies = states.flatMap(({ state }) => [...state.policies.values()].map(({ id }) => id.namespace));
+    this.namespaces = [...new Set([...policies, ...this.changed.namespaces])].filter((name) => name !== "").sort();
+    this.rules = states.flatMap(({ explainer, state }) => {
+      const nodes = this.settingsNodes.map((node) => explainer.settingsOf(node));
+      return [...allRules(explainer), ...builtInMatches(state, nodes)];
+    });
+    const dataplanes = states.map(({ state }) => state);
+    this.traits = new AddressTraits(dataplanes, this.rules);
+    this.external = classifyExternal(dataplanes, this.traits);
+  }
+
+  /** The profiles that belong to no namespace or service account. */
+  get otherProfiles(): readonly string[] {
+    const prefixes = [NAMESPACE_PROFILE_PREFIX, SERVICE_ACCOUNT_PROFILE_PREFIX];
+    return [...this.definedProfiles].filter((name) => !prefixes.some((prefix) => name.startsWith(prefix)));
+  }
+
+  possible(spec: PossibleSpec): Possible {
+    return new Possible(`${this.#possibles++}`, spec, this);
+  }
+
+  /** Returns one class of addresses for each kind that rules distinguish, starting with the one that they list least. */
+  networksFor(distinctions: Distinctions, family: Family): readonly ExternalClass[] {
+    const key = `${family} ${distinctions.key}`;
+    let networks = this.#networks.get(key);
+    if (networks === undefined) {
+      const kinds = this.external
+        .filter(({ address }) => address.family === family)
+        .map((network) => ({ network, found: distinctions.of(this.traits.of(network.address)) }))
+        .sort((a, b) => a.found.length - b.found.length);
+      networks = [...Map.groupBy(kinds, ({ found }) => found.join()).values()].map(([it]) => must(it, "kind").network);
+      this.#networks.set(key, networks);
+    }
+    return networks;
+  }
+
+  /** Returns rules that list the numbers that a possible peer's named ports and Services are known to have. */
+  portsOf({ spec }: Possible, rules: readonly DataplaneRule[]): readonly DataplaneRule[] {
+    const names = rules.flatMap((it) =>
+      it.original_dst_service ? `${it.original_dst_service_namespace}/${it.original_dst_service}` : [],
+    );
+    const ports = [
+      ...(spec.facts ?? []).flatMap((facts) => facts?.ports ?? []).map(({ port }) => port),
+      ...names
+        .flatMap((name) => this.states.flatMap(({ services }) => services.get(name)?.spec?.ports ?? []))
+        .map(({ port, targetPort }) => targetPort || port),
+    ].flatMap((port) => (typeof port === "number" ? { first: port, last: port } : []));
+    return ports.length === 0 ? [] : [{ action: "allow", ip_version: "ANY", rule_id: "", dst_ports: ports }];
+  }
+}
+
+function podsOf(updates: readonly Update[]): ReadonlyMap<string, WorkloadEndpoint> {
+  return new Map(
+    updates.flatMap(({ key, value }) =>
+      key.type === "WorkloadEndpoint" && key.orchestrator === "k8s" && !isPendingEndpoint({ key, value })
+        ? [[key.workload, value as WorkloadEndpoint]]
+        : [],
+    ),
+  );
+}

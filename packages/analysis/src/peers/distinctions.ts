@@ -1,0 +1,44 @@
+import type { DataplaneRule } from "@bulrush/proto";
+import type { Trait } from "../classes/address-traits.ts";
+
+/** The source or the destination, as rule fields name them. */
+export type Role = "src" | "dst";
+
+/** What a list of rules can tell about the address of a source or of a destination. */
+export class Distinctions {
+  /** Equal for rules that make the same distinctions. */
+  readonly key: string;
+  readonly sets: ReadonlySet<string>;
+  /** For each CIDR, the lists of networks that contain it. A rule cannot tell the CIDRs of one list apart. */
+  readonly #lists = new Map<string, number[]>();
+
+  constructor(rules: readonly DataplaneRule[], role: Role) {
+    const sets = rules.flatMap((rule) => [
+      ...(rule[`${role}_ip_set_ids`] ?? []),
+      ...(rule[`not_${role}_ip_set_ids`] ?? []),
+      ...(rule[`${role}_named_port_ip_set_ids`] ?? []),
+      ...(rule[`not_${role}_named_port_ip_set_ids`] ?? []),
+      ...((role === "dst" && rule.dst_ip_port_set_ids) || []),
+    ]);
+    this.sets = new Set(sets.sort());
+    const lists = new Set(
+      rules.flatMap((rule) => [rule[`${role}_net`]?.join() ?? [], rule[`not_${role}_net`]?.join() ?? []].flat()),
+    );
+    for (const [i, list] of [...lists].entries())
+      for (const net of list.split(",")) this.#lists.set(net, [...(this.#lists.get(net) ?? []), i]);
+    this.key = [...this.sets, ...lists].join(" ");
+  }
+
+  /** The IP set IDs and CIDRs that the rules mention. */
+  get references(): string[] {
+    return [...this.sets, ...this.#lists.keys()];
+  }
+
+  /** Returns what the rules can tell about an address with these traits. They treat equal results alike. */
+  of(traits: readonly Trait[]): string[] {
+    const found = traits.flatMap(({ reference, id }) =>
+      this.sets.has(reference) ? `set ${id}` : (this.#lists.get(reference) ?? []).map((list) => `list ${list}`),
+    );
+    return [...new Set(found)].sort();
+  }
+}

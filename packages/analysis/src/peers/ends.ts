@@ -1,0 +1,151 @@
+/** The sources and destinations of flows, in the form in which a search evaluates them in several states. */
+import { must } from "@bulrush/base";
+import type { StateWorkload } from "@bulrush/calc";
+import type { Address } from "@bulrush/ip";
+import type { PolicyID, TierInfo } from "@bulrush/proto";
+import { type FlowEnd, hostEndpointsOf, type ResolvedEnd } from "@bulrush/verdict";
+import { type Assignment, type Condition, holds, WILDCARD } from "./conditions.ts";
+import { filterTiers, HOST_STAGES, type OpenState } from "./open-state.ts";
+import type { Possible } from "./possible.ts";
+
+/** Tiers, and then profiles, in which the first rule that allows or denies a packet ends the evaluation. */
+export interface Chain {
+  readonly tiers: readonly TierInfo[];
+  readonly profiles: readonly string[];
+  /** Set if the tiers also list policies that may not select the endpoint. */
+  readonly selects?: (id: PolicyID) => Condition;
+}
+
+/** One end of a flow in one state. */
+export interface Version {
+  /** The first address of each IP version. A possible end takes each address that rules distinguish instead. */
+  readonly addresses: readonly Address[];
+  readonly node?: string | undefined;
+  /** The namespace of a known pod. */
+  readonly namespace?: string | undefined;
+  /** The policies of a workload. */
+  readonly own?: Chain | undefined;
+  /** The policies of the host endpoints that the end's traffic may traverse. */
+  readonly hosts: readonly Chain[];
+  readonly isHost?: boolean;
+  /** Returns the end for `Explainer.explain`. Only a possible end uses the arguments. */
+  resolve(assignment: Assignment, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd;
+}
+
+/** One end of a flow in every state. */
+export interface End {
+  readonly name: string;
+  /** Undefined for a state in which the end does not exist. */
+  readonly versions: readonly (Version | undefined)[];
+  /** Set if the end's labels are not all known. */
+  readonly possible?: Possible | undefined;
+  /** Completes the description of a possible end. */
+  readonly suffix?: string;
+  /** Set if the labels of its host endpoint are not known. */
+  readonly possibleHost?: Possible | undefined;
+}
+
+/** Returns the host endpoint policies of a node. A workload's traffic does not traverse the normal stage. */
+export function hostChains({ state }: OpenState, node: string | undefined, isHost: boolean): Chain[] {
+  return (node === undefined ? [] : hostEndpointsOf(state, node)).flatMap(({ endpoint }) =>
+    HOST_STAGES.filter((stage) => (stage === "tiers" ? isHost : endpoint[stage].length > 0)).map((stage) => ({
+      tiers: endpoint[stage],
+      profiles: stage === "tiers" ? endpoint.profile_ids : [],
+    })),
+  );
+}
+
+/** Returns a version without policies of its own: a workload if it has a node, and otherwise an address. */
+export function unprotected(open: OpenState, addresses: readonly Address[], node?: string): Version {
+  const workload = node === undefined ? undefined : workloadOf(node, "k8s", [], [open.profileOf(WILDCARD)]);
+  return {
+    addresses,
+    node,
+    hosts: hostChains(open, node, false),
+    resolve: (_, assumed) => ({ assumed: { ...assumed, workload, host: undefined } }),
+  };
+}
+
+/**
+ * Returns a possible pod, workload, network set or node.
+ *
+ * @param node Where it runs. Without one, it has no policies of its own.
+ */
+export function possibleEnd(states: readonly OpenState[], possible: Possible, node?: string, name = ""): End {
+  const { kind, namespace = WILDCARD, profile, facts } = possible.spec;
+  const versions = states.map((open, index): Version | undefined => {
+    if (facts !== undefined && facts[index] === undefined) return undefined;
+    if (node === undefined || kind === "network set") return unprotected(open, []);
+    if (kind === "node")
+      return { addresses: [], node, hosts: [], isHost: true, resolve: (_, end) => asHost(node, end) };
+    const selects = (id: PolicyID): Condition => possible.matches(index, open.selectorOf(id));
+    const own = { tiers: open.tiersIn(namespace), profiles: [profile ?? open.profileOf(namespace)], selects };
+    return {
+      addresses: [],
+      node,
+      own,
+      hosts: hostChains(open, node, false),
+      resolve(assignment, assumed) {
+        const tiers = filterTiers(own.tiers, (id) => holds(selects(id), assignment));
+        const workload = workloadOf(node, kind === "pod" ? "k8s" : WILDCARD, tiers, own.profiles);
+        return { assumed: { ...assumed, workload, host: undefined } };
+      },
+    };
+  });
+  return { name, versions, possible };
+}
+
+/** Returns a possible host endpoint or, with `behind`, an unprotected pod whose traffic that host forwards. */
+export function possibleHostEnd(states: readonly OpenState[], node: string, host: Possible, behind?: Possible): End {
+  const versions = states.map((open, index): Version => {
+    const selects = (id: PolicyID): Condition => id.namespace === "" && host.matches(index, open.selectorOf(id));
+    const hosts = HOST_STAGES.filter((stage) => !behind || stage !== "tiers").map((stage) => ({
+      tiers: filterTiers(open.everyPolicy[stage], (id) => selects(id) !== false),
+      profiles: [],
+      selects,
+    }));
+    const pod = unprotected(open, [], node);
+    return {
+      addresses: [],
+      node,
+      hosts,
+      isHost: !behind,
+      resolve(assignment, assumed) {
+        open.assumeHostPolicies(node, (id) => holds(selects(id), assignment));
+        return behind ? pod.resolve(assignment, assumed) : asHost(node, assumed);
+      },
+    };
+  });
+  return { name: "", versions, possible: behind ?? host, possibleHost: behind && host };
+}
+
+/** Returns the version of an end in a state in which it exists. */
+export function versionOf({ versions }: End): Version {
+  return must(versions.findLast(Boolean), "version");
+}
+
+function asHost(name: string, assumed: Pick<ResolvedEnd, "address" | "isMember">): FlowEnd {
+  return { assumed: { ...assumed, workload: undefined, host: { name } } };
+}
+
+function workloadOf(
+  hostname: string,
+  orchestrator: string,
+  tiers: readonly TierInfo[],
+  profile_ids: readonly string[],
+): StateWorkload {
+  const addresses = { ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [], allow_spoofed_source_prefixes: [] };
+  return {
+    id: { hostname, orchestrator, workload: WILDCARD, endpoint: "eth0" },
+    endpoint: {
+      state: "active",
+      name: "",
+      mac: "",
+      tiers,
+      profile_ids,
+      annotations: new Map(),
+      qos_policies: [],
+      ...addresses,
+    },
+  };
+}

@@ -1,0 +1,173 @@
+import { must } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
+import { NAMESPACE_LABEL } from "@bulrush/model";
+import type { Direction } from "@bulrush/verdict";
+import type { Trait } from "../classes/address-traits.ts";
+import type { Cluster } from "./cluster.ts";
+import { WILDCARD } from "./conditions.ts";
+import { Distinctions } from "./distinctions.ts";
+import { type End, unprotected, versionOf } from "./ends.ts";
+import { domainParty, type KnownParties, pairsOf, type Party } from "./parties.ts";
+import type { PossibleParties } from "./possible-parties.ts";
+import type { Difference, Search } from "./search.ts";
+
+/** The most alternatives of one selector, such as the values of an `In` term, that are reported separately. */
+export const MAX_ALTERNATIVES = 20;
+
+/** Receives each difference with its parties. It may receive one difference more than once. */
+export type Report = (found: Difference, source: Party, destination: Party) => void;
+
+/** A known workload or address with the traits of its address in each state. */
+interface KnownPeer {
+  readonly party: Party;
+  readonly traits: readonly (readonly Trait[])[];
+}
+
+/**
+ * Finds the differences of one IP version without visiting every pair of parties.
+ *
+ * A flow needs the consent of both ends, so its verdict can differ only if that of one end does. Each end is therefore
+ * evaluated first against peers without policies, one for each kind that its rules distinguish. Only the kinds for which
+ * the result differs are evaluated with their real members. Nothing is skipped because of what did or did not change.
+ */
+export class Explorer {
+  readonly #cluster: Cluster;
+  readonly #search: Search;
+  readonly #possible: PossibleParties;
+  readonly #family: Family;
+  readonly #report: Report;
+  readonly #peers: readonly KnownPeer[];
+  /** The peers that each IP set or CIDR contains. */
+  readonly #members = new Map<string, KnownPeer[]>();
+  readonly #kinds = new Map<string, readonly Iterable<Party>[]>();
+
+  constructor(
+    {
+      cluster,
+      search,
+      known,
+      possible,
+    }: { cluster: Cluster; search: Search; known: KnownParties; possible: PossibleParties },
+    family: Family,
+    report: Report,
+  ) {
+    [this.#cluster, this.#search, this.#possible, this.#family, this.#report] = [
+      cluster,
+      search,
+      possible,
+      family,
+      report,
+    ];
+    // A peer that is missing from a state has differences of its own, which it reports as a subject.
+    this.#peers = [...known.workloads, ...known.addresses]
+      .filter(({ families, ends }) => families.includes(family) && ends[0].versions.every(Boolean))
+      .map((party) => ({
+        party,
+        traits: party.ends[0].versions.map((version) => {
+          const address = version?.addresses.find((each) => each.family === family);
+          return address === undefined ? [] : cluster.traits.of(address);
+        }),
+      }));
+    for (const peer of this.#peers)
+      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference))) {
+        if (!this.#members.has(reference)) this.#members.set(reference, []);
+        this.#members.get(reference)?.push(peer);
+      }
+  }
+
+  /** Reports the differences between two parties. `direction` is that of the flows as `subject` sees them. */
+  pair(subject: Party, direction: Direction, peer: Party, onFound?: (found: Difference) => void): void {
+    if (!subject.families.includes(this.#family) || !peer.families.includes(this.#family)) return;
+    const [source, destination] = direction === "egress" ? [subject, peer] : [peer, subject];
+    for (const [own, other] of pairsOf(this.#cluster, subject, peer))
+      this.#search.run(own, direction, other, this.#family, (found) => {
+        onFound?.(found);
+        this.#report(found, source, destination);
+        return false;
+      });
+  }
+
+  /** Reports the differences that the subject's own policy causes for known workloads, addresses and domain names. */
+  knownPeers(subject: Party, direction: Direction): void {
+    if (!subject.families.includes(this.#family)) return;
+    const [end] = subject.ends;
+    const rules = this.#search.rulesOf(end, direction);
+    if (direction === "egress")
+      for (const domain of new Set(rules.flatMap((rule) => rule.dst_domains ?? [])))
+        this.pair(subject, direction, domainParty(this.#cluster, domain));
+    for (const kind of this.#kindsOf(this.#distinctions(end, direction))) {
+      const [sample] = kind;
+      const { versions } = must(sample, "peer").ends[0];
+      // Traffic within a node skips some of the node's policy, so it can differ although remote traffic does not.
+      const places = end.versions.some((it) => !it?.isHost && it?.hosts.length) ? [false, true] : [false];
+      const differs = places.some((isLocal) => {
+        const unfiltered = this.#cluster.states.map((open, index) =>
+          unprotected(open, versions[index]?.addresses ?? [], isLocal ? end.versions[index]?.node : undefined),
+        );
+        return this.#search.run(end, direction, { name: "", versions: unfiltered }, this.#family, () => true);
+      });
+      if (differs) for (const peer of kind) this.pair(subject, direction, peer);
+    }
+  }
+
+  /** Reports the differences that the subject's own policy causes for pods and network sets outside the input. */
+  possiblePeers(subject: Party, direction: Direction): void {
+    if (!subject.families.includes(this.#family)) return;
+    const [end] = subject.ends;
+    const { anyPod, networkSet } = this.#possible;
+    if (this.canMatch(end, direction, networkSet)) this.pair(subject, direction, networkSet);
+    const own = end.possible?.spec.namespace ?? versionOf(end).namespace;
+    const likely = new Set<string>();
+    const pending = new Set<string>();
+    const causeOf = ({ verdicts }: Difference): string =>
+      JSON.stringify(verdicts.map((it) => [it?.[direction]?.policy, it?.[direction]?.rule]));
+    this.#search.run(end, direction, anyPod, this.#family, (found) => {
+      pending.add(causeOf(found));
+      for (const assignment of found.assignments().take(MAX_ALTERNATIVES))
+        likely.add(anyPod.possible?.factsIn(assignment).get(NAMESPACE_LABEL) ?? WILDCARD);
+      if (own !== undefined) likely.add(own);
+      return false;
+    });
+    const visit = (namespace: string): void =>
+      this.pair(subject, direction, this.#possible.podsIn(namespace), (found) => pending.delete(causeOf(found)));
+    for (const namespace of likely) visit(namespace);
+    // The policies of these pods may block the flow in both states, while those of another namespace do not.
+    for (const namespace of [WILDCARD, ...this.#cluster.namespaces])
+      if (pending.size > 0 && !likely.has(namespace)) visit(namespace);
+  }
+
+  /** Returns whether an IP set in the rules of `end` may contain a possible peer. */
+  canMatch(end: End, direction: Direction, { ends: [{ possible }] }: Party): boolean {
+    return [...this.#distinctions(end, direction).sets].some((id) =>
+      this.#cluster.states.some(
+        (open, index) => open.state.ipSets.has(id) && possible?.isIn(index, open.describeIpSet(id), 6, 1) !== false,
+      ),
+    );
+  }
+
+  #distinctions(end: End, direction: Direction): Distinctions {
+    return new Distinctions(this.#search.rulesOf(end, direction), direction === "egress" ? "dst" : "src");
+  }
+
+  /** Partitions the known peers by what rules can tell about them. */
+  #kindsOf(distinctions: Distinctions): readonly Iterable<Party>[] {
+    let kinds = this.#kinds.get(distinctions.key);
+    if (kinds !== undefined) return kinds;
+    const peers = this.#peers;
+    const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
+    const groups = Map.groupBy(listed, ({ traits }) => JSON.stringify(traits.map((each) => distinctions.of(each))));
+    const rest = {
+      [Symbol.iterator]: () =>
+        peers
+          .values()
+          .filter((peer) => !listed.has(peer))
+          .map(({ party }) => party),
+    };
+    kinds = [
+      ...groups.values().map((group) => group.map(({ party }) => party)),
+      ...(listed.size < peers.length ? [rest] : []),
+    ];
+    this.#kinds.set(distinctions.key, kinds);
+    return kinds;
+  }
+}

@@ -1,0 +1,105 @@
+import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
+import type { Cluster } from "./cluster.ts";
+import { CLUSTER_DNS, isClusterDns } from "./cluster-dns.ts";
+import { WILDCARD } from "./conditions.ts";
+import { type End, possibleEnd, possibleHostEnd, unprotected, versionOf } from "./ends.ts";
+import { ANY_NODE, possibleHostName } from "./open-state.ts";
+import { type Party, partyOf } from "./parties.ts";
+import { type PossibleSpec, SERVICE_FACT } from "./possible.ts";
+
+/** The parties that the cluster may have besides those of the input. */
+export class PossibleParties {
+  /** A pod in any namespace and without policies, which shows what the other end's policy distinguishes. */
+  readonly anyPod: End;
+  readonly networkSet: Party;
+  /** A node without a host endpoint, for each combination of settings. */
+  readonly nodes: readonly Party[];
+  /** Undefined if the input has a cluster DNS pod. */
+  readonly dns: Party | undefined;
+  readonly #cluster: Cluster;
+  readonly #peers = new Map<string, Party>();
+
+  constructor(cluster: Cluster) {
+    const { states, pods } = cluster;
+    this.#cluster = cluster;
+    this.anyPod = possibleEnd(states, cluster.possible({ kind: "pod" }));
+    this.networkSet = this.#party({ kind: "network set" }, 2);
+    this.nodes = cluster.settingsNodes.map((node) => {
+      const end = possibleEnd(states, cluster.possible({ kind: "node" }), possibleHostName("node", node));
+      return partyOf([withSettingsOf(node, end)], 1);
+    });
+    if (pods.some((all) => all.values().some(({ labels }) => isClusterDns(labels)))) return;
+    const { namespace, service, label, ports } = CLUSTER_DNS;
+    const facts = { labels: new Map<string, string>([label, [SERVICE_FACT + service, ""]]), ports: [...ports] };
+    this.dns = this.#party({ kind: "pod", namespace, facts: states.map(() => facts) }, 0, "cluster DNS");
+  }
+
+  /** Returns the pods of a namespace, as the peer of a subject. */
+  podsIn(namespace: string): Party {
+    const party = this.#peers.get(namespace) ?? this.#party({ kind: "pod", namespace }, 0);
+    this.#peers.set(namespace, party);
+    return party;
+  }
+
+  /** Returns everything that a policy or profile can apply to. `hosts` are the known ones. */
+  subjects(hosts: readonly Party[]): readonly Party[] {
+    const cluster = this.#cluster;
+    const { states, namespaces, otherProfiles } = cluster;
+    const host = (): ReturnType<Cluster["possible"]> => cluster.possible({ kind: "host endpoint" });
+    const pod = (): ReturnType<Cluster["possible"]> => cluster.possible({ kind: "pod" });
+    const forwarders = hosts.filter(({ rank }) => rank === 0).map(({ ends: [end] }) => versionOf(end).node ?? ANY_NODE);
+    const forwarded = [
+      ...[...new Set(forwarders)].map((node): End => {
+        const versions = states.map((open) => unprotected(open, [], node));
+        return { name: "", versions, possible: pod(), suffix: `behind node ${node}` };
+      }),
+      possibleHostEnd(states, possibleHostName("host", ANY_NODE), host(), pod()),
+    ];
+    return [
+      ...[WILDCARD, ...namespaces].map((namespace) => this.#party({ kind: "pod", namespace }, 0)),
+      ...otherProfiles.map((profile) => this.#party({ kind: "workload", profile }, 2)),
+      ...cluster.settingsNodes.map((node) =>
+        partyOf([withSettingsOf(node, possibleHostEnd(states, possibleHostName("host", node), host()))], 1),
+      ),
+      ...forwarded
+        .filter(({ versions }) => versions.some((it) => it?.hosts.some(({ tiers }) => tiers.length > 0)))
+        .map((end) => partyOf([end], 2)),
+    ];
+  }
+
+  /** Returns the pods that differ between the states, with whatever they inherit or are assigned left open. */
+  changedPods(): readonly Party[] {
+    const { pods, definedProfiles } = this.#cluster;
+    const names = new Set(pods.flatMap((all) => [...all.keys()]));
+    const changed = [...names].flatMap((name) => {
+      const versions = pods.map((all) => all.get(name));
+      const facts = versions.map((pod) => pod && { labels: pod.labels, ports: pod.ports ?? [] });
+      const isKnown = versions.every((pod) => pod?.profile_ids.every((id) => definedProfiles.has(id)) ?? true);
+      return isKnown || sameValue(facts[0], facts[1]) ? [] : [{ name, facts }];
+    });
+    return changed.map(({ name, facts }) => {
+      const namespace = facts.find(Boolean)?.labels.get(NAMESPACE_LABEL) ?? WILDCARD;
+      return this.#party({ kind: "pod", namespace, facts }, 0, name);
+    });
+  }
+
+  #party(spec: PossibleSpec, rank: number, name = ""): Party {
+    const { states } = this.#cluster;
+    const possible = this.#cluster.possible(spec);
+    const ends = new Map<string, End>();
+    const on = (node: string): End => {
+      const end = ends.get(node) ?? possibleEnd(states, possible, node, name);
+      ends.set(node, end);
+      return end;
+    };
+    return { ...partyOf([on(ANY_NODE)], rank), ...(spec.kind !== "network set" && { on }) };
+  }
+}
+
+function withSettingsOf(node: string, end: End): End {
+  if (node === ANY_NODE) return end;
+  return {
+    ...end,
+    suffix: node.startsWith(WILDCARD) ? "that a FelixConfiguration selects" : `with the settings of ${node}`,
+  };
+}

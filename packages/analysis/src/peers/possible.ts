@@ -1,0 +1,231 @@
+/** Pods, host endpoints, network sets and nodes that a cluster may have although the input does not. */
+import { must } from "@bulrush/base";
+import type { IpSetDescription } from "@bulrush/calc";
+import {
+  NAME_LABEL,
+  NAMESPACE_LABEL,
+  NAMESPACE_LABEL_PREFIX,
+  NAMESPACE_PROFILE_PREFIX,
+  ORCHESTRATOR_LABEL,
+  SERVICE_ACCOUNT_LABEL,
+  SERVICE_ACCOUNT_LABEL_PREFIX,
+  SERVICE_ACCOUNT_PROFILE_PREFIX,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import { compareLabel, hasLabel, Op, parseSelector, Selector, type SelectorNode } from "@bulrush/selector";
+import { hasPorts, type Packet, protocolNumber } from "@bulrush/verdict";
+import {
+  and,
+  type Assignment,
+  type Condition,
+  or,
+  type Reading,
+  simplify,
+  type UnknownLabels,
+  type Variable,
+  WILDCARD,
+} from "./conditions.ts";
+import type { OpenState } from "./open-state.ts";
+
+/** What the input says about one pod in one state. */
+export type PodFacts = Pick<WorkloadEndpoint, "labels" | "ports">;
+
+/** What is known about a possible peer. Everything else is a variable. */
+export interface PossibleSpec {
+  /** "workload" is an endpoint outside Kubernetes. To a rule, "network set" also stands for a host endpoint. */
+  readonly kind: "pod" | "workload" | "network set" | "host endpoint" | "node";
+  /** {@link WILDCARD} is a namespace that the input does not name. */
+  readonly namespace?: string;
+  /** The profile of a "workload". */
+  readonly profile?: string;
+  /** The pod's labels and ports in each state, if the input has them. Only what it inherits is then unknown. */
+  readonly facts?: readonly (PodFacts | undefined)[];
+}
+
+/** The states that possible peers live in, and what the input says about their namespaces and service accounts. */
+export interface Surroundings {
+  readonly states: readonly OpenState[];
+  /** The profiles that the input defines. A namespace or service account without one can have any labels. */
+  readonly definedProfiles: ReadonlySet<string>;
+  /** The namespaces and service accounts that differ between the states. An unknown one can stand for any other. */
+  readonly changed: { readonly namespaces: readonly string[]; readonly accounts: readonly string[] };
+}
+
+/** Facts that are not labels have label names, so that one search covers them. */
+const PORT_FACT = "bulrush.io/port.";
+export const SERVICE_FACT = "bulrush.io/service.";
+
+const NAME_ALIASES: ReadonlyMap<string, string> = new Map([
+  [NAMESPACE_LABEL_PREFIX + NAME_LABEL, NAMESPACE_LABEL],
+  [`${NAMESPACE_LABEL_PREFIX}kubernetes.io/metadata.name`, NAMESPACE_LABEL],
+  [SERVICE_ACCOUNT_LABEL_PREFIX + NAME_LABEL, SERVICE_ACCOUNT_LABEL],
+]);
+
+/** A peer whose labels are variables. It turns selectors and IP sets into conditions on them. */
+export class Possible {
+  readonly spec: PossibleSpec;
+  readonly #id: string;
+  readonly #surroundings: Surroundings;
+  readonly #conditions = new Map<string, Condition>();
+  readonly #variables = new Map<string, Variable>();
+  readonly #labels: readonly UnknownLabels[];
+
+  /** @param id Differs between the peers of one flow. */
+  constructor(id: string, spec: PossibleSpec, surroundings: Surroundings) {
+    this.spec = spec;
+    this.#id = `${id} `;
+    this.#surroundings = surroundings;
+    this.#labels = surroundings.states.map((_, index) => ({
+      read: (label, valueOf) => this.#read(index, label, valueOf),
+      variableOf: (label) => this.#id + (NAME_ALIASES.get(label) ?? label),
+    }));
+  }
+
+  /** Returns the condition under which a selector matches in the state with this index. */
+  matches(index: number, selector: Selector | string): Condition {
+    const text = selector.toString();
+    const { facts, profile } = this.spec;
+    const isInherited = text.includes(NAMESPACE_LABEL_PREFIX) || text.includes(SERVICE_ACCOUNT_LABEL_PREFIX);
+    const differs = facts || profile !== undefined || (isInherited && this.#surroundings.changed.namespaces.length > 0);
+    const name = `${differs ? index : ""} ${text}`;
+    let condition = this.#conditions.get(name);
+    if (condition === undefined) {
+      const { root } = typeof selector === "string" ? parseSelector(selector) : selector;
+      const labels = must(this.#labels[index], "state");
+      condition = simplify({ key: this.#id + this.#conditions.size, labels, selector: root });
+      this.#conditions.set(name, condition);
+    }
+    return condition;
+  }
+
+  /** Returns the condition under which an IP set contains this peer with the protocol and port of a packet. */
+  isIn(index: number, set: IpSetDescription, protocol: Packet["protocol"], port: Packet["port"]): Condition {
+    if ((set.kind === "node") !== (this.spec.kind === "node")) return false;
+    const term = (node: SelectorNode): Condition => this.matches(index, new Selector(node));
+    // A port whose number is not known may be the packet's.
+    const isNamed = (name: string): Condition => {
+      const { facts } = this.spec;
+      if (facts === undefined) return hasPorts(protocol) && term(hasLabel(PORT_FACT + name));
+      const ports = facts[index]?.ports ?? [];
+      return ports.some((it) => it.name === name && it.port === port && protocolNumber(`${it.protocol}`) === protocol);
+    };
+    if (set.kind === "named-port")
+      return and(this.matches(index, set.selector), or(...set.port.split(", ").map(isNamed)));
+    if (set.kind !== "service") return this.matches(index, set.selector);
+
+    const { states } = this.#surroundings;
+    const [namespace = "", name = ""] = set.service.split("/");
+    const inNamespace = term(compareLabel(Op.equal, NAMESPACE_LABEL, namespace));
+    const spec = states[index]?.services.get(set.service)?.spec;
+    if (spec === undefined && states.some(({ services }) => services.has(set.service))) return false;
+    const selector = Object.entries(spec?.selector ?? {});
+    if (selector.length === 0) {
+      const isListed =
+        spec !== undefined && states.some(({ servicesWithSlices }) => servicesWithSlices.has(set.service));
+      return and(!isListed, !set.withPorts || hasPorts(protocol), inNamespace, term(hasLabel(SERVICE_FACT + name)));
+    }
+    const targets = (spec?.ports ?? [])
+      .filter((each) => protocolNumber(each.protocol || "TCP") === protocol)
+      .map((each) => each.targetPort || each.port)
+      .map((target) => (typeof target === "number" ? target === port : isNamed(target)));
+    const labels = selector.map(([key, value]) => term(compareLabel(Op.equal, key, value)));
+    return and(this.spec.kind === "pod", inNamespace, ...labels, !set.withPorts || or(...targets));
+  }
+
+  /** Returns the facts about this peer that an assignment decides, by label name. */
+  factsIn(assignment: Assignment): ReadonlyMap<string, string> {
+    const facts = new Map<string, string>();
+    if (this.spec.namespace !== undefined) facts.set(NAMESPACE_LABEL, this.spec.namespace);
+    for (const [id, value] of assignment)
+      if (id.startsWith(this.#id) && value !== undefined) facts.set(id.slice(this.#id.length), value);
+    return facts;
+  }
+
+  #read(index: number, label: string, valueOf: (variable: Variable) => Reading): Reading {
+    const { kind, namespace, profile, facts } = this.spec;
+    const { states, definedProfiles, changed } = this.#surroundings;
+    const variable = (...preferred: Variable["preferred"]): Reading => {
+      let known = this.#variables.get(label);
+      if (known === undefined) this.#variables.set(label, (known = { id: this.#id + label, preferred }));
+      return valueOf(known);
+    };
+    const inherited = (name: string): string | undefined => states[index]?.profileLabels.get(name)?.get(label);
+    if (kind === "node") return variable(undefined);
+    if (label === NAMESPACE_LABEL) {
+      if (namespace !== undefined || kind === "host endpoint") return namespace;
+      return variable(...(kind === "pod" ? [] : [undefined]), WILDCARD, ...changed.namespaces);
+    }
+    if (label === ORCHESTRATOR_LABEL) return kind === "pod" ? "k8s" : kind === "workload" ? WILDCARD : undefined;
+    if (label === SERVICE_ACCOUNT_LABEL)
+      return kind === "pod"
+        ? (facts?.[index]?.labels.get(label) ?? variable(WILDCARD, ...changed.accounts))
+        : undefined;
+    const isOfAccount = label.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX);
+    if (!isOfAccount && !label.startsWith(NAMESPACE_LABEL_PREFIX)) {
+      if (facts !== undefined) return facts[index]?.labels.get(label);
+      const own = variable(undefined);
+      return own ?? (profile === undefined ? undefined : inherited(profile));
+    }
+    const namespaceName = this.#read(index, NAMESPACE_LABEL, valueOf);
+    const name = isOfAccount ? this.#read(index, SERVICE_ACCOUNT_LABEL, valueOf) : namespaceName;
+    if (typeof name !== "string" || NAME_ALIASES.has(label)) return name;
+    if (typeof namespaceName !== "string") return namespaceName;
+    const parent = isOfAccount
+      ? `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespaceName}.${name}`
+      : NAMESPACE_PROFILE_PREFIX + name;
+    return definedProfiles.has(parent) ? inherited(parent) : variable(undefined);
+  }
+}
+
+/** The facts about a possible peer, by what they describe. Each label is `name=value` or `label name`. */
+export interface Description {
+  /** Such as "any pod with app=web in a namespace with team=ops". */
+  readonly text: string;
+  readonly namespace: string | undefined;
+  /** The peer's own labels. */
+  readonly labels: ReadonlyMap<string, string>;
+  /** Whether a named namespace is supposed to have labels that the input does not give it. */
+  readonly assumesLabels: boolean;
+}
+
+/** Describes a possible peer in plain words. `name` replaces "any pod" and the like. */
+export function describe(
+  { kind, profile }: PossibleSpec,
+  facts: ReadonlyMap<string, string>,
+  name?: string,
+): Description {
+  const rest = new Map(facts);
+  const take = (prefix: string): Map<string, string> => {
+    const taken = [...rest].filter(([label]) => label.startsWith(prefix));
+    for (const [label] of taken) rest.delete(label);
+    return new Map(taken.map(([label, value]) => [label.slice(prefix.length), value]));
+  };
+  const listed = (labels: ReadonlyMap<string, string>): string =>
+    [...labels]
+      .map(([label, value]) => (value === WILDCARD ? `the label ${label}` : `${label}=${value}`))
+      .sort()
+      .join(" and ");
+  const [namespace, account = WILDCARD] = [NAMESPACE_LABEL, SERVICE_ACCOUNT_LABEL].map((label) => take(label).get(""));
+  const [ofNamespace, ofAccount] = [listed(take(NAMESPACE_LABEL_PREFIX)), listed(take(SERVICE_ACCOUNT_LABEL_PREFIX))];
+  const [ports, services] = [PORT_FACT, SERVICE_FACT].map((prefix) => [...take(prefix).keys()].join(" and "));
+  const isNamed = (namespace ?? WILDCARD) !== WILDCARD;
+  let place = isNamed && `in namespace ${namespace}${ofNamespace && ` (if it has ${ofNamespace})`}`;
+  place ||= ofNamespace && `in a namespace with ${ofNamespace}`;
+  place ||= (kind === "pod" || namespace !== undefined) && `in any ${rest.size > 0 ? "" : "other "}namespace`;
+  const parts = [
+    name ?? `any ${kind === "network set" ? "network set or host endpoint" : kind}`,
+    rest.size > 0 && `with ${listed(rest)}`,
+    profile !== undefined && `of profile ${profile}`,
+    services && `behind Service ${services}`,
+    name === undefined ? place : ofNamespace && `(if its namespace has ${ofNamespace})`,
+    account !== WILDCARD && `running as service account ${account}`,
+    ofAccount && `whose service account has ${ofAccount}`,
+    ports && `on its port named ${ports}`,
+  ];
+  return {
+    text: parts.filter(Boolean).join(" "),
+    namespace,
+    labels: rest,
+    assumesLabels: isNamed && ofNamespace !== "",
+  };
+}

@@ -1,0 +1,208 @@
+import { must } from "@bulrush/base";
+import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
+import type { DataplaneRule } from "@bulrush/proto";
+import {
+  builtInMatches,
+  type Direction,
+  type Flow,
+  type FlowVerdict,
+  parseProtocol,
+  resolveFlow,
+} from "@bulrush/verdict";
+import type { ExternalClass } from "../classes/external-addresses.ts";
+import { chainRules } from "../classes/policy-chain.ts";
+import { TrafficClassifier } from "../classes/traffic-classes.ts";
+import { samplePacket, type Traffic } from "../classes/traffic-set.ts";
+import { type Branches, branchesOf, Cases } from "./cases.ts";
+import type { Cluster } from "./cluster.ts";
+import { type Assignment, type Condition, holds, solutions } from "./conditions.ts";
+import { Distinctions, type Role } from "./distinctions.ts";
+import type { Chain, End, Version } from "./ends.ts";
+
+/** The number of steps in the search for labels that count as one flow. */
+const STEPS_PER_FLOW = 100;
+const NOTHING_ASSIGNED: Assignment = new Map();
+
+/** Thrown when a search reaches its limit. */
+export class LimitReached extends Error {}
+
+/** An end, with the address that a possible end is supposed to have. */
+export interface PlacedEnd {
+  readonly end: End;
+  readonly address?: Address | undefined;
+  /** Set if the address is not the ordinary one, which the fewest rules list. */
+  readonly network?: ExternalClass | undefined;
+}
+
+/** A flow that one state allows and the other does not. */
+export interface Difference {
+  readonly source: PlacedEnd;
+  readonly destination: PlacedEnd;
+  readonly family: Family;
+  readonly traffic: Traffic;
+  /** The verdict in each state. It is undefined if an end does not exist there. */
+  readonly verdicts: readonly (FlowVerdict | undefined)[];
+  /** Yields labels of the possible ends for which the same rules decide. Valid only during the visit. */
+  readonly assignments: () => IteratorObject<Assignment>;
+}
+
+/**
+ * Finds the flows between two ends whose verdict differs between the states. Every verdict comes from
+ * `Explainer.explain`; this class only chooses flows so that each class of packets and labels has one.
+ */
+export class Search {
+  /** The number of flows that were evaluated in both states. */
+  flows = 0;
+  /** The most traffic classes of one pair of ends. */
+  trafficClasses = 0;
+  readonly classifier: TrafficClassifier;
+  readonly #cluster: Cluster;
+  readonly #maxFlows: number;
+  readonly #rules = { ingress: new WeakMap<End, DataplaneRule[]>(), egress: new WeakMap<End, DataplaneRule[]>() };
+  #steps = 0;
+
+  constructor(cluster: Cluster, maxFlows: number) {
+    this.#cluster = cluster;
+    this.#maxFlows = maxFlows;
+    this.classifier = new TrafficClassifier(cluster.states.map(({ state }) => state));
+  }
+
+  /** Returns the rules, in any state, that apply to an end's traffic in one direction. */
+  rulesOf(end: End, direction: Direction): readonly DataplaneRule[] {
+    let rules = this.#rules[direction].get(end);
+    rules ??= this.#cluster.states.flatMap(({ state, explainer }, index) => {
+      const version = end.versions[index];
+      if (version === undefined) return [];
+      const isFiltered = version.isHost === true || version.hosts.length > 0;
+      return [
+        ...chainsOf(version, direction).flatMap(([chain, side]) => chainRules(state, chain, side)),
+        ...builtInMatches(state, isFiltered ? [explainer.settingsOf(version.node ?? "")] : []),
+      ];
+    });
+    this.#rules[direction].set(end, rules);
+    return rules;
+  }
+
+  /**
+   * Calls `visit` for the differences between `subject` and `peer`, until it returns true. Where labels are unknown,
+   * there is one call for each way in which the subject's rules can decide, not one for each way of both ends' rules.
+   *
+   * @param direction The direction of the flows as the subject sees them.
+   * @returns Whether `visit` returned true.
+   * @throws LimitReached
+   */
+  run(subject: End, direction: Direction, peer: End, family: Family, visit: (found: Difference) => boolean): boolean {
+    const [from, to] = direction === "egress" ? [subject, peer] : [peer, subject];
+    const rules = [...this.rulesOf(from, "egress"), ...this.rulesOf(to, "ingress")];
+    const ports = [from, to].flatMap(({ possible }) => (possible ? this.#cluster.portsOf(possible, rules) : []));
+    const isFromHost = from.versions.some((version) => version?.isHost);
+    const sources = this.#placements(from, "src", rules, family, false);
+    for (const destination of this.#placements(to, "dst", rules, family, isFromHost)) {
+      const addresses = to.versions.flatMap((version) => addressOf(destination, version, family) ?? []);
+      const classes = this.classifier.classify([...rules, ...ports], addresses);
+      this.trafficClasses = Math.max(this.trafficClasses, classes.length);
+      for (const source of sources)
+        for (const traffic of classes)
+          if (this.#compare({ source, destination, family, traffic }, direction, visit)) return true;
+    }
+    return false;
+  }
+
+  #placements(end: End, role: Role, rules: readonly DataplaneRule[], family: Family, inPools: boolean): PlacedEnd[] {
+    if (end.possible === undefined) return [{ end }];
+    const networks = this.#cluster.networksFor(new Distinctions(rules, role), family);
+    // A node chooses its source address by the pool of the destination.
+    const pools = inPools ? this.#cluster.states.flatMap(({ state }) => [...state.ipamPools.values()]) : [];
+    const pooled = [...new Set(pools.map(({ pool }) => pool.cidr))].flatMap((text) => parseCidr(text) ?? []);
+    // Each end needs its own address object, by which `Packet.isMember` recognizes it.
+    return [
+      ...networks.map((network, i) => ({ end, address: { ...network.address }, network: i > 0 ? network : undefined })),
+      ...pooled.filter((cidr) => cidr.family === family).map(({ words }) => ({ end, address: { family, words } })),
+    ];
+  }
+
+  #compare(
+    candidate: Omit<Difference, "verdicts" | "assignments">,
+    direction: Direction,
+    visit: (found: Difference) => boolean,
+  ): boolean {
+    const flows = this.#cluster.states.map((_, index) => this.#flowIn(index, candidate));
+    const cases = new Cases((conditions) => this.#solutions(conditions).next().done !== true);
+    const assignments = (): IteratorObject<Assignment> => this.#solutions(cases.conditions);
+    let isStopped = false;
+    const differs = (): boolean => {
+      if (this.flows >= this.#maxFlows) throw new LimitReached();
+      this.flows++;
+      const assignment =
+        cases.conditions.length === 0
+          ? NOTHING_ASSIGNED
+          : must(
+              assignments().find(() => true),
+              "labels",
+            );
+      const verdicts = flows.map((flow) => flow?.explain(assignment));
+      if ((verdicts[0]?.verdict === "allow") === (verdicts[1]?.verdict === "allow")) return false;
+      isStopped = visit({ ...candidate, verdicts, assignments });
+      return true;
+    };
+    if (!candidate.source.end.possible && !candidate.destination.end.possible) return differs() && isStopped;
+    const branches = (side: Direction): Branches[] => flows.flatMap((flow) => flow?.branches(side) ?? []);
+    const peers = branches(direction === "egress" ? "ingress" : "egress");
+    return cases.split(branches(direction), () => cases.split(peers, differs) && isStopped);
+  }
+
+  /** Returns a candidate flow in one state, or undefined if an end does not exist there. */
+  #flowIn(index: number, { source, destination, family, traffic }: Omit<Difference, "verdicts" | "assignments">) {
+    const open = must(this.#cluster.states[index], "state");
+    const [from, to] = [source.end.versions[index], destination.end.versions[index]];
+    if (from === undefined || to === undefined) return undefined;
+    const header = { ...samplePacket(traffic), ipVersion: family };
+    const [fromAddress, toAddress] = [addressOf(source, from, family), addressOf(destination, to, family)];
+    const membership = (setId: string, address: Address | undefined): Condition => {
+      const [{ end }, port] = address === toAddress ? [destination, header.port] : [source, header.sourcePort];
+      if (end.possible === undefined || (address !== toAddress && address !== fromAddress)) return false;
+      return end.possible.isIn(index, open.describeIpSet(setId), parseProtocol(header.protocol, family), port);
+    };
+    const flowFor = (assignment: Assignment): Flow => {
+      const resolve = ({ end }: PlacedEnd, version: Version, address: Address | undefined) =>
+        version.resolve(assignment, {
+          address,
+          isMember: end.possible && ((setId) => holds(membership(setId, address), assignment)),
+        });
+      return {
+        source: resolve(source, from, fromAddress),
+        destination: resolve(destination, to, toAddress),
+        ...header,
+      };
+    };
+    const explain = (assignment: Assignment): FlowVerdict => open.explainer.explain(flowFor(assignment));
+    const branches = (side: Direction): Branches[] => {
+      const chains = chainsOf(side === "egress" ? from : to, side);
+      if (chains.length === 0) return [];
+      let { packet } = resolveFlow(open.state, flowFor(NOTHING_ASSIGNED));
+      if (from.isHost && !source.end.possible)
+        packet = { ...packet, source: parseAddress(explain(NOTHING_ASSIGNED).sourceNode?.address ?? "") };
+      return chains.map(([chain, direction]) => branchesOf(open, chain, direction, packet, membership));
+    };
+    return { explain, branches };
+  }
+
+  #solutions(conditions: readonly Condition[]): Generator<Assignment> {
+    return solutions(conditions, (steps) => {
+      if ((this.#steps += steps) > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
+    });
+  }
+}
+
+/** Returns an end's chains with the direction in which each applies. A host that forwards traffic applies both. */
+function chainsOf({ own, hosts, isHost }: Version, direction: Direction): (readonly [Chain, Direction])[] {
+  const directions = isHost ? [direction] : (["ingress", "egress"] as const);
+  return [
+    ...(own ? [[own, direction] as const] : []),
+    ...hosts.flatMap((chain) => directions.map((each) => [chain, each] as const)),
+  ];
+}
+
+function addressOf({ address }: PlacedEnd, version: Version | undefined, family: Family): Address | undefined {
+  return address ?? version?.addresses.find((each) => each.family === family);
+}

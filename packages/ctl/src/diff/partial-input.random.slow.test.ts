@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Comparison } from "@bulrush/analysis/diff";
+import { withAssumedBackends } from "@bulrush/analysis/repository";
+import { seededRandom } from "@bulrush/base";
+import { convertResources, withOwnedAddresses } from "@bulrush/convert";
+import type { Resource } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
+import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
+import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
+import { runCli } from "../testing/run-cli.ts";
+
+const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (process.env["BULRUSH_LONG_TESTS"] === "1" ? 3_000 : 200));
+const ADDRESSES = [
+  "10.0.0.99",
+  "10.9.9.9",
+  "192.0.2.99",
+  "198.51.100.1",
+  "198.51.100.200",
+  "203.0.113.1",
+  "203.0.113.200",
+  "9.9.9.9",
+];
+const TRAFFIC = [
+  ...[22, 53, 80, 8080, 9].flatMap((port) => ["tcp", "udp"].map((protocol) => ({ protocol, port }))),
+  { protocol: "udp", port: 4789 },
+  { protocol: "icmp" },
+];
+const root = tempDirectory();
+
+/** Returns undefined if a resource is invalid. */
+function explainerOf(resources: readonly Resource[]): Explainer | undefined {
+  const source = { file: "", document: 0, line: 0 };
+  const { updates, problems } = convertResources(
+    withAssumedBackends(resources.map((resource) => ({ resource, source }))),
+  );
+  if (problems.some(({ severity }) => severity === "error")) return undefined;
+  const explainer = new Explainer();
+  explainer.update(withOwnedAddresses(updates).updates);
+  return explainer;
+}
+
+/** Tries every flow between the ends that both complete clusters have, and returns one whose verdict differs. */
+function changedFlow(before: Explainer, after: Explainer): Flow | undefined {
+  const pods = [...before.state.workloadEndpoints.values()].map(({ id }) => id.workload);
+  const ends: FlowEnd[] = [
+    ...pods.filter((pod) => after.state.endpointsOfWorkload(pod).length > 0).map((workload) => ({ workload })),
+    ...NODES.filter((node) => [before, after].every(({ state }) => state.hostMetadata.has(node))).map((host) => ({
+      host,
+    })),
+    ...ADDRESSES.map((address) => ({ address })),
+  ];
+  for (const source of ends)
+    for (const destination of [...ends, { domain: "www.example.com" }])
+      for (const traffic of source === destination ? [] : TRAFFIC) {
+        const flow = { source, destination, ...traffic };
+        if (before.explain(flow).verdict !== after.explain(flow).verdict) return flow;
+      }
+  return undefined;
+}
+
+test("diff never reports no changes if a flow changes in the complete cluster", { timeout: 3_600_000 }, async (t) => {
+  const changedKinds = new Set<string>();
+  const counts = { changed: 0, seenOnlyByMissingPeers: 0 };
+  for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
+    const random = seededRandom(seed);
+    const generators = clusterGenerators(random);
+    const valid = (make: () => Resource): Resource => {
+      const resource = make();
+      return convertResources([resource]).problems.some(({ severity }) => severity === "error")
+        ? valid(make)
+        : resource;
+    };
+    // Choosing the kind first gives the rare kinds as many mutations as the common ones.
+    const byKind = [...Map.groupBy(generators, (make) => `${make().apiVersion} ${make().kind}`)];
+    const [kind, candidates] = byKind[seed % byKind.length] ?? assert.fail();
+    const mutated = candidates[Math.floor(random() * candidates.length)] ?? assert.fail();
+    const others = generators
+      .filter((make) => make !== mutated)
+      .map(valid)
+      .filter((resource) => !resource.kind.endsWith("Policy") || random() < 0.6);
+    const original = valid(mutated);
+    const isDeleted = random() < 0.15 && !["Namespace", "ServiceAccount", "Tier"].includes(original.kind);
+    const versions = [[original], isDeleted ? [] : [withOnePartOf(original, valid(mutated), random) as Resource]];
+    if (random() < 0.5) versions.reverse();
+    const [before, after] = versions.map((version) => explainerOf([...others, ...version]));
+    const flow = before && after && changedFlow(before, after);
+    if (flow === undefined) continue;
+
+    const share = [0, 0.3, 0.7][Math.floor(random() * 3)] ?? 0;
+    const kept = others.filter((resource) => !PEER_KINDS.includes(resource.kind) || random() < share);
+    const [old = "", next = ""] = versions.map((version, i) => {
+      const path = join(root, `${i}.json`);
+      writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...kept, ...version] }));
+      return path;
+    });
+    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
+    const context = JSON.stringify({
+      flow,
+      verdicts: [before, after].map((it) => it?.explain(flow).verdict),
+      versions,
+    });
+    assert.equal(code, 1, `BULRUSH_SEED=${seed}: ${context}\n${out}${err}`);
+    const { changes, members } = JSON.parse(out) as Comparison;
+    const isPossible = (name: string): boolean => members[name]?.[0]?.isPossible === true;
+    counts.changed++;
+    changedKinds.add(kind);
+    if (changes.every(({ from, to }) => isPossible(from) || isPossible(to))) counts.seenOnlyByMissingPeers++;
+  }
+  t.diagnostic(`seed ${SEED}, ${CLUSTERS} clusters: ${JSON.stringify(counts)}, kinds: ${[...changedKinds].join()}`);
+  assert.ok(
+    counts.seenOnlyByMissingPeers >= CLUSTERS / 20 && changedKinds.size >= 10,
+    "the generator covers too little",
+  );
+});
