@@ -197,7 +197,7 @@ export class Agent {
 
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText): HostExplanation | undefined {
-    return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id), [...this.#pendingPods.values()]);
+    return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()]);
   }
 
   /**

@@ -76,6 +76,8 @@ export {
   hasDisputedAddresses,
   hasEarlyAddresses,
   hasUnconfirmedAddresses,
+  ruleCounts,
+  RULE_COUNT_ANNOTATIONS,
   uidHash,
   SERVICE_NAME_LABEL,
   UNKNOWN_ORDER,

@@ -1,5 +1,6 @@
 export { FlowError } from "./errors.ts";
 export { decidedBy } from "./flow/decided-by.ts";
+export { isKubernetesPolicy, policyName } from "./flow/kubernetes-cause.ts";
 export { explainFlow } from "./flow/explain-flow.ts";
 export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";

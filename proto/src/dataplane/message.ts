@@ -110,6 +110,8 @@ export interface DataplanePolicy {
   readonly original_selector: string;
   /** The policy's performance hints, such as "AssumeNeededOnEveryNode". */
   readonly perf_hints: readonly string[];
+  /** The v1 policy's annotations, for display only. */
+  readonly annotations?: ReadonlyMap<string, string>;
 }
 
 /**

@@ -6,7 +6,6 @@ import {
   type CalcMessage,
   FlushBucket,
   holderOf,
-  type IpSetDescription,
   type Rejection,
   TICK_MS,
 } from "@bulrush/calc";
@@ -34,7 +33,10 @@ export interface GraphSetup {
 /** The subset of `CalcGraph` that `CalcDriver` uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
   Partial<
-    Pick<CalcGraph, "describeIpSet" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders">
+    Pick<
+      CalcGraph,
+      "describeIpSet" | "itemsAt" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders"
+    >
   >;
 
 export interface CalcDriverEvents {
@@ -149,8 +151,12 @@ export class CalcDriver implements SourceCallbacks {
     return this.#graph?.rejections?.() ?? [];
   }
 
-  describeIpSet(id: string): IpSetDescription | undefined {
-    return this.#graph?.describeIpSet?.(id);
+  /** The lookups in the current graph that an explanation needs. */
+  get lookups(): Pick<CalcGraph, "describeIpSet" | "itemsAt"> {
+    return {
+      describeIpSet: (id) => this.#graph?.describeIpSet?.(id),
+      itemsAt: (address, kind) => this.#graph?.itemsAt?.(address, kind) ?? [],
+    };
   }
 
   /** The number of datastore keys that are buffered until the calculation graph is built. */

@@ -315,7 +315,7 @@ test("LiveDataplane.report() lists each endpoint's policies and status", async (
 test("LiveDataplane.explain() evaluates a flow to a local pod against the desired state", async () => {
   const { live, dataplaneAt } = await rig();
   const explain = (from: string): HostExplanation =>
-    live.explain({ from, to: "shop/a", protocol: "tcp", port: "80" }, () => undefined);
+    live.explain({ from, to: "shop/a", protocol: "tcp", port: "80" }, {});
   assert.match(JSON.stringify(explain("10.0.0.1")), /"problem":"Unknown pod/);
   const policy = { tier: "default", inbound_rules: [{ ...RULE, ip_version: "ANY" }], outbound_rules: [] };
   const full = { msg: "ActivePolicyUpdate", id: ID, policy } as unknown as ToDataplane;

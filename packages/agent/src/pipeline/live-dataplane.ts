@@ -1,4 +1,4 @@
-import { DataplaneState, type IpSetDescription, workloadIdText } from "@bulrush/calc";
+import { DataplaneState, type CalcGraph, workloadIdText } from "@bulrush/calc";
 import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/verdict";
 import type {
   DataplaneConfig,
@@ -130,12 +130,12 @@ export class LiveDataplane implements DataplaneHandle {
 
   /**
    * Evaluates a flow between a local pod and any address against the desired state. Returns a `problem` if the flow is
-   * invalid or names an unknown pod. `describeIpSet` supplies readable descriptions of IP sets, and `pending` has
+   * invalid or names an unknown pod. `lookups` supplies selectors and labels, and `pending` has
    * the local pods without an address.
    */
   explain(
     text: FlowText,
-    describeIpSet: (id: string) => IpSetDescription | undefined,
+    lookups: Partial<Pick<CalcGraph, "describeIpSet" | "itemsAt">>,
     pending: readonly Update[] = [],
   ): HostExplanation {
     const { hostEndpoints } = this.#state;
@@ -146,7 +146,7 @@ export class LiveDataplane implements DataplaneHandle {
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
-      const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true, tunnels: this.#settings });
+      const verdict = explainFlow(this.#state, parsed.flow, { ...lookups, whatIf: true, tunnels: this.#settings });
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),

@@ -14,6 +14,7 @@ import {
   type SyncStatus,
   type Update,
 } from "@bulrush/model";
+import type { Address } from "@bulrush/ip";
 import type { Sandbox } from "@bulrush/proto";
 import { LabelKeys } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
@@ -32,7 +33,7 @@ import { PodCidrPools } from "../routes/pod-cidr-pools.ts";
 import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { IpSetRegistry } from "../sets/ip-set-registry.ts";
-import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
+import { type LabeledItem, MemberIndex, NO_PORTS } from "../sets/member-index.ts";
 import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { type AddressHolder, AddressReleases, holderOf } from "./address-releases.ts";
@@ -300,6 +301,11 @@ export class CalcGraph {
       case "service":
         return { kind: "service", service: spec.service, withPorts: spec.withPorts };
     }
+  }
+
+  /** Returns up to three endpoints and network sets, or Nodes, that have an address. Scans all of them. */
+  itemsAt(address: Address, kind: "endpoint" | "node"): readonly LabeledItem[] {
+    return (kind === "node" ? this.#nodes : this.#members).itemsAt(address, 3);
   }
 
   /**

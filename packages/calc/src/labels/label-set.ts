@@ -54,6 +54,18 @@ export class LabelKeys {
     const set = scratch.slice(0, length);
     return labels.size > MAX_INTERNED_LABELS ? set : this.#sets.intern(hash, set);
   }
+
+  /** Merges label sets into a map, in which the first value of a name wins. Takes time linear in the number of IDs. */
+  toMap(sets: readonly LabelSet[]): LabelMap {
+    const names = [...this.#ids.keys()];
+    const labels = new Map<string, string>();
+    for (const set of sets)
+      for (let i = 0; i < set.length; i += 2) {
+        const name = (typeof set[i] === "number" ? names[set[i] as number] : set[i]) as string;
+        if (!labels.has(name)) labels.set(name, set[i + 1] as string);
+      }
+    return labels;
+  }
 }
 
 /** Returns true if both sets have the same labels in the same order. Reordered labels only cause a redundant update. */

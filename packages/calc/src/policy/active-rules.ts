@@ -305,6 +305,7 @@ export class ActiveRules {
         tier,
         original_selector: selector,
         perf_hints: value.performance_hints ?? [],
+        ...(value.annotations && { annotations: value.annotations }),
       },
     });
     this.#commit(policy, compiled);

@@ -149,6 +149,7 @@ export function sameContent(a: Policy, b: Policy): boolean {
       Boolean(a.untracked) === Boolean(b.untracked) &&
       Boolean(a.pre_dnat) === Boolean(b.pre_dnat) &&
       sameValue(a.performance_hints ?? [], b.performance_hints ?? []) &&
+      sameValue(a.annotations, b.annotations) &&
       sameValue(a.inbound_rules ?? [], b.inbound_rules ?? []) &&
       sameValue(a.outbound_rules ?? [], b.outbound_rules ?? []))
   );

@@ -1,6 +1,6 @@
 import { assert, must } from "@bulrush/base";
-import { formatAddress, parseCidr } from "@bulrush/ip";
-import { type EndpointPort, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
+import { type Address, cidrOf, containsAddress, formatAddress, formatCidr, parseCidr } from "@bulrush/ip";
+import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { hashSuffix, InternPool } from "../labels/intern-pool.ts";
@@ -22,6 +22,14 @@ const MAX_INTERNED_PORTS = 16;
 interface Contribution {
   readonly nets: readonly string[];
   readonly ports: readonly EndpointPort[];
+}
+
+/** An endpoint, network set or Node that selectors can match. */
+export interface LabeledItem {
+  /** The datastore key path. */
+  readonly path: string;
+  /** The item's own and inherited labels. */
+  readonly labels: LabelMap;
 }
 
 /** A selector and the IP sets derived from it, which hold either addresses or named ports. */
@@ -95,6 +103,23 @@ export class MemberIndex {
   /** The endpoints and network sets, by key path. */
   get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "nets" | "uidHash">>> {
     return this.#items;
+  }
+
+  /** Returns the first `limit` items that have an address. Scans all items. */
+  itemsAt(address: Address, limit: number): LabeledItem[] {
+    const host = formatCidr(cidrOf(address));
+    const hostLength = host.slice(host.indexOf("/"));
+    // Nets are canonical, so the many single addresses need no parsing.
+    const covers = (net: string): boolean => {
+      const cidr = net.endsWith(hostLength) ? undefined : parseCidr(net);
+      return cidr === undefined ? net === host : containsAddress(cidr, address);
+    };
+    return this.#items
+      .entries()
+      .filter(([, { nets }]) => nets.some(covers))
+      .take(limit)
+      .map(([path, item]) => ({ path, labels: this.#keys.toMap([item, ...item.parents].map(({ labels }) => labels)) }))
+      .toArray();
   }
 
   get itemCount(): number {

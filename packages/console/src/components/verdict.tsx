@@ -1,4 +1,12 @@
-import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from "@bulrush/verdict";
+import {
+  decidedBy,
+  type ExplainStep,
+  type FlowVerdict,
+  type HostVerdict,
+  type Outcome,
+  policyName,
+  type SideVerdict,
+} from "@bulrush/verdict";
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
@@ -75,7 +83,12 @@ function Side({
             <VerdictTag verdict={side.verdict} /> <DecidedBy by={side} />
           </p>
           <p>{side.why}</p>
-          {side.next !== undefined && (
+          {side.missingRule !== undefined && (
+            <p>
+              To allow it, add this rule to a NetworkPolicy that selects the pod: <code>{side.missingRule}</code>
+            </p>
+          )}
+          {side.next !== undefined && side.missingRule === undefined && (
             <p class="dim">
               Without this match: <OutcomeText outcome={side.next} />
             </p>
@@ -128,16 +141,7 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
       {steps.map((step, i) => (
         <li key={i} class={step.outcome}>
           <span class="name">
-            {step.policy === "" ? (
-              step.tier === "" ? (
-                "end of evaluation"
-              ) : (
-                `end of tier ${step.tier}`
-              )
-            ) : (
-              <PolicyLink policy={step.policy} />
-            )}
-            {step.rule === null ? "" : `, rule ${step.rule}`}
+            <PolicyLink policy={step.policy}>{decidedBy(step) || "end of evaluation"}</PolicyLink>
           </span>{" "}
           <span class={`tag ${toneOf(step)}`}>
             {step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}
@@ -150,14 +154,13 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
 }
 
 /** Renders the rule or default action that decided a verdict, with a link to its policy. */
-export function DecidedBy({ by }: { readonly by: Pick<SideVerdict, "tier" | "policy" | "rule"> }): JSX.Element {
-  const { tier, policy, rule } = by;
-  if (policy === "") return <>{tier === "" ? "" : `by the default action of tier ${tier}`}</>;
+export function DecidedBy({ by }: { readonly by: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element | null {
+  const text = decidedBy(by);
+  if (text === "") return null;
+  const isolating = by.by !== undefined && by.isolatedBy?.length === 1 ? by.isolatedBy[0] : undefined;
   return (
     <>
-      by <PolicyLink policy={policy} />
-      {rule === null ? "" : `, rule ${rule}`}
-      {tier === "" ? "" : ` (tier ${tier})`}
+      by <PolicyLink policy={isolating ?? by.policy}>{text}</PolicyLink>
     </>
   );
 }
@@ -170,9 +173,11 @@ function OutcomeText({ outcome }: { readonly outcome: Outcome }): JSX.Element {
   );
 }
 
-export function PolicyLink({ policy }: { readonly policy: string }): JSX.Element {
-  if (policy.startsWith("profile/")) return <>{policy}</>;
-  return <a href={routeHash("policies", new URLSearchParams({ policy }))}>{policy}</a>;
+/** Links to a policy's entry on the Policies page. Profiles and default actions have no entry. */
+export function PolicyLink({ policy, children }: { readonly policy: string; readonly children?: string }): JSX.Element {
+  const text = children ?? policyName(policy);
+  if (policy === "" || policy.startsWith("profile/")) return <>{text}</>;
+  return <a href={routeHash("policies", new URLSearchParams({ policy }))}>{text}</a>;
 }
 
 export function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {

@@ -12,7 +12,7 @@ import {
 import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
-import { type Direction, expandRule, type PortMatch } from "./expand-rule.ts";
+import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
 import type { Peer } from "./merge-peers.ts";
 
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
@@ -24,8 +24,8 @@ const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
  */
 export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPolicyResource {
   const spec = policy.spec as ClusterNetworkPolicySpec;
-  const ingress = (spec.ingress ?? []).flatMap((rule) => convertRule("ingress", rule, rule.from ?? []));
-  const egress = (spec.egress ?? []).flatMap((rule) => convertRule("egress", rule, rule.to ?? []));
+  const ingress = (spec.ingress ?? []).map((rule) => convertRule("ingress", rule, rule.from ?? []));
+  const egress = (spec.egress ?? []).map((rule) => convertRule("egress", rule, rule.to ?? []));
   return {
     apiVersion: CALICO_V3,
     kind: "GlobalNetworkPolicy",
@@ -35,8 +35,7 @@ export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPoli
       order: spec.priority,
       ...podSelectors(spec.subject ?? {}),
       types: [...(ingress.length > 0 ? ["Ingress" as const] : []), ...(egress.length > 0 ? ["Egress" as const] : [])],
-      ingress,
-      egress,
+      ...joinRules({ ingress, egress }),
     },
   };
 }

@@ -1,4 +1,4 @@
-import type { EntityRule, Port, RuleSpec } from "@bulrush/model";
+import { type EntityRule, type Port, RULE_COUNT_ANNOTATIONS, type RuleSpec } from "@bulrush/model";
 import { mergePeers } from "./merge-peers.ts";
 
 /** A numeric port range, both ends included, or the name of a port. */
@@ -46,6 +46,26 @@ export function expandRule(
         : { ...rule, destination: { ...peer, ...destination } },
     );
   });
+}
+
+/** The rules of a converted Kubernetes policy. The schemas of Calico policies reject `annotations`. */
+export interface ExpandedRules extends Record<Direction, RuleSpec[]> {
+  readonly annotations?: ReadonlyMap<string, string>;
+}
+
+/** Concatenates the expansions of a policy's rules, and records their lengths in {@link RULE_COUNT_ANNOTATIONS}. */
+export function joinRules(expansions: Record<Direction, readonly RuleSpec[][]>): ExpandedRules {
+  const counts = (["egress", "ingress"] as const)
+    .filter((direction) => expansions[direction].some(({ length }) => length !== 1))
+    .map(
+      (direction) =>
+        [RULE_COUNT_ANNOTATIONS[direction], expansions[direction].map(({ length }) => length).join()] as const,
+    );
+  return {
+    ingress: expansions.ingress.flat(),
+    egress: expansions.egress.flat(),
+    ...(counts.length > 0 && { annotations: new Map(counts) }),
+  };
 }
 
 /**

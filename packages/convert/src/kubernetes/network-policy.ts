@@ -14,7 +14,7 @@ import {
 import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
-import { type Direction, expandRule, type PortMatch } from "./expand-rule.ts";
+import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
 
 /** Converts a validated Kubernetes NetworkPolicy, staged or not, to a v3 policy with order 1000 in the default tier. */
 export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource {
@@ -30,10 +30,12 @@ export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource
       order: 1000,
       selector: podSelectorText(spec.podSelector),
       types: (["Ingress", "Egress"] as const).filter((type) => types.includes(type)),
-      ingress: (spec.ingress ?? []).flatMap((rule) =>
-        convertRule("ingress", rule.from ?? [], rule.ports ?? [], namespace),
-      ),
-      egress: (spec.egress ?? []).flatMap((rule) => convertRule("egress", rule.to ?? [], rule.ports ?? [], namespace)),
+      ...joinRules({
+        ingress: (spec.ingress ?? []).map((rule) =>
+          convertRule("ingress", rule.from ?? [], rule.ports ?? [], namespace),
+        ),
+        egress: (spec.egress ?? []).map((rule) => convertRule("egress", rule.to ?? [], rule.ports ?? [], namespace)),
+      }),
       ...(spec.stagedAction && { stagedAction: spec.stagedAction }),
     },
   };

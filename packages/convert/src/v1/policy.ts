@@ -12,11 +12,12 @@ import {
 import { type Converter, type KeyValue, passThrough } from "./converter.ts";
 import { convertRules } from "./rule.ts";
 import { appliesToSelector } from "../item/selector.ts";
+import type { ExpandedRules } from "../kubernetes/expand-rule.ts";
 import { sortedMap } from "./sorted-map.ts";
 
 /** Converts a v3 policy of any kind to v1. A staged policy with `stagedAction: Delete` has no v1 form. */
 export const convertPolicy: Converter = (resource, { kind, namespace, name }) => {
-  const spec = (resource.spec ?? {}) as GlobalNetworkPolicySpec & StagedFields;
+  const spec = (resource.spec ?? {}) as GlobalNetworkPolicySpec & StagedFields & Pick<ExpandedRules, "annotations">;
   if (spec.stagedAction === "Delete") return [];
   const types = calicoPolicyTypes({ ...spec }).types ?? spec.types ?? [];
   const hints = [...new Set(spec.performanceHints)];
@@ -32,6 +33,7 @@ export const convertPolicy: Converter = (resource, { kind, namespace, name }) =>
     ...(spec.applyOnForward && { apply_on_forward: true }),
     ...(hints.length > 0 && { performance_hints: hints }),
     ...(spec.stagedAction && { staged_action: spec.stagedAction }),
+    ...(spec.annotations && { annotations: spec.annotations }),
   };
   return [{ key: { type: "Policy", kind: kind as PolicyKind, namespace, name }, value }];
 };

@@ -38,15 +38,14 @@ test("diff prints the changed flows with their deciding rules and exits with 1",
   const path = manifest("opened", dbPolicy(5432, 9187, 9188));
   const { code, out, err } = await spawnCli(["diff", "--against", SHOP, "-f", path]);
   assert.deepEqual([code, err], [1, ""]);
-  const rule = (number: number): string =>
-    `KubernetesNetworkPolicy/shop/db-only-from-web, rule ${number} (tier default)`;
+  const rule = (number: number): string => `ingress rule ${number + 1} of NetworkPolicy shop/db-only-from-web`;
   assert.equal(
     out.replace(/ \(\d+ flows evaluated.*\n/, "\n"),
     `+ deny -> allow  shop/web -> shop/db  TCP 9187-9188
-    ingress: was deny by the end of tier default; now allow by ${rule(0)}
+    ingress: was deny by NetworkPolicy shop/db-only-from-web (no rule allows it); now allow by ${rule(0)}
 
 + deny -> allow  203.0.113.0 (in 203.0.113.0/24) -> shop/db  TCP 22
-    ingress: was deny by the end of tier default; now allow by ${rule(1)}
+    ingress: was deny by NetworkPolicy shop/db-only-from-web (no rule allows it); now allow by ${rule(1)}
 
 2 opened, 0 closed
 `,
@@ -61,7 +60,10 @@ test("diff --delete and --prune show the effect of removing policies", async () 
     removed.out,
     /^\+ deny -> allow {2}other addresses \([0-9.]+\), 169\.254\.169\.254 -> shop\/db {2}all traffic$/m,
   );
-  assert.match(removed.out, /was deny by the end of tier default; now allow by profile\/kns\.shop, rule 0$/m);
+  assert.match(
+    removed.out,
+    /was deny by NetworkPolicy shop\/db-only-from-web .*; now allow by default \(the pod is not isolated\)$/m,
+  );
   const pruned = await runCli(["diff", "--against", SHOP, "--prune", "-f", join(SHOP, "cluster.yaml")]);
   assert.deepEqual([pruned.code, pruned.out], [1, removed.out], "pruning the policies must equal deleting them");
   const restored = await runCli(["diff", "--against", join(SHOP, "cluster.yaml"), "-f", POLICY]);

@@ -261,7 +261,7 @@ test("explain shows where the deciding rule is defined, for manifests and for a 
   assert.match(live.out, /^ {2}defined at .*spec\.ingress\[0\]\.from\[0\]$/m);
 });
 
-test("explain names the policies that trigger a tier's default deny, including policies without rules", async () => {
+test("explain names the policies that isolate a pod, including policies without rules", async () => {
   const deny = {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -271,9 +271,6 @@ test("explain names the policies that trigger a tier's default deny, including p
     ["explain", "-f", SHOP, "-f", "-", "--from", "other/guest", "--to", "shop/db", "--port", "5432"],
     JSON.stringify({ ...deny, spec: { podSelector: {} } }),
   );
-  assert.match(
-    out,
-    /apply to the endpoint \(.*KubernetesNetworkPolicy\/shop\/closed.*\): the tier denies by default$/m,
-  );
-  assert.match(out, /KubernetesNetworkPolicy\/shop\/db-only-from-web/);
+  assert.match(out, /^ {2}shop\/db is isolated for ingress by NetworkPolicy shop\/closed, shop\/db-only-from-web, /m);
+  assert.match(out, /^ {2}NetworkPolicy shop\/db-only-from-web selects it at policy\.yaml:2, spec\.podSelector$/m);
 });

@@ -17,8 +17,8 @@ const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
 export const rules: Command = {
   usage: ["rules -f PATH | --live  [POLICY...] [-o FORMAT]"],
   description: [
-    "Map rule numbers to the manifest fields that define them. Explanations, counters, flow logs, metrics and nftables comments number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
-    "POLICY is a policy name as explain prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
+    "Map rule numbers to the manifest fields that define them. Counters, flow logs, metrics, nftables comments and the JSON output of explain number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
+    "POLICY is a policy name as counters prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
   ],
   options: [...STATE_OPTIONS, outputOption(FORMATS, "table")],
   examples: [

@@ -40,9 +40,17 @@ test("test prints the expected verdict, actual verdict and deciding rule of a fa
         - expected ingress: allow
         + actual   ingress: deny
         - expected ingress by: shop/db-only-from-web
-        + actual   ingress by: the end of tier default
+        + actual   ingress by: NetworkPolicy shop/db-only-from-web (no rule allows it)
         egress: allow by GlobalNetworkPolicy/no-metadata, rule 1 (tier default)
-        ingress: deny by the end of tier default
+          GlobalNetworkPolicy/no-metadata rule 1 allows it
+          defined at policy.yaml:12, spec.egress[1]
+          without it: deny by the end of tier default
+        ingress: deny by NetworkPolicy shop/db-only-from-web (no rule allows it)
+          shop/db is isolated for ingress by NetworkPolicy shop/db-only-from-web, and no ingress rule allows this flow
+          NetworkPolicy shop/db-only-from-web selects it at policy.yaml:2, spec.podSelector
+          ingress rule 1 of NetworkPolicy shop/db-only-from-web allows TCP port 5432, but only from pods with app=web in namespace shop; other/guest is in namespace other and has app=guest
+          to allow it, add this rule to a NetworkPolicy that selects the pod:
+            - {from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: other}}, podSelector: {matchLabels: {app: guest}}}], ports: [{protocol: TCP, port: 5432}]}
 FAIL  an unknown pod
       shop/wbe -> shop/db  TCP 5432
         cannot be evaluated: Unknown pod "shop/wbe"; did you mean "shop/web"?

@@ -5,12 +5,13 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
+import { manifestReader, storeReader } from "../flow/find-source.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
 import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { junitXml, summaryText, testRecord, testText } from "../policy-test/report.ts";
-import { runTest } from "../policy-test/run-tests.ts";
+import { runTest, type TestResult } from "../policy-test/run-tests.ts";
 import { readTestFile, type TestFile } from "../policy-test/test-file.ts";
 
 const FORMATS = ["text", "json", "yaml", "junit"] as const;
@@ -19,7 +20,7 @@ export const testCommand: Command = {
   usage: ["test FILE [-f PATH | --live] [-o FORMAT]"],
   description: [
     "Run policy unit tests. Each connection in FILE (YAML or JSON) is evaluated with the agents' calculation graph and compared with its expected verdict. Resources come from -f, from the datastore (--live), or from the file's `manifests` paths, which are relative to FILE.",
-    "`from` and `to` accept the same values as in explain, and lists expand to every combination. `protocol` defaults to tcp; `sourcePort`, `icmpType`, `icmpCode` and `ipVersion` are optional. `by` is the expected deciding policy, named as in explain or by its trailing segments, optionally followed by `, rule 0` and ` (tier NAME)`. It can also be profile/NAME, or `tier NAME` for a tier's default action. `egress` and `ingress` set expectations for one side. `staged` is the expected verdict with staged policies enforced.",
+    '`from` and `to` accept the same values as in explain, and lists expand to every combination. `protocol` defaults to tcp; `sourcePort`, `icmpType`, `icmpCode` and `ipVersion` are optional. `by` is the expected cause: the text that explain prints after "by", a policy as NAMESPACE/NAME or NAME, or `default` for a pod that is not isolated. With `expect: deny`, it can be a NetworkPolicy that isolates the pod. For Calico policies, `by` can also have `, rule 0` and ` (tier NAME)`, or be profile/NAME, or `tier NAME` for a tier\'s default action. `egress` and `ingress` set expectations for one side. `staged` is the expected verdict with staged policies enforced.',
     "A flow that cannot be evaluated, for example from an unknown pod, fails its test. Exits with 0 if all tests pass, 1 if any fails, and 2 if the tests cannot run, a manifest is invalid, or there is no pod or host endpoint. With --live, invalid resources are evaluated as the agents enforce them.",
   ],
   sample: [
@@ -35,7 +36,7 @@ export const testCommand: Command = {
     "  to: shop/db",
     "  ports: [5432, 22]",
     "  expect: deny",
-    "  ingress: { expect: deny, by: tier default }",
+    "  ingress: { expect: deny, by: shop/db-only-from-web }",
   ],
   options: [...STATE_OPTIONS, outputOption(FORMATS, "text")],
   examples: [
@@ -58,7 +59,9 @@ async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
   const invalidSummary = summarizeInvalid(cluster.problems);
   if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
   const explainer = await explainerFor(cluster);
-  const results = file.tests.map((test) => runTest(test, explainer));
+  const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
+  const results: TestResult[] = [];
+  for (const test of file.tests) results.push(await runTest(test, explainer, read));
   switch (format) {
     case "text":
       for (const result of results) await io.out.write(testText(result, io.out));

@@ -27,7 +27,10 @@ test("lists the connections of an added or removed workload under that workload"
   assert.equal(added.code, 1);
   assert.match(added.out, /^### Network connectivity: \d+ opened, 0 closed\n\nAdded: <code>shop\/api<\/code>\n/);
   assert.deepEqual(added.out.match(/(?<=<summary><code>)[^<]+/g), ["shop/api"]);
-  assert.match(added.out, /^\| \*\*opened\*\* \| to <code>shop\/db<\/code> \| TCP 5432 \| .*db-only-from-web, rule 0/m);
+  assert.match(
+    added.out,
+    /^\| \*\*opened\*\* \| to <code>shop\/db<\/code> \| TCP 5432 \| .*ingress rule 1 of NetworkPolicy shop\/db-only-from-web/m,
+  );
   const removed = await runCli(["diff", "--against", SHOP, "--against", api, "--prune", "-f", SHOP, "-o", "markdown"]);
   assert.match(removed.out, /^\| closed \| to <code>shop\/db<\/code> \| TCP 5432 \| removed \|$/m);
 });

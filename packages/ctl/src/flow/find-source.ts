@@ -7,10 +7,18 @@ import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { type RuleSource, type SourcedRule, sourcedRules, type PolicyManifest } from "./rule-source.ts";
+import { type RuleSource, sourcedRules, type PolicyManifest, positionOf } from "./rule-source.ts";
 
-/** The verdict on one side of a flow (egress or ingress), with the manifest location of the deciding rule. */
-export type Sourced<S> = S & { readonly source?: RuleSource };
+/** Maximum number of isolating policies that are looked up. */
+const MAX_LOCATED = 10;
+
+/** The verdict on one side of a flow (egress or ingress), with the manifest locations of its cause. */
+export type Sourced<S> = S & {
+  /** The location of the deciding rule. */
+  readonly source?: RuleSource;
+  /** The locations of the policies of `isolatedBy` that come from a file. */
+  readonly isolatedAt?: readonly (RuleSource & { readonly policy: string })[];
+};
 
 export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" | "hosts"> {
   /**
@@ -55,25 +63,30 @@ export function storeReader(io: CommandIo): PolicyReader {
   };
 }
 
-/** Adds the location of each deciding rule to the verdicts, reading each policy at most once. */
+/** Adds the location of each deciding rule and isolating policy to the verdicts, reading each policy at most once. */
 export async function withSources(
   verdicts: readonly FlowVerdict[],
   read: PolicyReader,
 ): Promise<readonly SourcedVerdict[]> {
-  const rulesByPolicy = new Map<string, readonly SourcedRule[]>();
+  const manifests = new Map<string, PolicyManifest | undefined>();
+  const manifestOf = async (policy: string): Promise<PolicyManifest | undefined> => {
+    const id = policyIdOf(policy);
+    if (id !== undefined && !manifests.has(policy)) manifests.set(policy, await read(id));
+    return manifests.get(policy);
+  };
   const addSource = async <S extends SideVerdict | HostVerdict>(
     side: S,
     direction: "ingress" | "egress",
   ): Promise<Sourced<S>> => {
-    const id = side.rule === null ? undefined : policyIdOf(side.policy);
-    if (id === undefined) return side;
-    let rules = rulesByPolicy.get(side.policy);
-    if (rules === undefined) {
-      const manifest = await read(id);
-      rulesByPolicy.set(side.policy, (rules = manifest === undefined ? [] : sourcedRules(manifest)));
+    const isolatedAt = [];
+    for (const policy of side.isolatedBy?.slice(0, MAX_LOCATED) ?? []) {
+      const position = (await manifestOf(policy))?.source;
+      if (position !== undefined) isolatedAt.push({ policy, ...positionOf(position), field: "spec.podSelector" });
     }
+    const manifest = side.rule === null ? undefined : await manifestOf(side.policy);
+    const rules = manifest === undefined ? [] : sourcedRules(manifest);
     const source = rules.find((candidate) => candidate.direction === direction && candidate.rule === side.rule)?.source;
-    return source === undefined ? side : { ...side, source };
+    return { ...side, ...(source && { source }), ...(isolatedAt.length > 0 && { isolatedAt }) };
   };
   const out: SourcedVerdict[] = [];
   for (const { egress, ingress, hosts, ...rest } of verdicts) {

@@ -1,6 +1,8 @@
 import { printable, pushAll } from "@bulrush/base";
 import {
   decidedBy,
+  isKubernetesPolicy,
+  policyName,
   type ExplainStep,
   type HostVerdict,
   nodeEndsText,
@@ -103,19 +105,34 @@ const STAGES = {
   forward: "applyOnForward",
 } as const satisfies Record<HostVerdict["stage"], string>;
 
-function sideLines(label: string, side: Sourced<SideVerdict | HostVerdict>, out: Output, withSteps: boolean): string[] {
+/** Maximum number of rules whose mismatch is explained without `withSteps`. */
+const MAX_MISMATCHES = 10;
+
+/** Formats the verdict of one side, its cause and, for an isolated pod, why each rule does not match. */
+export function sideLines(
+  label: string,
+  side: Sourced<SideVerdict | HostVerdict>,
+  out: Pick<Output, "style">,
+  withSteps: boolean,
+): string[] {
   const decider = decidedBy(side);
   const lines = [
     `${label}: ${styleVerdict(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", decider)}`}`,
     `  ${side.why}`,
+    ...(side.isolatedAt ?? []).map((source) => `  ${policyName(source.policy)} selects it at ${sourceText(source)}`),
   ];
   if (side.source !== undefined) lines.push(`  defined at ${sourceText(side.source)}`);
-  if (withSteps)
-    pushAll(
-      lines,
-      side.steps.map((step) => `    ${stepText(step, out)}`),
-    );
-  if (side.next !== undefined) lines.push(`  without it: ${outcomeText(side.next, out)}`);
+  if (withSteps) for (const step of side.steps) lines.push(`    ${stepText(step, out)}`);
+  else {
+    const mismatches = side.steps.filter(({ by, policy }) => by !== undefined && side.isolatedBy?.includes(policy));
+    for (const { by, why } of mismatches.slice(0, MAX_MISMATCHES)) lines.push(`  ${by} ${why}`);
+    if (mismatches.length > MAX_MISMATCHES)
+      lines.push(`  ... and ${mismatches.length - MAX_MISMATCHES} more rules, which explain --steps shows`);
+  }
+  if (side.missingRule !== undefined)
+    lines.push("  to allow it, add this rule to a NetworkPolicy that selects the pod:", `    - ${side.missingRule}`);
+  if (side.next !== undefined && side.missingRule === undefined)
+    lines.push(`  without it: ${outcomeText(side.next, out)}`);
   if (side.staged !== undefined) lines.push(`  with staged policies enforced: ${outcomeText(side.staged, out)}`);
   return lines;
 }
@@ -129,18 +146,22 @@ function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[
   if (unselected.length === 0) return [];
   return [
     "  does not apply to this endpoint:",
-    ...unselected.map(({ policy, tier, why }) => `    ${policy} (tier ${tier}): ${out.style("dim", why)}`),
+    ...unselected.map(
+      ({ policy, tier, why }) =>
+        `    ${isKubernetesPolicy(policy) ? policyName(policy) : `${policy} (tier ${tier})`}: ${out.style("dim", why)}`,
+    ),
   ];
 }
 
-function outcomeText(outcome: Outcome, out: Output): string {
+function outcomeText(outcome: Outcome, out: Pick<Output, "style">): string {
   const decider = decidedBy(outcome);
   return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${outcome.why}` : ` by ${decider}`}`;
 }
 
-function stepText(step: ExplainStep, out: Output): string {
+function stepText(step: ExplainStep, out: Pick<Output, "style">): string {
   const stage = step.tier === "" ? "end" : `end of tier ${step.tier}`;
-  const location = `${step.policy === "" ? stage : step.policy}${step.rule === null ? "" : `, rule ${step.rule}`}`;
+  const location =
+    step.by ?? `${step.policy === "" ? stage : step.policy}${step.rule === null ? "" : `, rule ${step.rule}`}`;
   const outcome = step.action === "none" ? step.outcome : `${step.outcome}, ${step.action}`;
   return `${location}: ${outcome}: ${out.style("dim", step.why)}`;
 }

@@ -32,14 +32,19 @@ export interface SourcedRule {
   readonly source: RuleSource | undefined;
 }
 
-/** Returns a policy's converted rules, numbered as in explanations, counters, flow logs and nftables comments. */
+/** Returns the file and, if known, the line of a resource. */
+export function positionOf({ file, line }: SourcePosition): Omit<RuleSource, "field"> {
+  return { file, ...(line > 0 && { line }) };
+}
+
+/** Returns a policy's converted rules, numbered as in counters, flow logs and nftables comments. */
 export function sourcedRules({ resource, source }: PolicyManifest): readonly SourcedRule[] {
   const key = policyKeyOf(resource);
   const path = key && formatKey(key);
   const value = convertResources([resource]).updates.find((update) => update.path === path)?.value;
   if (key === undefined || value === undefined) return [];
   const policy = value as Policy;
-  const position = { ...(source && { file: source.file }), ...(source && source.line > 0 && { line: source.line }) };
+  const position = source && positionOf(source);
   return (["ingress", "egress"] as const).flatMap((direction) => {
     const rules = direction === "ingress" ? policy.inbound_rules : policy.outbound_rules;
     const fields = fieldsOf(resource, direction, isCalicoKind(key.kind));

@@ -1,11 +1,8 @@
 import { pluralize, printable, pushAll } from "@bulrush/base";
-import { decidedBy, type FlowText, nodeEndsText } from "@bulrush/verdict";
+import { type FlowText, nodeEndsText } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
-import { verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
-import type { FlowResult, TestResult } from "./run-tests.ts";
-
-/** Maximum number of failing flows printed per test. */
-const MAX_SHOWN = 10;
+import { sideLines, verdictRecord } from "../flow/print-verdict.ts";
+import { type FlowResult, MAX_SHOWN, type TestResult } from "./run-tests.ts";
 
 /** Formats a test result as a status line, followed by the expected and actual values of each failing flow. */
 export function testText({ test, passed, flows }: TestResult, out: Output): string {
@@ -85,18 +82,12 @@ function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<
       `  ${out.style("green", `- expected ${field}: ${expected}`)}`,
       `  ${out.style("red", `+ actual   ${field}: ${actual}`)}`,
     );
-  for (const direction of ["egress", "ingress"] as const) {
-    const side = verdict?.[direction];
-    if (side === undefined) continue;
-    const decider = decidedBy(side);
-    lines.push(
-      `  ${direction}: ${styleVerdict(side.verdict, out)}${decider === "" ? `: ${side.why}` : ` by ${decider}`}`,
-    );
-  }
-  for (const host of verdict?.hosts ?? [])
-    lines.push(
-      `  ${host.direction} at host endpoint ${host.endpoint}: ${styleVerdict(host.verdict, out)}: ${host.why}`,
-    );
+  const sides = [
+    ...(["egress", "ingress"] as const).map((direction) => [direction, verdict?.[direction]] as const),
+    ...(verdict?.hosts ?? []).map((host) => [`${host.direction} at host endpoint ${host.endpoint}`, host] as const),
+  ];
+  for (const [label, side] of sides)
+    for (const line of side === undefined ? [] : sideLines(label, side, out, false)) lines.push(`  ${line}`);
   if (verdict !== undefined)
     for (const line of [...nodeEndsText(verdict), ...(verdict.notes ?? []).map((note) => `note: ${note}`)])
       lines.push(`  ${line}`);

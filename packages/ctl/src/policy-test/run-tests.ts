@@ -1,7 +1,20 @@
 import { pushAll } from "@bulrush/base";
-import { decidedBy, type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/verdict";
+import {
+  decidedBy,
+  type FlowText,
+  type FlowVerdict,
+  type HostVerdict,
+  type Outcome,
+  parseFlow,
+  policyName,
+  type SideVerdict,
+} from "@bulrush/verdict";
 import type { Explainer } from "../flow/explain-input.ts";
+import { type PolicyReader, type SourcedVerdict, withSources } from "../flow/find-source.ts";
 import type { PolicyTest, SideExpectation } from "./test-file.ts";
+
+/** Maximum number of failing flows per test that are explained in full and printed. */
+export const MAX_SHOWN = 10;
 
 /** A mismatch between an expected and an actual value in a policy test. */
 interface Difference {
@@ -15,7 +28,7 @@ export interface FlowResult {
   readonly flow: FlowText;
   /** The reason that the flow could not be evaluated. */
   readonly error?: string;
-  readonly verdict?: FlowVerdict;
+  readonly verdict?: SourcedVerdict;
   /** Failed expectations. Empty if the flow behaved as expected. */
   readonly differences: readonly Difference[];
 }
@@ -27,7 +40,8 @@ export interface TestResult {
 }
 
 /** Evaluates every flow of a test, expanding Services to backends. A flow that cannot be evaluated fails the test. */
-export function runTest(test: PolicyTest, explainer: Explainer): TestResult {
+export async function runTest(test: PolicyTest, explainer: Explainer, read: PolicyReader): Promise<TestResult> {
+  const explained = new Set<FlowVerdict>();
   const flows = test.flows.flatMap((flow): FlowResult[] => {
     const targets = explainer.targets(flow);
     return "problem" in targets ? [{ flow, error: targets.problem, differences: [] }] : targets.flows.map(evaluate);
@@ -36,12 +50,21 @@ export function runTest(test: PolicyTest, explainer: Explainer): TestResult {
     const parsed = parseFlow(flow, explainer.ends);
     if ("problem" in parsed) return { flow, error: parsed.problem, differences: [] };
     const verdict = explainer.explain(parsed.flow, test.staged !== undefined);
-    return { flow, verdict, differences: differencesOf(test, verdict) };
+    const differences = differencesOf(test, verdict);
+    if (differences.length === 0 || explained.size >= MAX_SHOWN) return { flow, verdict, differences };
+    const full = explainer.explain(parsed.flow, true);
+    explained.add(full);
+    return { flow, verdict: full, differences };
   }
+  const sourced = await withSources([...explained], read);
+  const located = new Map([...explained].map((verdict, i) => [verdict, sourced[i]]));
   return {
     test,
     passed: flows.every(({ error, differences }) => error === undefined && differences.length === 0),
-    flows,
+    flows: flows.map((result) => {
+      const verdict = result.verdict && located.get(result.verdict);
+      return verdict === undefined ? result : { ...result, verdict };
+    }),
   };
 }
 
@@ -57,7 +80,7 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
     // The expected deciding policy (`by`) must match on a side of the flow that agrees with the overall verdict: a
     // denying side for deny, or any side for allow.
     const deciding = sides.filter((side) => side.verdict === verdict.verdict);
-    if (!deciding.some((side) => isDecidedBy(by, side)))
+    if (!deciding.some((side) => isDecidedBy(by, test.expect, side)))
       out.push({
         field: "by",
         expected: by,
@@ -72,7 +95,7 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   return out;
 }
 
-function sideDifferences(direction: string, expected: SideExpectation, side: Outcome | undefined): Difference[] {
+function sideDifferences(direction: string, expected: SideExpectation, side: SideVerdict | undefined): Difference[] {
   if (side === undefined) {
     const expectedText = [expected.expect, expected.by].filter((part) => part !== undefined).join(" by ");
     return [{ field: direction, expected: expectedText, actual: "not evaluated: not a known endpoint" }];
@@ -80,22 +103,27 @@ function sideDifferences(direction: string, expected: SideExpectation, side: Out
   const out: Difference[] = [];
   if (expected.expect !== undefined && expected.expect !== side.verdict)
     out.push({ field: direction, expected: expected.expect, actual: side.verdict });
-  if (expected.by !== undefined && !isDecidedBy(expected.by, side))
+  if (expected.by !== undefined && !isDecidedBy(expected.by, expected.expect, side))
     out.push({ field: `${direction} by`, expected: expected.by, actual: deciderText(side) });
   return out;
 }
 
 /**
  * Returns whether the policy that a test expects (`by`) decided one side of a flow. `by` may omit the rule, the tier
- * and leading name segments.
+ * and leading name segments. A NetworkPolicy that isolates the pod counts only if the test expects a deny, because
+ * `by` alone means that one of its rules allows the flow.
  */
-function isDecidedBy(text: string, side: Outcome): boolean {
+function isDecidedBy(text: string, expect: string | undefined, side: SideVerdict | HostVerdict): boolean {
+  const isNamed = (policy: string, name: string): boolean =>
+    policy === name || policyName(policy) === name || policy.endsWith(`/${name}`);
+  if (text === side.by || (text === "default" && side.by?.startsWith("default "))) return true;
+  if (expect === "deny" && side.isolatedBy?.some((policy) => isNamed(policy, text))) return true;
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);
   const [, name = "", rule, tier] = /^(.*?)(?:, rule (\d+))?(?: \(tier (.*)\))?$/.exec(text) ?? [];
   if (tier !== undefined && tier !== side.tier) return false;
   if (rule !== undefined && Number(rule) !== side.rule) return false;
-  return side.policy === name || side.policy.endsWith(`/${name}`);
+  return isNamed(side.policy, name);
 }
 
 function deciderText(side: Outcome): string {

@@ -12,7 +12,7 @@ tests:
     to: shop/db
     ports: [5432, 22]
     expect: deny
-    ingress: { expect: deny, by: tier default }
+    ingress: { expect: deny, by: shop/db-only-from-web }
   - from: shop/web
     to: shop/db
     port: 22

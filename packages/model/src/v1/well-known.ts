@@ -40,6 +40,20 @@ export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
  */
 export const NETWORKING_ANNOTATION = "projectcalico.org/BulrushNetworking";
 
+/**
+ * The annotations of a converted Kubernetes policy that give the number of v1 rules for each of its rules, separated by
+ * commas. They are absent if every count is 1, and are used only for display.
+ */
+export const RULE_COUNT_ANNOTATIONS = {
+  ingress: "bulrush.io/ingress-rule-counts",
+  egress: "bulrush.io/egress-rule-counts",
+} as const;
+
+/** Returns the counts of a policy's {@link RULE_COUNT_ANNOTATIONS}, or undefined if every count is 1. */
+export function ruleCounts({ annotations }: Annotated, direction: "ingress" | "egress"): number[] | undefined {
+  return annotations?.get(RULE_COUNT_ANNOTATIONS[direction])?.split(",").map(Number);
+}
+
 interface Annotated {
   readonly annotations?: ReadonlyMap<string, string>;
 }

@@ -1,7 +1,8 @@
 import { formatList } from "@bulrush/base";
 import { isStaged, policyIdText } from "@bulrush/calc";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import type { ExplainStep, Outcome } from "./flow.ts";
+import type { ExplainStep, Outcome, SideVerdict } from "./flow.ts";
+import { kubernetesCause, ruleIndex } from "./kubernetes-cause.ts";
 import { type MatchContext, matchRule } from "./match-rule.ts";
 
 export type Direction = "egress" | "ingress";
@@ -19,6 +20,8 @@ export interface PolicyLists {
    * - none: no default actions. Used for doNotTrack and preDNAT, which fall through to normal policy.
    */
   readonly defaults: "all" | "tiers" | "none";
+  /** The pod to which the lists apply, as `namespace/name`. If set, verdicts use Kubernetes terms where they can. */
+  readonly pod?: string;
 }
 
 /** Hypothetical policy changes to apply during evaluation. */
@@ -29,7 +32,7 @@ export interface WhatIfOptions {
   readonly enforced?: ReadonlySet<string>;
 }
 
-export interface ListVerdict extends Outcome {
+export interface ListVerdict extends Outcome, Pick<SideVerdict, "isolatedBy"> {
   readonly steps: readonly ExplainStep[];
 }
 
@@ -48,17 +51,18 @@ export function evaluatePolicies(context: MatchContext, lists: PolicyLists, opti
     policy: step.policy,
     rule: step.rule,
     why,
+    ...kubernetesCause(context.state, lists, step, (tier) => enforcedPolicies(evaluation, tier)),
     steps,
   });
   for (const tier of lists.tiers) {
     const result = evaluateTier(evaluation, tier);
     if (result === "pass" || result === "empty") continue;
     if (result !== "end") return toVerdict(result, `${result.policy} rule ${result.rule} ${verb(result)} it`);
-    if (lists.defaults === "none" || isExcluded(options, { tier: tier.name, policy: "", rule: null })) continue;
+    if (lists.defaults === "none" || isExcluded(evaluation, { tier: tier.name, policy: "", rule: null })) continue;
     const passes = tier.default_action === "Pass";
     const why = passes
       ? `no rule in tier ${tier.name} matched; the tier's default action is Pass`
-      : `no rule in tier ${tier.name} matched, and the tier has policies that apply to the endpoint (${formatPolicyNames(evaluation, tier)}): the tier denies by default`;
+      : `no rule in tier ${tier.name} matched, and the tier has policies that apply to the endpoint (${formatList(enforcedPolicies(evaluation, tier))}): the tier denies by default`;
     const step = defaultStep(tier.name, passes ? "pass" : "deny", why);
     steps.push(step);
     if (!passes) return toVerdict(step, why);
@@ -125,26 +129,24 @@ function evaluateTier(
   return isEmpty ? "empty" : "end";
 }
 
-/** Maximum number of policies named in the reason for an end-of-tier deny. */
-const MAX_NAMES = 5;
-
-/** Formats the IDs of the tier's enforced policies, which trigger its default action even if they have no rules. */
-function formatPolicyNames({ direction, options: { enforced } }: Evaluation, tier: TierInfo): string {
+/** Returns the IDs of the tier's enforced policies, which trigger its default action even if they have no rules. */
+function enforcedPolicies({ direction, options: { enforced } }: Evaluation, tier: TierInfo): string[] {
   const ids = tier[`${direction}_policies`].filter((id) =>
     enforced === undefined ? !isStaged(id) : !enforced.has(policyIdText(id)),
   );
-  return formatList(ids.map(policyIdText), MAX_NAMES);
+  return ids.map(policyIdText);
 }
 
 /** Records a step for each evaluated rule. Returns the step of the first matching allow, deny or pass rule, if any. */
 function evaluateRules(
-  { context, options, steps }: Evaluation,
+  evaluation: Evaluation,
   tier: string,
   policy: string,
   rules: readonly DataplaneRule[],
 ): ExplainStep | undefined {
+  const { context, steps } = evaluation;
   for (const [i, rule] of rules.entries()) {
-    if (isExcluded(options, { tier, policy, rule: i })) continue;
+    if (isExcluded(evaluation, { tier, policy, rule: i })) continue;
     const result = matchRule(rule, context);
     if (result.outcome !== "matched") {
       steps.push({ tier, policy, rule: i, outcome: result.outcome, action: "none", why: result.why });
@@ -161,11 +163,16 @@ function evaluateRules(
   return undefined;
 }
 
-function isExcluded({ without }: WhatIfOptions, step: Pick<ExplainStep, "tier" | "policy" | "rule">): boolean {
-  return without?.tier === step.tier && without.policy === step.policy && without.rule === step.rule;
+/** Returns whether a step is part of `without`, which stands for all the rules that one Kubernetes rule converts to. */
+function isExcluded(
+  { context: { state }, direction, options: { without } }: Evaluation,
+  step: Pick<ExplainStep, "tier" | "policy" | "rule">,
+): boolean {
+  if (without?.tier !== step.tier || without.policy !== step.policy) return false;
+  return ruleIndex(state, direction, without) === ruleIndex(state, direction, step);
 }
 
-function ruleListOf(direction: Direction): "inbound_rules" | "outbound_rules" {
+export function ruleListOf(direction: Direction): "inbound_rules" | "outbound_rules" {
   return direction === "ingress" ? "inbound_rules" : "outbound_rules";
 }
 

@@ -1,5 +1,5 @@
 import { assert } from "@bulrush/base";
-import type { IpSetDescription, DataplaneState, StateWorkload } from "@bulrush/calc";
+import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import type { NodeResource } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
@@ -8,6 +8,7 @@ import type { FailsafePorts } from "./failsafe.ts";
 import { addressOfHost } from "./host-endpoints.ts";
 import { type HostPath, evaluateHosts } from "./host-path.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
+import { explainKubernetesRules } from "./kubernetes-rules.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
 import { type Packet, type ResolvedFlow, resolveFlow } from "./packet.ts";
@@ -18,8 +19,8 @@ import { evaluateWhatIfs } from "./what-if.ts";
 export interface ExplainDetails {
   /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
-  /** Explains which selector terms exclude an address from an IP set. */
-  readonly describeMember?: MatchContext["describeMember"];
+  /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
+  readonly itemsAt?: MatchContext["itemsAt"];
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
   /**
@@ -119,8 +120,8 @@ function localAddressNotes(
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
   const { packet, source, destination } = resolved;
-  const { describeIpSet, describeMember } = details;
-  const context: MatchContext = { state, packet, describeIpSet, describeMember };
+  const { describeIpSet, itemsAt } = details;
+  const context: MatchContext = { state, packet, describeIpSet, itemsAt: itemsAt && cached(itemsAt) };
   const isHairpin = source.workload !== undefined && source.workload === destination.workload;
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
   const dropped = tunnelDrop(state, resolved, details.tunnels);
@@ -151,6 +152,19 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
         path.staged ?? combineVerdicts(hosts.map(({ verdict }) => verdict)),
       ]),
     }),
+  };
+}
+
+/** Caches a lookup, because it scans all endpoints and every rule asks about the same two addresses. */
+function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["itemsAt"] {
+  const found = {
+    endpoint: new Map<Address, readonly LabeledItem[]>(),
+    node: new Map<Address, readonly LabeledItem[]>(),
+  };
+  return (address, kind) => {
+    const items = found[kind].get(address) ?? itemsAt(address, kind);
+    found[kind].set(address, items);
+    return items;
   };
 }
 
@@ -196,13 +210,20 @@ export function evaluateWorkload(
     const decision: Decision = { verdict: "deny", tier: "", policy: "", rule: null, why };
     return { ...decision, steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "deny", why }] };
   }
-  const lists: PolicyLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
+  const lists: PolicyLists = {
+    direction,
+    tiers: endpoint.tiers,
+    profiles: endpoint.profile_ids,
+    defaults: "all",
+    ...(workload.id.orchestrator === "k8s" && { pod: workload.id.workload }),
+  };
   const result = evaluatePolicies(context, lists);
   assert(result.verdict !== "none", "profile evaluation must produce a verdict");
   const unselected = details.unselected?.(workload, direction) ?? [];
   return {
     ...result,
     verdict: result.verdict,
+    ...(context.itemsAt && explainKubernetesRules(context, lists, result)),
     ...(details.whatIf === true && evaluateWhatIfs(context, lists, result, details.replacedByStaged)),
     ...(unselected.length > 0 && { unselected }),
   };

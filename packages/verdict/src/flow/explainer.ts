@@ -87,7 +87,7 @@ export class Explainer {
     if (!full) return explainFlow(this.state, flow, details);
     return explainFlow(this.state, flow, {
       ...details,
-      describeMember: (set, address) => this.#directory.describeMember(set, address),
+      itemsAt: (address, kind) => this.#graph.itemsAt(address, kind),
       unselected: (endpoint, direction) => this.#directory.unselected(endpoint, direction),
       whatIf: true,
       replacedByStaged: this.#directory.replacedByStaged.union(this.#deletedByStaged),

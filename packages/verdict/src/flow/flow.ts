@@ -59,6 +59,8 @@ export interface ExplainStep {
   readonly action: "allow" | "deny" | "pass" | "log" | "none";
   /** A human-readable reason for the outcome, such as the condition that failed. */
   readonly why: string;
+  /** See {@link Decision.by}. If set for a rule, `why` continues the sentence: "allows TCP port 80, but only from ...". */
+  readonly by?: string;
 }
 
 /** A verdict with the tier, policy and rule that produced it. */
@@ -68,8 +70,13 @@ export interface Decision {
   readonly tier: string;
   /** The deciding policy in the format of {@link ExplainStep.policy}, or "" for a default action. */
   readonly policy: string;
-  /** Index of the deciding rule, or null. */
+  /** The zero-based index of the deciding rule after conversion, as in counters and flow logs, or null. */
   readonly rule: number | null;
+  /**
+   * The cause in the terms of Kubernetes policies, such as "ingress rule 1 of NetworkPolicy shop/db". Absent if a Calico
+   * policy, tier or built-in rule is the cause. `decidedBy` formats either kind.
+   */
+  readonly by?: string;
   /** A human-readable reason for the verdict. */
   readonly why: string;
 }
@@ -89,8 +96,15 @@ export interface UnselectedPolicy {
 
 /** The verdict of the source's egress policy or of the destination's ingress policy. */
 export interface SideVerdict extends Decision {
-  /** The evaluation steps in order, ending with the deciding step. */
+  /**
+   * The evaluation steps in order, ending with the deciding step. In a full explanation, a Kubernetes rule is one step,
+   * however many rules it converts to.
+   */
   readonly steps: readonly ExplainStep[];
+  /** IDs of the Kubernetes NetworkPolicies that isolate the pod. Present only if the flow is denied for lack of a rule. */
+  readonly isolatedBy?: readonly string[];
+  /** One line of YAML with a rule that would allow the flow in any policy of `isolatedBy`. Only in a full explanation. */
+  readonly missingRule?: string;
   /** The outcome if the deciding rule or tier default were removed. Absent for the final default deny. */
   readonly next?: Outcome;
   /** The outcome if staged policies were enforced. Absent if no staged policy affects the endpoint. */

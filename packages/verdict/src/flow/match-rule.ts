@@ -1,8 +1,9 @@
-import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
+import type { CalcGraph, IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
 import { type DataplaneRule, type IcmpMatch, isNodeSet, type PortRange, type RuleProtocol } from "@bulrush/proto";
 import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
+import { itemName, mismatchText } from "./selector-text.ts";
 
 export type RuleResult =
   | { readonly outcome: "matched" }
@@ -12,11 +13,8 @@ export interface MatchContext {
   readonly state: DataplaneState;
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
-  /**
-   * Explains why an address is or is not in an IP set. Names the endpoints and network sets that have the address, and
-   * the selector terms that they do not match. Returns "" if there is no further detail.
-   */
-  readonly describeMember?: ((set: IpSetDescription, address: Address) => string) | undefined;
+  /** Looks up the labels of whatever has an address. If set, reasons name the labels that do not match. */
+  readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
   /** If set, `nodes` peers match the destination as if it were this address. */
   readonly destinationAsNode?: Address;
 }
@@ -29,8 +27,8 @@ export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResul
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const why =
     protocolMismatch(rule, context.packet) ??
-    sideMismatch("source", sourceOf(rule, context.packet), context) ??
-    sideMismatch("destination", destinationOf(rule, context.packet), context) ??
+    sideMismatch(rule, "source", sourceOf(rule, context.packet), context) ??
+    sideMismatch(rule, "destination", destinationOf(rule, context.packet), context) ??
     domainMismatch(rule, context.packet) ??
     servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
@@ -59,7 +57,7 @@ const NUMERIC_PORTS = ["src_ports", "dst_ports", "not_src_ports", "not_dst_ports
 function protocolMismatch(rule: DataplaneRule, packet: Packet): string | undefined {
   const actual = protocolText(packet.protocol);
   if (rule.protocol !== undefined && !isProtocol(rule.protocol, packet))
-    return `the protocol is ${actual}, not ${nameOf(rule.protocol)}`;
+    return `the protocol is ${actual}, not ${protocolName(rule.protocol)}`;
   if (rule.not_protocol !== undefined && isProtocol(rule.not_protocol, packet))
     return `the protocol is ${actual}, which is excluded`;
   if (
@@ -87,6 +85,21 @@ interface Side {
   readonly notSets: readonly string[] | undefined;
   readonly notPorts: readonly PortRange[] | undefined;
   readonly notNamedPorts: readonly string[] | undefined;
+}
+
+/** Formats the selectors of a rule's source or destination as its author wrote them. Returns "" if there are none. */
+function writtenSelectors(rule: DataplaneRule, side: "src" | "dst"): string {
+  const accounts = rule[`${side}_service_account_match`];
+  const fields = {
+    selector: rule[`original_${side}_selector`],
+    notSelector: rule[`original_not_${side}_selector`],
+    namespaceSelector: rule[`original_${side}_namespace_selector`],
+    "serviceAccounts.names": accounts?.names.join(", "),
+    "serviceAccounts.selector": accounts?.selector,
+  };
+  return Object.entries(fields)
+    .flatMap(([name, text]) => (text ? `${name}: ${text}` : []))
+    .join(", ");
 }
 
 function sourceOf(rule: DataplaneRule, packet: Packet): Side {
@@ -120,9 +133,16 @@ function destinationOf(rule: DataplaneRule, packet: Packet): Side {
   };
 }
 
-function sideMismatch(label: "source" | "destination", side: Side, context: MatchContext): string | undefined {
+function sideMismatch(
+  rule: DataplaneRule,
+  label: "source" | "destination",
+  side: Side,
+  context: MatchContext,
+): string | undefined {
   const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
+  const named = (id: string): string =>
+    setText(id, context, writtenSelectors(rule, label === "source" ? "src" : "dst"));
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
   const coversName = (net: string): boolean =>
     side.domain !== undefined && net.endsWith("/0") && net.includes(":") === (context.packet.ipVersion === 6);
@@ -130,15 +150,12 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
     return `${label} ${text} is not in ${side.nets.join(", ")}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
-      return `${label} ${text} is not in ${setText(id, context)}${memberText(id, side.address, context)}`;
+      return `${label} ${text} is not in ${named(id)}${memberText(id, side.address, context)}`;
   if (isNonEmpty(side.ports) || isNonEmpty(side.namedPorts)) {
     const numeric = inPorts(side.ports ?? [], side.port);
-    const named = (side.namedPorts ?? []).some((id) => inPortSet(id, side.address, side.port, context));
-    if (!numeric && !named) {
-      const expected = [
-        ...(side.ports ?? []).map(rangeText),
-        ...(side.namedPorts ?? []).map((id) => setText(id, context)),
-      ];
+    const isNamed = (side.namedPorts ?? []).some((id) => inPortSet(id, side.address, side.port, context));
+    if (!numeric && !isNamed) {
+      const expected = [...(side.ports ?? []).map(rangeText), ...(side.namedPorts ?? []).map(named)];
       const ownerDetails = (side.namedPorts ?? []).map((id) => memberText(id, side.address, context)).join("");
       return `${label} port ${port} of ${text} does not match ${expected.join(", ")}${ownerDetails}`;
     }
@@ -147,12 +164,12 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
     return `${label} ${text} is in ${side.notNets.join(", ")}, which is excluded`;
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
-      return `${label} ${text} is in ${setText(id, context)}, which is excluded${memberText(id, side.address, context)}`;
+      return `${label} ${text} is in ${named(id)}, which is excluded${memberText(id, side.address, context)}`;
   if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, side.port))
     return `${label} port ${port} is in ${side.notPorts.map(rangeText).join(", ")}, which is excluded`;
   for (const id of side.notNamedPorts ?? [])
     if (inPortSet(id, side.address, side.port, context))
-      return `${label} port ${port} of ${text} is in ${setText(id, context)}, which is excluded`;
+      return `${label} port ${port} of ${text} is in ${named(id)}, which is excluded`;
   return undefined;
 }
 
@@ -182,7 +199,7 @@ function isProtocol(expected: RuleProtocol, packet: Packet): boolean {
   return ("number" in expected ? expected.number : protocolNumber(expected.name)) === packet.protocol;
 }
 
-function nameOf(protocol: RuleProtocol): string {
+export function protocolName(protocol: RuleProtocol): string {
   return "number" in protocol ? protocolText(protocol.number) : protocol.name;
 }
 
@@ -219,29 +236,34 @@ function inPorts(ranges: readonly PortRange[], port: number | undefined): boolea
   return port !== undefined && ranges.some((range) => range.first <= port && port <= range.last);
 }
 
-function rangeText(range: PortRange): string {
+export function rangeText(range: PortRange): string {
   return range.first === range.last ? `${range.first}` : `${range.first}-${range.last}`;
 }
 
 /** Returns the IP set membership details as a parenthesized suffix, or "" if there are none. */
 function memberText(id: string, address: Address | undefined, context: MatchContext): string {
   const description = context.describeIpSet?.(id);
-  if (description === undefined || address === undefined) return "";
-  const text = context.describeMember?.(description, address) ?? "";
-  return text === "" ? "" : ` (${text})`;
+  if (description === undefined || description.kind === "service" || !address || !context.itemsAt) return "";
+  const isNode = description.kind === "node";
+  const parts = context
+    .itemsAt(address, isNode ? "node" : "endpoint")
+    .map((item) => `${itemName(item)}: ${mismatchText(description.selector, item.labels) || "the selector matches"}`);
+  return ` (${parts.join(", ") || `no ${isNode ? "node" : "endpoint or network set"} has this address`})`;
 }
 
-function setText(id: string, context: MatchContext): string {
+/** Describes an IP set. `written` replaces its selector, which also has the terms that conversion adds. */
+function setText(id: string, context: MatchContext, written = ""): string {
   const description = context.describeIpSet?.(id);
+  const authored = written && `{${written}}`;
   switch (description?.kind) {
     case undefined:
       return `IP set ${id}`;
     case "selector":
-      return `the set of ${description.selector}`;
+      return `the set of ${authored || description.selector}`;
     case "node":
       return `the addresses of the nodes that match ${description.selector}`;
     case "named-port":
-      return `the ${description.protocol === "any" ? "" : `${description.protocol} `}ports named "${description.port}" of ${description.selector}`;
+      return `the ${description.protocol === "any" ? "" : `${description.protocol} `}ports named "${description.port}" of ${authored || description.selector}`;
     case "service":
       return `the ${description.withPorts ? "addresses and ports" : "addresses"} of service ${description.service}`;
   }

@@ -14,7 +14,7 @@ export function evaluateWhatIfs(
   decision: Outcome,
   replaced: ReadonlySet<string> = new Set(),
 ): { readonly next?: Outcome; readonly staged?: Outcome } {
-  const isFinalDefault = decision.tier === "" && decision.policy === "";
+  const isFinalDefault = decision.tier === "" && (decision.policy === "" || decision.by !== undefined);
   const next = isFinalDefault ? undefined : outcomeOf(evaluatePolicies(context, lists, { without: decision }));
   const replacedIds = findReplacedPolicies(lists, replaced);
   const staged =
@@ -37,6 +37,6 @@ function findReplacedPolicies({ tiers }: PolicyLists, known: ReadonlySet<string>
   return isAffected ? out : undefined;
 }
 
-function outcomeOf({ verdict, tier, policy, rule, why }: Outcome): Outcome {
-  return { verdict, tier, policy, rule, why };
+function outcomeOf({ verdict, tier, policy, rule, by, why }: Outcome): Outcome {
+  return { verdict, tier, policy, rule, ...(by !== undefined && { by }), why };
 }

@@ -41,6 +41,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
           namespace: policy.namespace ?? "",
           tier: tierOf(policy),
           original_selector: normalizeSelector(policy.selector),
+          ...(policy.annotations && { annotations: policy.annotations }),
           perf_hints: policy.performance_hints ?? [],
         },
       ]),

@@ -1,0 +1,78 @@
+import { formatList } from "@bulrush/base";
+import type { DataplaneState } from "@bulrush/calc";
+import { NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
+import type { TierInfo } from "@bulrush/proto";
+import type { ExplainStep, SideVerdict } from "./flow.ts";
+
+type Direction = "egress" | "ingress";
+type RuleId = Pick<ExplainStep, "policy" | "rule">;
+
+const NETWORK_POLICY = /^(?:Staged)?KubernetesNetworkPolicy\//;
+
+/** Returns whether a policy ID is that of a NetworkPolicy, ClusterNetworkPolicy or other kind with Kubernetes rules. */
+export function isKubernetesPolicy(id: string): boolean {
+  return /^(?:Staged)?Kubernetes/.test(id);
+}
+
+/** Names a Kubernetes policy by the kind in its manifest: "NetworkPolicy shop/db". Returns other IDs unchanged. */
+export function policyName(id: string): string {
+  return isKubernetesPolicy(id) ? id.replace(/^Kubernetes/, "").replace("/", " ") : id;
+}
+
+/** Returns the zero-based position in the manifest of a converted rule, or null if the step is not a rule. */
+export function ruleIndex(state: DataplaneState, direction: Direction, { policy, rule }: RuleId): number | null {
+  if (rule === null) return null;
+  let end = 0;
+  return (
+    ruleCounts(state.policies.get(policy)?.policy ?? {}, direction)?.findIndex((count) => rule < (end += count)) ?? rule
+  );
+}
+
+/** Names a rule of a Kubernetes policy, counting from 1: `ingress rule 2 ("name") of ClusterNetworkPolicy p`. */
+export function ruleName(state: DataplaneState, direction: Direction, id: RuleId): string {
+  const rules = state.policies.get(id.policy)?.policy[direction === "ingress" ? "inbound_rules" : "outbound_rules"];
+  const name = rules?.[id.rule ?? 0]?.metadata?.annotations.get("name");
+  const number = (ruleIndex(state, direction, id) ?? 0) + 1;
+  return `${direction} rule ${number}${name === undefined ? "" : ` (${JSON.stringify(name)})`} of ${policyName(id.policy)}`;
+}
+
+/**
+ * Restates the deciding step of a pod's verdict in Kubernetes terms. Sets no `by` if a Calico policy or tier is part of
+ * the cause.
+ *
+ * @param enforced Returns the IDs of a tier's policies that apply to the pod.
+ */
+export function kubernetesCause(
+  state: DataplaneState,
+  {
+    pod,
+    direction,
+    tiers,
+  }: { readonly pod?: string; readonly direction: Direction; readonly tiers: readonly TierInfo[] },
+  step: ExplainStep,
+  enforced: (tier: TierInfo) => readonly string[],
+): Partial<Pick<SideVerdict, "by" | "why" | "isolatedBy">> {
+  if (pod === undefined) return {};
+  if (isKubernetesPolicy(step.policy)) {
+    const by = ruleName(state, direction, step);
+    return { by, why: `${by} ${step.action === "allow" ? "allows" : "denies"} it` };
+  }
+  if (step.policy === "" && step.tier !== "") {
+    const policies = tiers.filter(({ name }) => name === step.tier).flatMap(enforced);
+    const isolatedBy = policies.filter((id) => NETWORK_POLICY.test(id));
+    if (isolatedBy.length === 0) return {};
+    if (isolatedBy.length < policies.length) return { isolatedBy };
+    // "NetworkPolicy shop/a, shop/b"
+    const names = formatList(isolatedBy.map((id, i) => policyName(id).replace(i === 0 ? "" : /^NetworkPolicy /, "")));
+    const why = `${pod} is isolated for ${direction} by ${names}, and no ${direction} rule allows this flow`;
+    return { by: `${names} (no rule allows it)`, why, isolatedBy };
+  }
+  const namespace = pod.slice(0, pod.indexOf("/"));
+  if (step.policy !== `profile/${NAMESPACE_PROFILE_PREFIX}${namespace}`) return {};
+  if (step.action === "deny")
+    return state.namespaces.has(namespace)
+      ? {}
+      : { by: "default (the namespace is unknown)", why: `${pod} is in namespace ${namespace}, which does not exist` };
+  if (tiers.flatMap(enforced).some((id) => NETWORK_POLICY.test(id) || !isKubernetesPolicy(id))) return {};
+  return { by: "default (the pod is not isolated)", why: `no NetworkPolicy selects ${pod} for ${direction}` };
+}
