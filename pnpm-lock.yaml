@@ -430,6 +430,9 @@ importers:
       tar:
         specifier: 8.2.0
         version: 8.2.0
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

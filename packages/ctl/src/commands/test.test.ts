@@ -139,6 +139,11 @@ const INVALID_TEST_FILES: readonly (readonly [title: string, tests: string, err:
   ["an unknown field", webToDb("expct: allow"), /tests\.yaml:1: unknown field "expct"; did you mean "expect"\?/],
   ["a test without expectations", webToDb("protocol: tcp"), /the test expects nothing/],
   ["an invalid verdict", webToDb("expect: maybe"), /"maybe" is neither allow nor deny/],
+  [
+    "an invalid field on a later line",
+    "tests:\n- from: a/b\n  to: a/b\n  ingress:\n    by: 7",
+    /tests\.yaml:5: .* \(at tests\[0\]\.ingress\.by\)/,
+  ],
   ["a missing destination", "tests: [{ from: a/b, expect: deny }]", /missing required field "to"/],
   ["both port and ports", webToDb("ports: [1], expect: allow"), /"port" and "ports"/],
   ["a file without tests", "manifests: [x]", /no tests/],
