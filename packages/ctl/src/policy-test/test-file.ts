@@ -38,10 +38,9 @@ const text = v.pipe(
 );
 const verdict = v.pipe(v.string(notVerdict), v.toLowerCase(), v.picklist(["allow", "deny"], notVerdict));
 const ends = v.pipe(listOf(v.unknown()), v.nonEmpty("expected at least one end"));
-/** A field that `parseFlow` validates, so that a bad value fails only its test. */
-const flowField = v.exactOptional(v.unknown());
-
-/** `by` is the expected cause of the verdict, in the forms that `bulrushctl test --help` lists. */
+const any = v.exactOptional(v.unknown());
+/** `parseFlow` validates these fields, so a bad value fails only its test. */
+const TRAFFIC = { protocol: any, sourcePort: any, icmpType: any, icmpCode: any, ipVersion: any };
 const expectation = { expect: v.exactOptional(verdict), by: v.exactOptional(text) };
 
 const side = v.pipe(
@@ -51,17 +50,9 @@ const side = v.pipe(
   v.check(({ expect, by }) => (expect ?? by) !== undefined, 'expected allow, deny, or "expect" and "by"'),
 );
 
-const countFlows = ({
-  from,
-  to,
-  port,
-  ports,
-}: {
-  from: unknown[];
-  to: unknown[];
-  port?: unknown[];
-  ports?: unknown[];
-}): number => from.length * to.length * ((port ?? ports)?.length || 1);
+function countFlows({ from, to, port, ports }: Partial<Record<"from" | "to" | "port" | "ports", unknown[]>>): number {
+  return [from, to, port ?? ports].reduce((count, list) => count * (list?.length || 1), 1);
+}
 
 const policyTest = v.pipe(
   fields({
@@ -70,11 +61,7 @@ const policyTest = v.pipe(
     to: ends,
     port: v.exactOptional(listOf(v.unknown())),
     ports: v.exactOptional(listOf(v.unknown())),
-    protocol: flowField,
-    sourcePort: flowField,
-    icmpType: flowField,
-    icmpCode: flowField,
-    ipVersion: flowField,
+    ...TRAFFIC,
     ...expectation,
     egress: v.exactOptional(side),
     ingress: v.exactOptional(side),
@@ -103,17 +90,23 @@ const testFile = fields({
   ),
 });
 
-type WrittenTest = v.InferOutput<typeof policyTest>;
-
 /** Expectations for the egress or ingress side of a flow. Absent fields are not checked. */
-export type SideExpectation = v.InferOutput<typeof side>;
+export interface SideExpectation {
+  readonly expect?: "allow" | "deny";
+  /** The expected cause of the verdict, in the forms that `bulrushctl test --help` lists. */
+  readonly by?: string;
+}
 
-/** A set of flows and the expectations that each must meet. `staged` is the verdict with staged policies enforced. */
-export interface PolicyTest extends Pick<WrittenTest, "expect" | "by" | "egress" | "ingress" | "staged"> {
+/** A set of flows and the expectations that each must meet. */
+export interface PolicyTest extends SideExpectation {
   readonly name: string;
   /** One-based line of the test in its file. */
   readonly line: number;
   readonly flows: readonly FlowText[];
+  readonly egress?: SideExpectation;
+  readonly ingress?: SideExpectation;
+  /** The expected verdict with staged policies enforced. */
+  readonly staged?: "allow" | "deny";
 }
 
 export interface TestFile {
@@ -140,21 +133,12 @@ export function readTestFile(source: string, file: string): TestFile {
 }
 
 /** Lists a test's flows, and gives it a default name such as "shop/web -> shop/db TCP 5432: allow". */
-function expand(test: WrittenTest, line: number): PolicyTest {
-  const {
-    name,
-    from,
-    to,
-    port,
-    ports = port ?? [],
-    expect,
-    by: _by,
-    egress: _egress,
-    ingress: _ingress,
-    staged: _staged,
-    ...rest
-  } = test;
-  const traffic = { protocol: "tcp", ...rest };
+function expand(test: v.InferOutput<typeof policyTest>, line: number): PolicyTest {
+  const { name, from, to, port, ports = port ?? [], expect } = test;
+  const traffic = {
+    protocol: "tcp",
+    ...Object.fromEntries(Object.entries(test).filter(([field]) => field in TRAFFIC)),
+  };
   const flows = from.flatMap((source) =>
     to.flatMap((destination) =>
       (ports.length === 0 ? [{}] : ports.map((each) => ({ port: each }))).map((each) => ({
