@@ -223,6 +223,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../convert

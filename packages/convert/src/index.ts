@@ -19,6 +19,7 @@ export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName } from "./kubernetes/profile.ts";
+export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";

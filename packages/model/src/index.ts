@@ -106,6 +106,7 @@ export {
   type KindInfo,
   KINDS,
 } from "./v3/kind.ts";
+export { isCalicoKind, isClusterKind, isPolicyKind, policyKeyOf } from "./v3/policy-kinds.ts";
 export type {
   EndpointSliceResource,
   KubernetesNodeResource,

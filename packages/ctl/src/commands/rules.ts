@@ -1,11 +1,11 @@
 import { policyIdText } from "@bulrush/calc";
+import { policyKeyOf } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
 import { readAnalysisState } from "../input/repository.ts";
-import { policyKeyOf } from "../input/policy-kinds.ts";
 import { STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";

@@ -1,6 +1,6 @@
 /** Finds the parts of a change to a repository that the comparison of its two states does not cover. */
 import type { Repository, RepositoryResource } from "@bulrush/analysis/repository";
-import { policyKeyOf } from "../input/policy-kinds.ts";
+import { policyKeyOf } from "@bulrush/model";
 
 const RENDER_ADVICE = "pass the output of helm template or kustomize build instead";
 

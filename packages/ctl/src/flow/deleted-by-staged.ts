@@ -1,6 +1,5 @@
 import { policyIdText } from "@bulrush/calc";
-import { isObject, type Resource } from "@bulrush/model";
-import { policyKeyOf } from "../input/policy-kinds.ts";
+import { isObject, policyKeyOf, type Resource } from "@bulrush/model";
 
 /** Prefix of staged policy kinds. Removing the prefix yields the enforced kind. */
 const STAGED = "Staged";

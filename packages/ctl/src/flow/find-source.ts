@@ -1,10 +1,9 @@
 import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
-import { lookupKind } from "@bulrush/model";
+import { isPolicyKind, KIND_BY_KEY, lookupKind } from "@bulrush/model";
 import type { ReportedProblem } from "@bulrush/proto";
 import type { CommandIo } from "../cli/io.ts";
-import { policyIdOf } from "../input/policy-kinds.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { type RuleSource, sourcedRules, type PolicyManifest, positionOf } from "./rule-source.ts";
@@ -100,4 +99,13 @@ export async function withSources(
     });
   }
   return out;
+}
+
+/** Parses `kind/namespace/name` or `kind/name` into a policy's resource ID. Returns undefined for other text. */
+function policyIdOf(text: string): ResourceId | undefined {
+  const [kind = "", ...rest] = text.split("/");
+  if (!isPolicyKind(kind) || rest.length < 1 || rest.length > 2) return undefined;
+  const [name = "", namespace = ""] = rest.toReversed();
+  const facts = KIND_BY_KEY[kind];
+  return { apiVersion: facts.apiVersion, kind: facts.kind, namespace, name };
 }

@@ -1,7 +1,13 @@
-import { convertResources, mergesPeers, type SourcePosition } from "@bulrush/convert";
-import { formatKey, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
-import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
-import { singleRulePolicy } from "../input/single-rule-policy.ts";
+import { convertResources, mergesPeers, singleRulePolicy, type SourcePosition } from "@bulrush/convert";
+import {
+  formatKey,
+  isCalicoKind,
+  isObject,
+  type JsonObject,
+  type Policy,
+  policyKeyOf,
+  type Resource,
+} from "@bulrush/model";
 
 type Direction = "ingress" | "egress";
 

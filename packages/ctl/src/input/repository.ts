@@ -1,7 +1,7 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
 import { printable } from "@bulrush/base";
 import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/analysis/repository";
-import { isPendingEndpoint, type Update } from "@bulrush/model";
+import { isPendingEndpoint, policyKeyOf, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -13,7 +13,6 @@ import {
   NAMESPACE_OPTION,
   reportProblems,
 } from "./manifests.ts";
-import { policyKeyOf } from "./policy-kinds.ts";
 
 export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
   {

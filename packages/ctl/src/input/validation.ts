@@ -1,7 +1,7 @@
 import { type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { asWorkloadProblem, type RepositoryResource } from "@bulrush/analysis/repository";
 import { formatPath } from "@bulrush/model";
-import { lint } from "../lint/lint.ts";
+import { lint } from "@bulrush/analysis/lint";
 import type { ClusterState } from "./cluster-state.ts";
 
 /** A validation error or warning, as printed in JSON output. */

@@ -2,8 +2,8 @@
 import { formatProblem, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { withStoredTypes } from "@bulrush/datastore";
 import { applyDefaults, CALICO_V3, errorAt, isObject, type Resource, sameValue } from "@bulrush/model";
+import { compatibilityWarnings } from "@bulrush/analysis/lint";
 import { nodeLimitProblems } from "../input/node-limits.ts";
-import { compatibilityWarnings } from "../lint/checks/compatibility.ts";
 import { fail, type Finding, orPass, warn } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { sourcesWhere } from "./settings.ts";

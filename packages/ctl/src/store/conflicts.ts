@@ -1,8 +1,17 @@
 import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import type { DatastoreWriter } from "@bulrush/datastore";
-import { BUILT_IN_TIERS, CALICO_V3, errorAt, isObject, KIND_BY_KEY, type Resource, sameValue } from "@bulrush/model";
-import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
-import { overlapMessage, overlappingPools, poolCidr } from "../lint/checks/pools.ts";
+import {
+  BUILT_IN_TIERS,
+  CALICO_V3,
+  errorAt,
+  isCalicoKind,
+  isObject,
+  KIND_BY_KEY,
+  policyKeyOf,
+  type Resource,
+  sameValue,
+} from "@bulrush/model";
+import { overlapMessage, overlappingPools, poolCidr } from "@bulrush/analysis/lint";
 import { listResources } from "./list-resources.ts";
 
 /**

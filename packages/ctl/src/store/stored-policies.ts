@@ -1,7 +1,6 @@
 import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
-import { KINDS, type PolicyKind } from "@bulrush/model";
-import { policyKeyOf } from "../input/policy-kinds.ts";
+import { KINDS, policyKeyOf, type PolicyKind } from "@bulrush/model";
 import { isMissingKind } from "./missing-kind.ts";
 
 /** Lists the policies of every kind that `includeKind` accepts. Unsupported kinds are treated as empty. */

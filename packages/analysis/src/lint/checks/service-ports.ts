@@ -1,8 +1,7 @@
-import { type FieldPath, isObject, isWithin, NAMESPACE_LABEL } from "@bulrush/model";
+import { type FieldPath, isClusterKind, isObject, isWithin, NAMESPACE_LABEL } from "@bulrush/model";
+import { labelMatcher } from "@bulrush/calc";
 import type { ManifestResource } from "@bulrush/convert";
-import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
-import { MemberIndex } from "../member-index.ts";
 import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView, RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -15,7 +14,7 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
     ({ port }) => port,
   );
   if (translations.size === 0) return;
-  const index = new MemberIndex(pods.map(({ labels }) => labels));
+  const select = labelMatcher(pods.map(({ labels }) => labels));
   const peers = Map.groupBy(peerSelectors(policies), ({ policy }) => policy);
   for (const policy of policies) {
     for (const { direction, rules } of policy.directions) {
@@ -29,9 +28,7 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
               : (peers.get(policy) ?? []).flatMap((peer) =>
                   peer.direction === direction && isWithin(peer.path, rule.path) ? [peer.selector] : [],
                 );
-          const targets = new Set(
-            selectors.flatMap((selector) => [...(index.select(selector) ?? [])]).map((i) => pods[i]),
-          );
+          const targets = new Set(selectors.flatMap((selector) => [...(select(selector) ?? [])]).map((i) => pods[i]));
           if ([...targets].some((pod) => pod?.ports.includes(port))) continue;
           const found = candidates.find((candidate) => candidate.pods.some((pod) => targets.has(pod)));
           if (found === undefined) continue;

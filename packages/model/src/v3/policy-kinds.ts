@@ -1,7 +1,10 @@
-import type { ResourceId } from "@bulrush/convert";
-import { KIND_BY_KEY, lookupKind, POLICY_KINDS, type PolicyKey, type PolicyKind, type Resource } from "@bulrush/model";
+import type { PolicyKey, PolicyKind } from "../v1/key.ts";
+import { POLICY_KINDS } from "../v1/path.ts";
+import { lookupKind } from "./kind.ts";
+import type { Resource } from "./resource.ts";
 
-function isPolicyKind(kind: string): kind is PolicyKind {
+/** Returns whether text is the kind of a v1 policy key. */
+export function isPolicyKind(kind: string): kind is PolicyKind {
   return Object.hasOwn(POLICY_KINDS, kind);
 }
 
@@ -21,13 +24,4 @@ export function policyKeyOf({ apiVersion, kind: resourceKind, metadata }: Resour
   if (kind === undefined || !isPolicyKind(kind)) return undefined;
   const { name, namespace = "" } = metadata;
   return { type: "Policy", kind, namespace, name };
-}
-
-/** Parses `kind/namespace/name` or `kind/name` into a policy's resource ID. Returns undefined for other text. */
-export function policyIdOf(text: string): ResourceId | undefined {
-  const [kind = "", ...rest] = text.split("/");
-  if (!isPolicyKind(kind) || rest.length < 1 || rest.length > 2) return undefined;
-  const [name = "", namespace = ""] = rest.toReversed();
-  const facts = KIND_BY_KEY[kind];
-  return { apiVersion: facts.apiVersion, kind: facts.kind, namespace, name };
 }

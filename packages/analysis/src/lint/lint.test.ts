@@ -61,7 +61,7 @@ test("every warning code has a positive and a negative test case", () => {
 });
 
 test("the README lists exactly the warning codes", () => {
-  const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
+  const readme = readFileSync(new URL("../../../ctl/README.md", import.meta.url), "utf8");
   const table = readme.slice(readme.indexOf("## Warnings"));
   const listed = [...table.matchAll(/^\| `([a-z-]+)` \|/gm)].map((match) => match[1]);
   // Two warnings come from outside the linter: incorrect-case from the schemas and node-limit from the cost checks.

@@ -1,6 +1,5 @@
 import { type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
-import { convertResources } from "@bulrush/convert";
-import { singleRulePolicy } from "../input/single-rule-policy.ts";
+import { convertResources, singleRulePolicy } from "@bulrush/convert";
 import type { Direction, PolicyView } from "./policy-view.ts";
 
 /** A rule's source or destination selector and its field path in the manifest. */

@@ -1,5 +1,4 @@
-import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
-import { isClusterKind } from "../../input/policy-kinds.ts";
+import { type FieldPath, isClusterKind, isObject, type JsonObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { PolicyView, RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";

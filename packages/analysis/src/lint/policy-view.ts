@@ -1,16 +1,17 @@
 import {
   type FieldPath,
   formatKey,
+  isCalicoKind,
   isObject,
   type JsonObject,
   type Key,
   type Policy,
   type PolicyKey,
+  policyKeyOf,
   type Rule,
   type Update,
 } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
-import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
 
 export type Direction = "ingress" | "egress";
 export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];

@@ -1,6 +1,7 @@
 import { formatList } from "@bulrush/base";
 import {
   type FieldPath,
+  isClusterKind,
   isObject,
   isWithin,
   type JsonObject,
@@ -8,7 +9,6 @@ import {
   NAMESPACE_LABEL_PREFIX,
   namespaceTerm,
 } from "@bulrush/model";
-import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView } from "../policy-view.ts";

@@ -1,4 +1,5 @@
 import { compareStrings } from "@bulrush/base";
+import { compareOrders } from "@bulrush/calc";
 import { objectName } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { actionOf, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
@@ -41,10 +42,8 @@ export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<
 
 /** Compares policies in evaluation order: by ascending `order` (unset last), then by name, namespace and kind. */
 function comparePolicies(a: PolicyView, b: PolicyView): number {
-  const orderOf = ({ v1 }: PolicyView): number => v1.order ?? Number.POSITIVE_INFINITY;
-  const [x, y] = [orderOf(a), orderOf(b)];
   const text = ({ key }: PolicyView): string => `${key.name}/${key.namespace}/${key.kind}`;
-  return x === y ? compareStrings(text(a), text(b)) : x - y;
+  return compareOrders(a.v1.order, b.v1.order) || compareStrings(text(a), text(b));
 }
 
 function decidesAll({ v1 }: PolicyView, direction: Direction): boolean {

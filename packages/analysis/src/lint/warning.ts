@@ -1,7 +1,7 @@
 import type { Issue } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
 
-/** Stable codes of the lint warnings. The README has the same list. */
+/** Stable codes of the lint warnings. The README of bulrushctl has the same list. */
 export const WARNING_CODES = [
   /** All of a policy's rules in one direction have the Log action. */
   "only-log-rules",

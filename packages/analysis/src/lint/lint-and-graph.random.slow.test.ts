@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
-import type { Flow, FlowEnd, FlowVerdict } from "@bulrush/verdict";
+import { Explainer, type Flow, type FlowEnd, type FlowVerdict } from "@bulrush/verdict";
 import { applyDefaults, type JsonObject, type Resource, validateResource } from "@bulrush/model";
 import { testRandom } from "@bulrush/testkit";
-import { explainerFor } from "../flow/explain-input.ts";
 import { lint } from "./lint.ts";
 import { cnp, gnp, knp, np, pod, set, SHOP, tier, V3 } from "./testing/manifests.ts";
 import type { Warning, WarningCode } from "./warning.ts";
@@ -92,30 +91,27 @@ function randomPolicies(): object[] {
   return [...["a", "a-b", "b"].map((name) => pick(...create)(name)), ...pick([], [], [admin])];
 }
 
-async function verdictsOf(resources: readonly Resource[]): Promise<readonly FlowVerdict[]> {
-  const explainer = await explainerFor({ updates: convertResources(resources).updates, resources: [] });
+function verdictsOf(resources: readonly Resource[]): readonly FlowVerdict[] {
+  const explainer = new Explainer();
+  explainer.update(convertResources(resources).updates);
   return FLOWS.map((flow) => explainer.explain(flow));
 }
 
 /** The verdict of every side of every flow. */
-async function sidesOf(resources: readonly Resource[]): Promise<unknown> {
-  return (await verdictsOf(resources)).map(({ verdict, egress, ingress }) => [
-    verdict,
-    egress?.verdict,
-    ingress?.verdict,
-  ]);
+function sidesOf(resources: readonly Resource[]): unknown {
+  return verdictsOf(resources).map(({ verdict, egress, ingress }) => [verdict, egress?.verdict, ingress?.verdict]);
 }
 
 /** Asserts a warning's claim. `all` includes the resource that has the warning. */
-type Claim = (warning: Warning, all: readonly Resource[]) => Promise<void>;
+type Claim = (warning: Warning, all: readonly Resource[]) => void;
 
 /** Returns the claim that an edit of the policy changes no verdict. An edit that returns undefined deletes it. */
 function unchangedBy(edit: (spec: JsonObject, warning: Warning) => JsonObject | undefined): Claim {
-  return async (warning, all) => {
+  return (warning, all) => {
     const { resource } = warning.entry;
     const spec = edit(structuredClone(resource.spec) as JsonObject, warning);
     const others = all.filter((other) => other !== resource);
-    assert.deepEqual(await sidesOf(spec ? [...others, { ...resource, spec }] : others), await sidesOf(all));
+    assert.deepEqual(sidesOf(spec ? [...others, { ...resource, spec }] : others), sidesOf(all));
   };
 }
 
@@ -130,17 +126,17 @@ const matchesNothing = unchangedBy((spec, { path: [, direction = "", rule, side 
 });
 
 /** The policy on its own allows nothing in the direction. Others can, so the message must say "unless". */
-const deniesAll: Claim = async ({ entry: { resource }, message }, all) => {
+const deniesAll: Claim = ({ entry: { resource }, message }, all) => {
   assert.match(message, /unless another policy|^All rules only log: a Log rule does not allow traffic$/);
   const direction = /all (?:other )?(ingress|egress)/.exec(message)?.[1] as "ingress" | "egress" | undefined;
   if (direction === undefined) return;
   const rest = all.filter(({ kind }) => !kind.endsWith("Policy"));
-  const alone = await verdictsOf([...rest, resource]);
+  const alone = verdictsOf([...rest, resource]);
   const denyAll = {
     ...(resource.spec as JsonObject),
     [direction]: resource.apiVersion === V3 ? [{ action: "Deny" }] : [],
   };
-  const expected = await verdictsOf([...rest, { ...resource, spec: denyAll }]);
+  const expected = verdictsOf([...rest, { ...resource, spec: denyAll }]);
   const sides = (verdicts: readonly FlowVerdict[]) => verdicts.map((verdict) => verdict[direction]?.verdict);
   assert.deepEqual(sides(alone), sides(expected));
 };
@@ -159,17 +155,17 @@ const CLAIMS: Partial<Record<WarningCode, Claim>> = {
   "type-without-rules": deniesAll,
   "only-log-rules": deniesAll,
   "tier-end-denies-rest": deniesAll,
-  async "missing-tier"({ entry }, all) {
+  "missing-tier"({ entry }, all) {
     const last = {
       apiVersion: V3,
       kind: "Tier",
       metadata: { name: "absent" },
       spec: { order: 1e9, defaultAction: "Deny" },
     };
-    assert.deepEqual(await sidesOf(all), await sidesOf([...all, last]), entry.resource.metadata.name);
+    assert.deepEqual(sidesOf(all), sidesOf([...all, last]), entry.resource.metadata.name);
   },
-  async "closed-host-endpoint"({ message }, all) {
-    for (const [i, { verdict }] of (await verdictsOf(all)).entries()) {
+  "closed-host-endpoint"({ message }, all) {
+    for (const [i, { verdict }] of verdictsOf(all).entries()) {
       const { source, destination } = FLOWS[i] as Flow;
       const isClosed =
         (destination === HOST && !message.includes("its egress")) ||
@@ -179,7 +175,7 @@ const CLAIMS: Partial<Record<WarningCode, Claim>> = {
   },
 };
 
-test("what a warning says about traffic agrees with the calculation graph", async () => {
+test("what a warning says about traffic agrees with the calculation graph", () => {
   const checked = new Set<string>();
   for (let round = 0; round < 100 || (checked.size < Object.keys(CLAIMS).length && round < 5000); round++) {
     const policies = randomPolicies();
@@ -191,10 +187,12 @@ test("what a warning says about traffic agrees with the calculation graph", asyn
       const claim = CLAIMS[warning.code];
       if (claim === undefined) continue;
       checked.add(warning.code);
-      await claim(warning, all).catch((cause: unknown) => {
+      try {
+        claim(warning, all);
+      } catch (cause) {
         const subject = `${warning.entry.resource.metadata.name} ${warning.path.join(".")}`;
         throw new Error(`${warning.code} of ${subject}: ${warning.message}\n${JSON.stringify(policies)}`, { cause });
-      });
+      }
     }
   }
   assert.deepEqual(checked, new Set(Object.keys(CLAIMS)));

@@ -1,6 +1,6 @@
+import { labelMatcher } from "@bulrush/calc";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
 import type { HostEndpoint, NetworkSet, ProfileLabels, Resource, Tier, Update, WorkloadEndpoint } from "@bulrush/model";
-import { MemberIndex } from "./member-index.ts";
 
 type Labels = ReadonlyMap<string, string>;
 
@@ -64,8 +64,7 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
   const namespaces = new Set(
     resources.flatMap(({ resource }) => (resource.kind === "Namespace" ? [resource.metadata.name] : [])),
   );
-  const index = new MemberIndex(members.map(({ labels }) => labels));
-  const hostNetworkIndex = new MemberIndex(hostNetwork.map(({ labels }) => labels));
+  const selectHostNetwork = labelMatcher(hostNetwork.map(({ labels }) => labels));
   return {
     members,
     hostNetwork,
@@ -75,8 +74,8 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
     ),
     tiers,
     definesTiers: resources.some(({ resource }) => resource.kind === "Tier"),
-    select: (selector) => index.select(selector),
-    matchesHostNetwork: (selector) => (hostNetworkIndex.select(selector)?.size ?? 0) > 0,
+    select: labelMatcher(members.map(({ labels }) => labels)),
+    matchesHostNetwork: (selector) => (selectHostNetwork(selector)?.size ?? 0) > 0,
   };
 }
 

@@ -1,5 +1,4 @@
-import { type FieldPath, isObject } from "@bulrush/model";
-import { isClusterKind } from "../../input/policy-kinds.ts";
+import { type FieldPath, isClusterKind, isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";

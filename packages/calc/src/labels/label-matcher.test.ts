@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseSelector } from "@bulrush/selector";
 import fc from "fast-check";
-import { MemberIndex } from "./member-index.ts";
+import { labelMatcher } from "./label-matcher.ts";
 
 const label = fc.constantFrom("a", "b", "c");
 const value = fc.constantFrom("1", "2", "3");
@@ -20,16 +20,16 @@ const selector = fc
   .array(fc.tuple(term, fc.constantFrom("&&", "||")), { minLength: 1, maxLength: 4 })
   .map((terms) => terms.map(([text, operator], i) => (i === 0 ? text : `${operator} ${text}`)).join(" "));
 
-test("select() agrees with evaluating the selector on every label set", () => {
+test("labelMatcher() agrees with evaluating the selector on every label set", () => {
   fc.assert(
     fc.property(fc.array(labels, { maxLength: 8 }), selector, (members, text) => {
       const parsed = parseSelector(text);
       const expected = members.flatMap((member, i) => (parsed.evaluate(member) ? [i] : []));
-      assert.deepEqual(new MemberIndex(members).select(text), new Set(expected));
+      assert.deepEqual(labelMatcher(members)(text), new Set(expected));
     }),
   );
 });
 
-test("select() returns undefined for an invalid selector", () => {
-  assert.equal(new MemberIndex([]).select("a = b"), undefined);
+test("labelMatcher() returns undefined for an invalid selector", () => {
+  assert.equal(labelMatcher([])("a = b"), undefined);
 });

@@ -1,0 +1,28 @@
+import type { LabelMap } from "@bulrush/model";
+import { tryParseSelector } from "@bulrush/selector";
+import { IndexedItem, IndexedSelector } from "./indexed.ts";
+import { LabelIndex } from "./label-index.ts";
+import { LabelKeys } from "./label-set.ts";
+import { ProfileLabels } from "./profile-labels.ts";
+
+/**
+ * Indexes a fixed list of label maps. The result returns the positions that a selector matches, or undefined for an
+ * invalid selector, and caches its answers.
+ */
+export function labelMatcher(labels: readonly LabelMap[]): (selector: string) => ReadonlySet<number> | undefined {
+  const keys = new LabelKeys();
+  const items = new Map(labels.map((_, i) => [i, Object.assign(new IndexedItem(), { position: i })]));
+  const index = new LabelIndex({ onMatchStarted() {}, onMatchStopped() {} }, items, new ProfileLabels());
+  for (const [i, item] of items) index.setItem(item, keys.makeSet(labels[i] as LabelMap), []);
+  const matches = new Map<string, Set<number>>();
+  return (text) => {
+    const parsed = matches.has(text) ? undefined : tryParseSelector(text);
+    if (parsed?.ok) {
+      const [selector, found] = [new IndexedSelector(parsed.selector, keys), new Set<number>()];
+      index.addSelector(selector);
+      index.forEachMatch(selector, ({ position }) => found.add(position));
+      matches.set(text, found);
+    }
+    return matches.get(text);
+  };
+}
