@@ -1,4 +1,4 @@
 export { compatibilityWarnings } from "./lint/checks/compatibility.ts";
 export { overlapMessage, overlappingPools, poolCidr } from "./lint/checks/pools.ts";
 export { lint } from "./lint/lint.ts";
-export { WARNING_CODES } from "./lint/warning.ts";
+export { ALL_WARNING_CODES } from "./lint/warning.ts";

@@ -1,6 +1,17 @@
 import { labelMatcher } from "@bulrush/calc";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
-import type { HostEndpoint, NetworkSet, ProfileLabels, Resource, Tier, Update, WorkloadEndpoint } from "@bulrush/model";
+import {
+  type HostEndpoint,
+  NAMESPACE_LABEL,
+  NAMESPACE_LABEL_PREFIX,
+  type NetworkSet,
+  type ProfileLabels,
+  type Resource,
+  type Tier,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import { explainMismatch, parseSelector } from "@bulrush/selector";
 
 type Labels = ReadonlyMap<string, string>;
 
@@ -26,6 +37,11 @@ export interface LintInventory {
   readonly definesTiers: boolean;
   /** Returns the indexes in `members` that a selector matches, or undefined for an invalid selector. */
   select(selector: string): ReadonlySet<number> | undefined;
+  /**
+   * Returns whether the manifests have an endpoint in a namespace that a selector covers. Otherwise, the endpoints that
+   * the selector is meant for may be elsewhere in the cluster.
+   */
+  hasEndpointsInScope(selector: string): boolean;
   /** Returns whether a selector matches any host-network pod. */
   matchesHostNetwork(selector: string): boolean;
 }
@@ -75,7 +91,31 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
     tiers,
     definesTiers: resources.some(({ resource }) => resource.kind === "Tier"),
     select: labelMatcher(members.map(({ labels }) => labels)),
+    hasEndpointsInScope: scopeCheck(members),
     matchesHostNetwork: (selector) => (selectHostNetwork(selector)?.size ?? 0) > 0,
+  };
+}
+
+function scopeCheck(members: readonly Member[]): LintInventory["hasEndpointsInScope"] {
+  // The endpoints of a namespace inherit the same labels from it, so one stands for all.
+  const samples = new Map(
+    members.filter(({ kind }) => kind !== "set").map(({ labels }) => [labels.get(NAMESPACE_LABEL), labels]),
+  );
+  const results = new Map<string, boolean>();
+  const check = (text: string): boolean => {
+    const selector = parseSelector(text);
+    const named = selector.restrictions.get(NAMESPACE_LABEL)?.mustHaveOneOfValues;
+    const candidates = named?.flatMap((name) => samples.get(name) ?? []) ?? [...samples.values()];
+    return candidates.some((labels) =>
+      explainMismatch(selector, labels).every(
+        ({ label = "" }) => label !== NAMESPACE_LABEL && !label.startsWith(NAMESPACE_LABEL_PREFIX),
+      ),
+    );
+  };
+  return (text) => {
+    const result = results.get(text) ?? check(text);
+    results.set(text, result);
+    return result;
   };
 }
 

@@ -11,7 +11,7 @@ import { CLUSTER_CASES } from "./testing/cluster-cases.ts";
 import { COMPATIBILITY_CASES } from "./testing/compatibility-cases.ts";
 import { RULE_CASES } from "./testing/rule-cases.ts";
 import { SELECTOR_CASES } from "./testing/selector-cases.ts";
-import { type Warning, WARNING_CODES } from "./warning.ts";
+import { ALL_WARNING_CODES, type Warning, WARNING_CODES } from "./warning.ts";
 
 /** Lints the objects and returns each warning as "code field". */
 async function warningsOf(objects: readonly object[]): Promise<string[]> {
@@ -64,8 +64,7 @@ test("the README lists exactly the warning codes", () => {
   const readme = readFileSync(new URL("../../../ctl/README.md", import.meta.url), "utf8");
   const table = readme.slice(readme.indexOf("## Warnings"));
   const listed = [...table.matchAll(/^\| `([a-z-]+)` \|/gm)].map((match) => match[1]);
-  // Two warnings come from outside the linter: incorrect-case from the schemas and node-limit from the cost checks.
-  assert.deepEqual(new Set(listed), new Set([...WARNING_CODES, "incorrect-case", "node-limit"]));
+  assert.deepEqual(new Set(listed), new Set(ALL_WARNING_CODES));
 });
 
 test("lint() skips namespace selectors when the Namespaces are not in the manifests", async () => {

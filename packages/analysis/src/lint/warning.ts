@@ -7,7 +7,7 @@ export const WARNING_CODES = [
   "only-log-rules",
   /** A policy denies some traffic and never allows or passes, so the tier's default action denies the rest. */
   "tier-end-denies-rest",
-  /** A selector matches no endpoint in the manifests. */
+  /** A selector matches nothing, although the manifests have endpoints in its namespaces. */
   "selector-matches-nothing",
   /** A selector matches only host-network pods, which are not workload endpoints. */
   "selector-matches-host-network-only",
@@ -54,6 +54,9 @@ export const WARNING_CODES = [
   /** A pod requests addresses, which the chart's admission policy allows only in labeled namespaces. */
   "address-request-denied",
 ] as const;
+
+/** All the warning codes that `validate` reports: also those of the schemas and of the cost checks. */
+export const ALL_WARNING_CODES: readonly string[] = [...WARNING_CODES, "incorrect-case", "node-limit"];
 
 export type WarningCode = (typeof WARNING_CODES)[number];
 

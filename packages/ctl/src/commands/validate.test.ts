@@ -144,3 +144,51 @@ test("validate suggests the correct name for a misspelled field", async () => {
   assert.match(err, /spec\.selctor: Unknown field; did you mean "selector"\?/);
   assert.match(err, /spec\.somethingElse: Unknown field; expected one of tier, /);
 });
+
+const manifestList = (items: readonly object[]): string => JSON.stringify({ apiVersion: "v1", kind: "List", items });
+const selecting = (app: string, name: string, namespace: string): object => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "NetworkPolicy",
+  metadata: { name, namespace },
+  spec: { podSelector: { matchLabels: { app } } },
+});
+const validateWith = (policies: readonly object[], ...options: string[]): ReturnType<typeof runCli> =>
+  runCli(["validate", "-f", `${TESTDATA}/shop`, "-f", "-", ...options], manifestList(policies));
+
+test("validate does not warn about selectors in namespaces whose workloads are not in the input", async () => {
+  const items = ["a", "b", "c"].flatMap((name) => [
+    { apiVersion: "v1", kind: "Namespace", metadata: { name } },
+    selecting("web", "p", name),
+  ]);
+  assert.deepEqual(await validateWith(items), { code: 0, out: "15 resources, all valid\n", err: "" });
+});
+
+test("validate prints ten warnings of a code, and counts the others", async () => {
+  const policies = Array.from({ length: 25 }, (_, i) => selecting("wbe", `p${i}`, "shop"));
+  const { code, out, err } = await validateWith(policies);
+  assert.deepEqual([code, out], [0, "34 resources, all valid, 25 warnings\n"]);
+  assert.equal(err.match(/The selector matches nothing/g)?.length, 10);
+  assert.match(err, /^warning: 15 more with this code; .* \[selector-matches-nothing\]$/m);
+  const all = JSON.parse((await validateWith(policies, "-o", "json")).out) as ValidationResult[];
+  assert.equal(all.flatMap(({ warnings }) => warnings).length, 25);
+});
+
+const WARNING_OPTIONS: readonly (readonly [options: string, code: number, err: RegExp])[] = [
+  ["--ignore-warning missing-tier,selector-matches-nothing", 0, /^$/],
+  ["--fail-on-warning selector-matches-nothing", 1, /^error: Failed because of 1 warning: selector-matches-nothing$/m],
+  ["--fail-on-warning missing-tier", 0, /^warning: /],
+  ["--warnings-as-errors -o json", 1, /^error: Failed because of 1 warning/m],
+  ["--warnings-as-errors --ignore-warning selector-matches-nothing", 0, /^$/],
+  [
+    "--ignore-warning missing-teir",
+    2,
+    /Unknown warning code "missing-teir" in --ignore-warning; did you mean "missing-tier"\?/,
+  ],
+  ["--ignore-warning missing-tier --fail-on-warning missing-tier", 2, /is in both/],
+];
+for (const [options, code, err] of WARNING_OPTIONS)
+  test(`validate ${options} exits with ${code} for a selector that matches nothing`, async () => {
+    const result = await validateWith([selecting("wbe", "p", "shop")], ...options.split(" "));
+    assert.equal(result.code, code);
+    assert.match(result.err, err);
+  });

@@ -1,8 +1,10 @@
-import { pluralize } from "@bulrush/base";
+import { nearestName, pluralize } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
+import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
 import { assumeCluster, ASSUMED_NODE } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { usageError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
 import { reportProblems, requiredPaths } from "../input/manifests.ts";
 import {
@@ -16,17 +18,39 @@ import { nodeLimitProblems } from "../input/node-limits.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
+/** Maximum number of warnings of one code in the text output. */
+const MAX_REPEATS = 10;
 
 export const validate: Command = {
-  usage: ["validate -f PATH... [-n NAMESPACE] [-o FORMAT]"],
+  usage: ["validate -f PATH... [-n NAMESPACE] [--ignore-warning CODE] [--fail-on-warning CODE] [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
     "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET, and against the FELIX_NAMESPACEMAX* limits on each node.",
-    "For a workload, only the pod template fields that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes do not affect the exit code.",
+    "For a workload, only the pod template fields that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes affect the exit code only with --fail-on-warning or --warnings-as-errors. The text output shows at most 10 warnings of each code.",
   ],
-  options: [...REPOSITORY_OPTIONS, outputOption(FORMATS, "text")],
+  options: [
+    ...REPOSITORY_OPTIONS,
+    {
+      name: "ignore-warning",
+      value: "CODE",
+      doc: "Omit the warnings with these comma-separated codes.",
+      choices: ALL_WARNING_CODES,
+    },
+    {
+      name: "fail-on-warning",
+      value: "CODE",
+      doc: "Exit with 1 on a warning with one of these comma-separated codes.",
+      choices: ALL_WARNING_CODES,
+    },
+    { name: "warnings-as-errors", doc: "Exit with 1 on any warning that is not ignored." },
+    outputOption(FORMATS, "text"),
+  ],
   examples: [
     { description: "Validate a directory", command: "bulrushctl validate -f policies/" },
+    {
+      description: "Fail on every warning but one",
+      command: "bulrushctl validate -f policies/ --warnings-as-errors --ignore-warning missing-namespace",
+    },
     { description: "Validate the output of a Helm chart", command: "helm template shop | bulrushctl validate -f -" },
     {
       description: "List only the invalid resources as JSON",
@@ -38,6 +62,9 @@ export const validate: Command = {
 
 async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
+  const [ignored, fatal] = [warningCodes(args, "ignore-warning"), warningCodes(args, "fail-on-warning")];
+  const conflict = fatal.find((code) => ignored.includes(code));
+  if (conflict !== undefined) throw usageError(`"${conflict}" is in both --ignore-warning and --fail-on-warning`);
   const repository = await readRepositoryPaths(requiredPaths(args), args, io);
   await reportNotes(repository.notes, io);
   requireContent(repository, "the input");
@@ -46,14 +73,58 @@ async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
   // The scheduler would not put all pods on one node, so the assumed node's load proves nothing.
   const scheduled = input.updates.filter(({ key }) => key.type !== "WorkloadEndpoint" || key.hostname !== ASSUMED_NODE);
   const found = [...input.problems, ...nodeLimitProblems({ ...input, updates: scheduled }, io.env)];
-  const { validations, problems } = validateManifests({ resources, updates: input.updates, problems: found });
+  const { validations, problems } = validateManifests({ resources, updates: input.updates, problems: found }, ignored);
   const invalidCount = validations.filter((result) => !result.valid).length;
   if (format !== "text") await printItems(io.out, format, validations);
   else {
-    await reportProblems(problems, io);
+    await reportProblems(withoutRepeats(problems), io);
     await io.out.write(`${formatSummary(validations.length, invalidCount, problems, io)}\n`);
   }
-  return invalidCount > 0 ? 1 : 0;
+  const failed = problems.filter(
+    ({ severity, code = "" }) => severity === "warning" && (args.has("warnings-as-errors") || fatal.includes(code)),
+  );
+  if (failed.length > 0) {
+    const codes = [...new Set(failed.flatMap(({ code }) => code ?? []))];
+    await reportProblems(
+      [
+        {
+          severity: "error",
+          message: `Failed because of ${pluralize(failed.length, "warning")}${codes.length === 0 ? "" : `: ${codes.join(", ")}`}`,
+        },
+      ],
+      io,
+    );
+  }
+  return invalidCount > 0 || failed.length > 0 ? 1 : 0;
+}
+
+/** Returns the warning codes in an option. Throws CTL_USAGE for an unknown code. */
+function warningCodes(args: Arguments, option: string): readonly string[] {
+  const codes = args.all(option).flatMap((list) => list.split(","));
+  const unknown = codes.find((code) => !ALL_WARNING_CODES.includes(code));
+  if (unknown === undefined) return codes;
+  const nearest = nearestName(unknown, ALL_WARNING_CODES);
+  const hint = nearest === undefined ? `expected one of ${ALL_WARNING_CODES.join(", ")}` : `did you mean "${nearest}"?`;
+  throw usageError(`Unknown warning code "${unknown}" in --${option}; ${hint}`);
+}
+
+/** Keeps the first warnings of each code, and appends one that counts the others. */
+function withoutRepeats(problems: readonly Problem[]): readonly Problem[] {
+  const counts = new Map<string, number>();
+  const shown = problems.filter(({ severity, code }) => {
+    if (severity === "error" || code === undefined) return true;
+    const count = (counts.get(code) ?? 0) + 1;
+    counts.set(code, count);
+    return count <= MAX_REPEATS;
+  });
+  for (const [code, count] of counts)
+    if (count > MAX_REPEATS)
+      shown.push({
+        severity: "warning",
+        code,
+        message: `${count - MAX_REPEATS} more with this code; list them with -o json, or omit them with --ignore-warning`,
+      });
+  return shown;
 }
 
 function formatSummary(total: number, invalidCount: number, problems: readonly Problem[], io: CommandIo): string {

@@ -35,8 +35,16 @@ export interface ValidationReport {
   readonly problems: readonly Problem[];
 }
 
-/** Returns each resource's loading and conversion problems, plus lint warnings for the valid resources. */
-export function validateManifests({ resources, updates, problems }: ClusterState): ValidationReport {
+/**
+ * Returns each resource's loading and conversion problems, plus lint warnings for the valid resources.
+ *
+ * @param ignored The codes of the warnings to omit.
+ */
+export function validateManifests(
+  { resources, updates, problems: all }: ClusterState,
+  ignored: readonly string[] = [],
+): ValidationReport {
+  const problems = all.filter(({ severity, code = "" }) => severity === "error" || !ignored.includes(code));
   const bySource = Map.groupBy(problems, ({ source }) => source);
   // Field errors carry the field's line instead of the resource's position, so match them by resource name.
   const byName = Map.groupBy(
@@ -56,6 +64,7 @@ export function validateManifests({ resources, updates, problems }: ClusterState
   }
   const validResources = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
   for (const { entry, ...warning } of lint(validResources, updates)) {
+    if (ignored.includes(warning.code)) continue;
     const { workload }: RepositoryResource = entry;
     const problem = problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source);
     byEntry.get(entry)?.push(workload ? asWorkloadProblem(problem, workload) : problem);

@@ -18,9 +18,20 @@ export function* portNameWarnings({ policies, inventory }: LintContext): Iterabl
       ports.some((port) => port.name === name && (protocol === "" || port.protocol === protocol)),
     );
   for (const policy of policies) {
-    for (const { rules } of policy.directions) {
+    for (const { direction, rules } of policy.directions) {
       for (const port of rules.flatMap((rule) => namedPorts(policy, rule))) {
         if (has(inventory.members, port)) continue;
+        // The port may belong to a destination that is not in the manifests.
+        const destinations =
+          direction === "ingress"
+            ? [policy.v1.selector]
+            : policy.v1.outbound_rules.flatMap(
+                (rule) => (rule.dst_ports?.includes(port.name) && rule.dst_selector) || [],
+              );
+        if (
+          !destinations.some((selector) => inventory.select(selector)?.size || inventory.matchesHostNetwork(selector))
+        )
+          continue;
         const kind = port.protocol === "" ? "" : ` ${port.protocol.toUpperCase()}`;
         const reason = has(inventory.hostNetwork, port) ? "only host-network pods have" : "no pod in the manifests has";
         const message = `The named port matches no traffic: ${reason} a${kind} port named "${port.name}"`;

@@ -62,10 +62,15 @@ function* emptyMatchWarnings(
   if (inventory.matchesHostNetwork(selector)) {
     const message = `The selector matches only host-network pods, which are not workload endpoints, so ${effect}`;
     yield { code: "selector-matches-host-network-only", entry, path, message };
-  } else {
-    const message = `The selector matches nothing in the manifests, so ${effect}${otherNamespacesHint(selector, key.namespace, withSets, inventory)}`;
-    yield { code: "selector-matches-nothing", entry, path, message };
+    return;
   }
+  // The manifests are not the whole cluster. A peer in any namespace is usually another team's, such as cluster DNS.
+  if (withSets && selector.startsWith(`(has(${NAMESPACE_LABEL}))`)) return;
+  const hint = otherNamespacesHint(selector, key.namespace, withSets, inventory);
+  // A policy in "default" that would match elsewhere probably lacks its namespace.
+  if (!inventory.hasEndpointsInScope(selector) && (key.namespace !== "default" || hint === "")) return;
+  const message = `The selector matches nothing in the manifests, so ${effect}${hint}`;
+  yield { code: "selector-matches-nothing", entry, path, message };
 }
 
 /** Returns a hint that lists the other namespaces in which a selector would match, or "" if there are none. */

@@ -182,6 +182,31 @@ export const RULE_CASES: readonly LintCase[] = [
     "spec.ingress[0].ports[0].port",
   ],
   [
+    "the destination is not in the manifests",
+    "unknown-port-name",
+    [
+      ...PODS,
+      knp({
+        podSelector: {},
+        egress: [{ to: [{ namespaceSelector: { matchLabels: { team: "ops" } } }], ports: [{ port: "dns" }] }],
+      }),
+    ],
+    undefined,
+  ],
+  [
+    "no destination in the manifests defines the named port",
+    "unknown-port-name",
+    [
+      ...PODS,
+      knp({
+        podSelector: {},
+        policyTypes: ["Egress"],
+        egress: [{ to: [{ podSelector: {} }], ports: [{ port: "dns" }] }],
+      }),
+    ],
+    "spec.egress[0].ports[0].port",
+  ],
+  [
     "a pod defines the named port",
     "unknown-port-name",
     [...PODS, knp({ podSelector: {}, ingress: [{ ports: [{ port: "http" }, { port: 81 }] }] })],

@@ -15,10 +15,28 @@ export const SELECTOR_CASES: readonly LintCase[] = [
     "spec.selector",
   ],
   [
-    "a namespace selector matches nothing",
+    "a namespace selector matches no namespace of the manifests",
     "selector-matches-nothing",
-    [...PODS, gnp("p", { namespaceSelector: "team == 'ship'", ingress: [allow] })],
-    "spec.namespaceSelector",
+    [...PODS, gnp("p", { namespaceSelector: "team == 'ops'", ingress: [allow] })],
+    undefined,
+  ],
+  [
+    "the policy's namespace has no pods in the manifests",
+    "selector-matches-nothing",
+    [...PODS, np("p", { selector: web, ingress: [{ ...allow, source: { selector: web } }] }, "kube-system")],
+    undefined,
+  ],
+  [
+    "a peer can be in any namespace",
+    "selector-matches-nothing",
+    [
+      ...PODS,
+      knp({
+        podSelector: {},
+        egress: [{ to: [{ namespaceSelector: {}, podSelector: { matchLabels: { "k8s-app": "kube-dns" } } }] }],
+      }),
+    ],
+    undefined,
   ],
   [
     "a source matches nothing",
@@ -43,7 +61,7 @@ export const SELECTOR_CASES: readonly LintCase[] = [
           {
             from: [
               { podSelector: { matchLabels: { app: "db" } } },
-              { namespaceSelector: { matchLabels: { team: "x" } } },
+              { namespaceSelector: { matchLabels: { team: "shop" } }, podSelector: { matchLabels: { app: "x" } } },
             ],
           },
         ],
@@ -60,7 +78,19 @@ export const SELECTOR_CASES: readonly LintCase[] = [
         tier: "Admin",
         priority: 5,
         subject: { namespaces: {} },
-        egress: [{ action: "Deny", to: [{ namespaces: { matchLabels: { team: "x" } } }] }],
+        egress: [
+          {
+            action: "Deny",
+            to: [
+              {
+                pods: {
+                  namespaceSelector: { matchLabels: { team: "shop" } },
+                  podSelector: { matchLabels: { app: "x" } },
+                },
+              },
+            ],
+          },
+        ],
       }),
     ],
     "spec.egress[0].to[0]",
