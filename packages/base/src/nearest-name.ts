@@ -9,13 +9,20 @@ export function nearestName(name: string, candidates: Iterable<string>): string 
   let bestDistance = Math.max(2, Math.floor(folded.length / 4)) + 1;
   for (const candidate of candidates) {
     if (folded.length - candidate.length >= bestDistance) continue;
-    const distance = leven(folded, fold(candidate), { maxDistance: bestDistance });
+    const other = fold(candidate);
+    const edits = leven(folded, other, { maxDistance: Math.ceil(bestDistance) + 1 });
+    // Swapping two letters takes two edits, but is a likelier mistake than any other two.
+    const distance = edits === 2 && sorted(folded) === sorted(other) ? 1.5 : edits;
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;
     }
   }
   return best;
+}
+
+function sorted(name: string): string {
+  return name.split("").sort().join("");
 }
 
 function fold(name: string): string {

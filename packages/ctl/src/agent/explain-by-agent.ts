@@ -2,6 +2,7 @@ import type { FlowText } from "@bulrush/verdict";
 import type { Arguments } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
 import type { SourcedVerdict } from "../flow/find-source.ts";
+import { qualifiedEnd } from "../flow/kubectl-names.ts";
 import { queryAgent } from "./agent-client.ts";
 
 /**
@@ -13,6 +14,12 @@ export function explainByAgent(args: Arguments, text: FlowText): Promise<Sourced
   const conflicting = ["file", "live", "flows"].find((name) => args.has(name));
   if (conflicting !== undefined)
     throw usageError(`--agent cannot be used with ${conflicting === "file" ? "-f" : `--${conflicting}`}`);
-  const fields = Object.entries(text).filter((entry): entry is [string, string] => typeof entry[1] === "string");
+  // The agent's namespaces are not known here, so TYPE/NAME needs -n.
+  const namespace = args.get("namespace");
+  const qualify = (end: unknown): unknown =>
+    namespace ? qualifiedEnd(end, namespace, (name) => name === namespace) : end;
+  const fields = Object.entries({ ...text, from: qualify(text.from), to: qualify(text.to) }).filter(
+    (entry): entry is [string, string] => typeof entry[1] === "string",
+  );
   return queryAgent<SourcedVerdict>(args, `/api/v1/explain?${new URLSearchParams(fields).toString()}`);
 }

@@ -9,6 +9,7 @@ import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { type BlockedPods, readBlockedPods } from "../flow/blocked-pods.ts";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { manifestReader, storeReader, withSources } from "../flow/find-source.ts";
+import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { type FlowTitle, verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { readLines } from "../input/lines.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
@@ -26,7 +27,7 @@ export const explain: Command = {
   description: [
     "Evaluate the first packet of a connection with the agents' calculation graph, and show the deciding policy and rule for the source (egress) and the destination (ingress). A connection is allowed if every side that is a known pod or host allows it. For a pod that Kubernetes NetworkPolicies isolate, the output says why each rule does not match and which rule is missing. Kubernetes rules are counted from 1, and Calico rules from 0.",
     "The output shows the file, line and field that define the deciding rule (see also `rules`), the verdict without that rule, and the verdict with staged policies enforced. Host endpoints on the path are evaluated in kernel order: doNotTrack, preDNAT, then normal policy for the host's own traffic or applyOnForward for forwarded traffic. Failsafe ports take precedence.",
-    'Specify a pod as namespace/name, and a workload such as a Deployment as namespace/workload. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
+    'Specify a pod as namespace/name, and a workload such as a Deployment as namespace/workload. As in kubectl, -n sets the namespace of NAME, pod/NAME, deploy/NAME and svc/NAME. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
     'With --live or --agent, the output gives the reason if an agent blocks either pod regardless of policy. In JSON, "blocked" lists those pods and "verdict" remains the verdict of policy. --live asks Typha, as `status` does, and warns if it cannot. With a file or etcd datastore, it asks only if --admin is set.',
@@ -51,7 +52,7 @@ export const explain: Command = {
       value: "PROTO",
       doc: "tcp, udp, sctp, icmp, icmpv6, udplite (case-insensitive), or a protocol number. Default: tcp.",
     },
-    { name: "port", short: "p", value: "PORT", doc: "Destination port." },
+    { name: "port", short: "p", value: "PORT", doc: "Destination port, or the name of a port of the pod or Service." },
     { name: "source-port", value: "PORT", doc: "Source port, for rules that match on it." },
     { name: "icmp-type", value: "TYPE", doc: "ICMP type, for icmp and icmpv6." },
     { name: "icmp-code", value: "CODE", doc: "ICMP code, for icmp and icmpv6." },
@@ -73,6 +74,10 @@ export const explain: Command = {
     {
       description: "Check a connection between two pods in manifests",
       command: "bulrushctl explain -f cluster/ --from shop/web --to shop/db --protocol TCP --port 5432",
+    },
+    {
+      description: "Name the ends and the port as kubectl does",
+      command: "bulrushctl explain --live -n shop --from deploy/web --to svc/db --port postgres",
     },
     {
       description: "Show every evaluation step for an external client",
@@ -102,7 +107,7 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
     throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
-  const explainer = await explainerFor(await readStateAndWarn(args, io));
+  const explainer = await explainerFor(await readStateAndWarn(args, io), await namespaceOfEnds(args, io));
   const withSteps = args.has("steps") || format === "json";
   const blocked = await readBlockedPods(explainer, args, io);
   const evaluate = (text: FlowText): Record<string, unknown> => explainFlow(text, explainer, blocked, withSteps);
@@ -130,7 +135,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     return 0;
   }
   const cluster = await readStateAndWarn(args, io);
-  const explainer = await explainerFor(cluster);
+  const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
   const targets = explainer.targets(text);
   if ("problem" in targets) throw inputError(targets.problem);
   const { service } = targets;
@@ -139,7 +144,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
   const withSteps = args.has("steps") || format === "json";
   const flows = parsed.map((target) => {
     if ("problem" in target) throw inputError(blocked.annotateError(target.problem, target));
-    return { to: String(target.to), flow: target.flow };
+    return { from: target.from, to: String(target.to), flow: target.flow };
   });
   const verdicts = await withSources(
     flows.map(({ flow }) => blocked.annotate(withNote(explainer.explain(flow, true), targets.note), flow)),
@@ -160,9 +165,9 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     const summary = `Service ${service} has ${verdicts.length} paths to its backends, and policy allows ${allowed}`;
     await io.out.write(`${io.out.style("yellow", "mixed")}  ${summary}\n\n`);
   }
-  for (const [i, { to, flow, verdict }] of results.entries()) {
+  for (const [i, { from, to, flow, verdict }] of results.entries()) {
     if (i > 0) await io.out.write("\n");
-    await io.out.write(verdictText(titleOf({ ...text, ...flow }, to), verdict, io.out, withSteps));
+    await io.out.write(verdictText(titleOf({ ...flow, from }, to), verdict, io.out, withSteps));
   }
   return 0;
 }

@@ -6,6 +6,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
 import { manifestReader, storeReader } from "../flow/find-source.ts";
+import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
 import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
@@ -58,7 +59,7 @@ async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
   // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
   const invalidSummary = summarizeInvalid(cluster.problems);
   if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
-  const explainer = await explainerFor(cluster);
+  const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
   const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
   const results: TestResult[] = [];
   for (const test of file.tests) results.push(await runTest(test, explainer, read));

@@ -12,6 +12,7 @@ import {
 import type { PodResource, Update } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
+import { kubectlTargets } from "./kubectl-names.ts";
 
 /** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
 export interface Explainer {
@@ -21,8 +22,8 @@ export interface Explainer {
   /** The underlying explainer, for analyses of the whole cluster. */
   readonly core: FlowExplainer;
   /**
-   * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Other flows are
-   * unchanged.
+   * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Also resolves the
+   * names that kubectl accepts.
    */
   targets(text: FlowText): FlowTargets;
   /** The combined dataplane state of all hosts. */
@@ -34,8 +35,15 @@ export interface Explainer {
   explain(flow: Flow, full?: boolean): FlowVerdict;
 }
 
-/** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
-export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
+/**
+ * Creates an explainer by running the agents' calculation graph with every endpoint treated as local.
+ *
+ * @param namespace The namespace of the ends of a flow that name none.
+ */
+export async function explainerFor(
+  { updates, resources }: Omit<ClusterState, "problems">,
+  namespace?: string,
+): Promise<Explainer> {
   const explainer = new FlowExplainer({ deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)) });
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
@@ -44,7 +52,10 @@ export async function explainerFor({ updates, resources }: Omit<ClusterState, "p
   let services: Services | undefined;
   return {
     updates,
-    targets: (text) => (services ??= new Services(explainer.state, ends, updates)).targetsOf(text),
+    targets(text) {
+      services ??= new Services(explainer.state, ends, updates);
+      return kubectlTargets(text, namespace, { core: explainer, services, updates });
+    },
     ends,
     core: explainer,
     state: explainer.state,
