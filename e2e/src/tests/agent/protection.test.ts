@@ -67,7 +67,10 @@ labTests(import.meta.filename, () => {
   test("a healthy node reports all its pods as protected", options, async () => {
     assert.match(await readiness(200), /In sync; ([1-9]) of \1 local pods protected/);
     assert.match(wait(90).stdout, new RegExp(`; ${session.plan.pods.length} pods protected`));
-    assert.match(explain(), /^deny /);
+    assert.match(
+      explain(),
+      /^deny .*ingress rule 1 of NetworkPolicy world\/friends-only allows .*; world\/stranger\S* has /s,
+    );
     assert.doesNotMatch(log(), /Protection problem/);
   });
 

@@ -37,8 +37,8 @@ export function ruleName(state: DataplaneState, direction: Direction, id: RuleId
 }
 
 /**
- * Restates the deciding step of a pod's verdict in Kubernetes terms. Sets no `by` if a Calico policy or tier is part of
- * the cause.
+ * Restates the deciding step of a pod's verdict in Kubernetes terms. Sets no `by` if a Calico policy, tier or
+ * profile is the cause.
  *
  * @param enforced Returns the IDs of a tier's policies that apply to the pod.
  */
@@ -73,6 +73,7 @@ export function kubernetesCause(
     return state.namespaces.has(namespace)
       ? {}
       : { by: "default (the namespace is unknown)", why: `${pod} is in namespace ${namespace}, which does not exist` };
-  if (tiers.flatMap(enforced).some((id) => NETWORK_POLICY.test(id) || !isKubernetesPolicy(id))) return {};
+  if (tiers.flatMap(enforced).some((id) => NETWORK_POLICY.test(id) || !isKubernetesPolicy(id)))
+    return { by: "default (no policy decides)", why: `no policy allows or denies it, and ${pod} is open by default` };
   return { by: "default (the pod is not isolated)", why: `no NetworkPolicy selects ${pod} for ${direction}` };
 }
