@@ -14,5 +14,5 @@ export type { Rejection } from "./policy/policy-state.ts";
 export { isPodOf } from "./graph/local-sandboxes.ts";
 export { podCidrsOf } from "./passthrough/node-metadata.ts";
 export type { LabeledItem } from "./sets/member-index.ts";
-export { hostNets, nodeNets, workloadNets } from "./sets/nets.ts";
+export { hostNets, workloadNets } from "./sets/nets.ts";
 export { ipSetsOfRule } from "./state/references.ts";

@@ -22,7 +22,7 @@ export type {
 export { objectName } from "./object-name.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
-export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
+export { formatKey, parseKey } from "./v1/path.ts";
 export {
   isNumericPort,
   parsePort,

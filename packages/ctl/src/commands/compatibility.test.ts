@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { readYamlDocuments } from "@bulrush/kube/yaml";
 import { isObject } from "@bulrush/model";
-import { gnp, V3 } from "@bulrush/analysis/lint/testing";
+import { gnp, V3 } from "@bulrush/analysis/testing";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const CASES = `${TESTDATA}/compatibility`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { V3 } from "@bulrush/analysis/lint/testing";
+import { V3 } from "@bulrush/analysis/testing";
 import { runCli } from "../testing/run-cli.ts";
 import type { CheckResult } from "./finding.ts";
 

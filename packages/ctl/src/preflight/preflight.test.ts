@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allow, cnp, gnp, np, pool, set, V3 } from "@bulrush/analysis/lint/testing";
+import { allow, cnp, gnp, np, pool, set, V3 } from "@bulrush/analysis/testing";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 import type { CheckResult } from "./finding.ts";
 
