@@ -38,10 +38,10 @@ export interface Peer {
   /**
    * A unique name for display: `shop/web`, `shop`, `hostendpoint:node-1/eth0`, `10.0.0.0/8 except
    * 10.1.0.0/16` or `*.example.com`. If policy treats the pods of a workload differently, each group is a peer that is
-   * named after its first pod, as in `shop/db[db-0]`.
+   * named after its first pod, as in `shop/db[db-0]`. A "possible" peer describes pods that the input does not have.
    */
   readonly id: string;
-  readonly kind: "workload" | "namespace" | "host" | "network" | "domain";
+  readonly kind: "workload" | "namespace" | "host" | "network" | "domain" | "possible";
   /** The namespace of a workload or namespace peer. It is "" for workloads outside Kubernetes. */
   readonly namespace?: string;
   /** The name of a workload without its namespace. See `Explainer.ownerOf`. */
@@ -82,4 +82,9 @@ export interface Connectivity {
   readonly connections: readonly Connection[];
   /** One message for each limit that was reached. The listed traffic is still allowed, but more may be. */
   readonly incomplete: readonly string[];
+}
+
+/** Connectivity that may include possible peers, whose connections have no example. */
+export interface Listing extends Omit<Connectivity, "connections"> {
+  readonly connections: readonly Omit<Connection, "example">[];
 }

@@ -1,26 +1,16 @@
 import { compareStrings } from "@bulrush/base";
-import { type Family, formatCidr } from "@bulrush/ip";
-import { NAMESPACE_LABEL } from "@bulrush/model";
+import type { Family } from "@bulrush/ip";
 import { intersectionOf, isAllTraffic, type Traffic, unionOf } from "../classes/traffic-set.ts";
 import type { Cluster } from "../peers/cluster.ts";
-import { CLUSTER_DNS, isClusterDns } from "../peers/cluster-dns.ts";
-import { type Assignment, WILDCARD } from "../peers/conditions.ts";
+import { isClusterDns } from "../peers/cluster-dns.ts";
 import { MAX_ALTERNATIVES } from "../peers/explore.ts";
-import type { Member, Party } from "../peers/parties.ts";
-import { describe } from "../peers/possible.ts";
-import type { Difference, PlacedEnd } from "../peers/search.ts";
+import { type Named, Names } from "../peers/names.ts";
+import type { Party } from "../peers/parties.ts";
+import type { Difference } from "../peers/search.ts";
 import type { ChangedTraffic, Comparison, FlowChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
 const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] };
-
-/** One end of a row. */
-interface Named {
-  readonly name: string;
-  readonly party: Party;
-  readonly members: readonly Member[];
-  readonly rank: number;
-}
 
 /** A {@link FlowChange} under construction. */
 interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
@@ -33,24 +23,20 @@ interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
 }
 
 /**
- * Merges differences into rows. An end has a rank above 0 if it is a remote possibility, such as a pod at an unusual
- * address, or if a known workload stands for it. A row with such ends is listed only if it has a cause that no row of a
+ * Merges differences into rows. A row whose ends have a rank above 0 is listed only if it has a cause that no row of a
  * lower rank has, so the list is empty only if nothing was added.
  */
 export class ChangeTable {
   readonly #rows = new Map<string, Row>();
   readonly #cluster: Cluster;
   readonly #order: ReadonlyMap<Party, number>;
-  /** The labels of the known pods, by namespace. */
-  readonly #labels: ReadonlyMap<string | undefined, readonly ReadonlyMap<string, string>[]>;
+  readonly #names: Names;
 
   /** @param known The known parties, in the order in which to list them. */
   constructor(cluster: Cluster, known: readonly Party[]) {
     this.#cluster = cluster;
     this.#order = new Map(known.map((party, i) => [party, i]));
-    const labels = cluster.pods.flatMap((pods) => [...pods.values()].map((pod) => pod.labels));
-    const dns = new Map<string, string>([CLUSTER_DNS.label, [NAMESPACE_LABEL, CLUSTER_DNS.namespace]]);
-    this.#labels = Map.groupBy([...labels, dns], (each) => each.get(NAMESPACE_LABEL));
+    this.#names = new Names(cluster);
   }
 
   get isEmpty(): boolean {
@@ -67,9 +53,15 @@ export class ChangeTable {
       .map(({ by }) => by);
     const isOpened = after?.verdict === "allow";
     for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {
-      const source = this.#name(from, found.source, assignment, isOpened, from.ends[0].name);
+      const source = this.#names.of(from, found.source, assignment, isOpened, from.ends[0].name);
       // A flow within a party goes to its second member.
-      const destination = this.#name(to, found.destination, assignment, isOpened, to.ends[from === to ? 1 : 0]?.name);
+      const destination = this.#names.of(
+        to,
+        found.destination,
+        assignment,
+        isOpened,
+        to.ends[from === to ? 1 : 0]?.name,
+      );
       const key = JSON.stringify([source.name, destination.name, sides]);
       const row = this.#rows.get(key) ?? {
         source,
@@ -118,30 +110,6 @@ export class ChangeTable {
   #compare(a: Named, b: Named): number {
     const [x = 0, y = 0] = [a, b].map(({ party }) => this.#order.get(party) ?? this.#order.size);
     return x - y || compareStrings(a.name, b.name);
-  }
-
-  #name(party: Party, { end, network }: PlacedEnd, assignment: Assignment, isOpened: boolean, name = ""): Named {
-    const { possible, possibleHost, suffix } = end;
-    if (possible === undefined) return { name, party, members: party.members, rank: party.rank };
-    const { text, namespace, labels, assumesLabels } = describe(
-      possible.spec,
-      possible.factsIn(assignment),
-      name || undefined,
-    );
-    const hasLabels = (pod: ReadonlyMap<string, string>): boolean =>
-      [...labels].every(([label, value]) => pod.has(label) && (value === WILDCARD || pod.get(label) === value));
-    // That a whole namespace gains access is news even if its known workloads are listed.
-    const isRepresented =
-      name === "" && (labels.size > 0 || !isOpened) && this.#labels.get(namespace)?.some(hasLabels) === true;
-    const parts = [
-      text,
-      network && `at an address in ${formatCidr(network.blocks[0].cidr)}`,
-      possibleHost && `behind ${describe(possibleHost.spec, possibleHost.factsIn(assignment)).text}`,
-      suffix,
-    ];
-    const id = parts.filter(Boolean).join(" ");
-    const rank = party.rank + Number(isRepresented) + Number(assumesLabels && name === "") + (network ? 4 : 0);
-    return { name: id, party, members: [{ id, isPossible: true }], rank };
   }
 }
 

@@ -3,6 +3,7 @@ import { sameValue } from "@bulrush/model";
 import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
+import { HOST_STAGES } from "../peers/open-state.ts";
 import { knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
 import { LimitReached, Search } from "../peers/search.ts";
@@ -68,7 +69,11 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       const changed = table.isEmpty ? possible.changedPods() : [];
       compareSubjects(explorer, changed);
       compareWith(explorer, changed);
+      for (const [pod, node] of table.isEmpty ? possible.movedPods(known.workloads) : [])
+        for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
     }
+    if (table.isEmpty && possible.movedPods(known.workloads).length > 0 && filtersForwardedTraffic(cluster))
+      incomplete.push("a pod moves to another node, whose host endpoints may filter its traffic differently");
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
@@ -115,5 +120,11 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
   return (
     parties.filter(({ families }) => families.includes(6)).length > 1 ||
     rules.some((rule) => rule.ip_version === 6 || netsOf(rule).includes("::/0"))
+  );
+}
+
+function filtersForwardedTraffic({ states }: Cluster): boolean {
+  return states.some(({ everyPolicy }) =>
+    HOST_STAGES.some((stage) => stage !== "tiers" && everyPolicy[stage].length > 0),
   );
 }

@@ -36,7 +36,8 @@ export class Explorer {
   readonly #possible: PossibleParties;
   readonly #family: Family;
   readonly #report: Report;
-  readonly #peers: readonly KnownPeer[];
+  readonly #known: KnownParties;
+  #peers: readonly KnownPeer[] | undefined;
   /** The peers that each IP set or CIDR contains. */
   readonly #members = new Map<string, KnownPeer[]>();
   readonly #kinds = new Map<string, readonly Iterable<Party>[]>();
@@ -58,21 +59,7 @@ export class Explorer {
       family,
       report,
     ];
-    // A peer that is missing from a state has differences of its own, which it reports as a subject.
-    this.#peers = [...known.workloads, ...known.addresses]
-      .filter(({ families, ends }) => families.includes(family) && ends[0].versions.every(Boolean))
-      .map((party) => ({
-        party,
-        traits: party.ends[0].versions.map((version) => {
-          const address = version?.addresses.find((each) => each.family === family);
-          return address === undefined ? [] : cluster.traits.of(address);
-        }),
-      }));
-    for (const peer of this.#peers)
-      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference))) {
-        if (!this.#members.has(reference)) this.#members.set(reference, []);
-        this.#members.get(reference)?.push(peer);
-      }
+    this.#known = known;
   }
 
   /** Reports the differences between two parties. `direction` is that of the flows as `subject` sees them. */
@@ -153,7 +140,7 @@ export class Explorer {
   #kindsOf(distinctions: Distinctions): readonly Iterable<Party>[] {
     let kinds = this.#kinds.get(distinctions.key);
     if (kinds !== undefined) return kinds;
-    const peers = this.#peers;
+    const peers = this.#peers ?? this.#indexPeers();
     const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
     const groups = Map.groupBy(listed, ({ traits }) => JSON.stringify(traits.map((each) => distinctions.of(each))));
     const rest = {
@@ -169,5 +156,24 @@ export class Explorer {
     ];
     this.#kinds.set(distinctions.key, kinds);
     return kinds;
+  }
+
+  #indexPeers(): readonly KnownPeer[] {
+    // A peer that is missing from a state has differences of its own, which it reports as a subject.
+    this.#peers = [...this.#known.workloads, ...this.#known.addresses]
+      .filter(({ families, ends }) => families.includes(this.#family) && ends[0].versions.every(Boolean))
+      .map((party) => ({
+        party,
+        traits: party.ends[0].versions.map((version) => {
+          const address = version?.addresses.find((each) => each.family === this.#family);
+          return address === undefined ? [] : this.#cluster.traits.of(address);
+        }),
+      }));
+    for (const peer of this.#peers)
+      for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference))) {
+        if (!this.#members.has(reference)) this.#members.set(reference, []);
+        this.#members.get(reference)?.push(peer);
+      }
+    return this.#peers;
   }
 }

@@ -22,6 +22,8 @@ import { WILDCARD } from "./conditions.ts";
 /** The node of the endpoints that are not in the input. No valid node has this name. */
 export const ANY_NODE: string = WILDCARD;
 const POSSIBLE_HOST = /^\*(?:host|node) /;
+type ScopedConfiguration = Resource & { readonly spec?: { readonly nodeSelector?: string } };
+
 const SCOPE_LABEL = "bulrush.io/settings-scope";
 /** The tier lists of a host endpoint. */
 export const HOST_STAGES = ["untracked_tiers", "pre_dnat_tiers", "forward_tiers", "tiers"] as const;
@@ -156,12 +158,12 @@ export function scopedSettings(updates: readonly Update[]): string[] {
 /** Returns the made-up node of a FelixConfiguration that has a node selector. It differs for each selector. */
 function scopeOf({ key, value }: Update): string | undefined {
   if (key.type !== "Resource" || key.kind !== "FelixConfiguration") return undefined;
-  const selector = (value as Resource<{ nodeSelector?: string }>).spec?.nodeSelector;
+  const selector = (value as ScopedConfiguration).spec?.nodeSelector;
   return selector ? WILDCARD + parseSelector(selector).id : undefined;
 }
 
 function withScopeNode(update: Update): Update {
-  const [node, value] = [scopeOf(update), update.value as Resource<{ nodeSelector?: string }>];
+  const [node, value] = [scopeOf(update), update.value as ScopedConfiguration];
   if (node === undefined) return update;
   const nodeSelector = `(!has(${SCOPE_LABEL}) && (${value.spec?.nodeSelector})) || ${SCOPE_LABEL} == '${node}'`;
   return { ...update, value: { ...value, spec: { ...value.spec, nodeSelector } } };

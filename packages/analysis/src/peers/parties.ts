@@ -21,7 +21,7 @@ export interface Party {
   /** The workloads that own the pods of the party, or its address ranges. */
   readonly members: readonly Member[];
   readonly families: readonly Family[];
-  /** How unlikely the party is to interest a reader. See `ChangeTable`. */
+  /** How unlikely the party is to interest a reader. See `Named.rank`. */
   readonly rank: number;
   /** For a possible pod: returns it on a given node. */
   readonly on?: (node: string) => End;

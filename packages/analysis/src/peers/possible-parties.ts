@@ -83,6 +83,25 @@ export class PossibleParties {
     });
   }
 
+  /** Returns each known pod that changes its node with both nodes. A pod and its own node are exempt from some policy. */
+  movedPods(workloads: readonly Party[]): (readonly [pod: Party, node: Party])[] {
+    const { states, pods } = this.#cluster;
+    return workloads
+      .flatMap(({ ends }) => ends)
+      .filter(({ name, versions: [a, b] }) => a?.node !== b?.node && pods.every((all) => all.has(name)))
+      .flatMap((end) =>
+        end.versions.map((version) => {
+          const node = possibleEnd(
+            states,
+            this.#cluster.possible({ kind: "node" }),
+            version?.node,
+            `node:${version?.node}`,
+          );
+          return [partyOf([end], 0), partyOf([node], 0)] as const;
+        }),
+      );
+  }
+
   #party(spec: PossibleSpec, rank: number, name = ""): Party {
     const { states } = this.#cluster;
     const possible = this.#cluster.possible(spec);

@@ -2,9 +2,10 @@ import { nearestName } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
 import {
   computeConnectivity,
-  type Connectivity,
+  type Listing,
   CONNECTIVITY_LIMITS,
   type ConnectivityOptions,
+  withPossiblePeers,
 } from "@bulrush/analysis";
 import type { Explainer } from "@bulrush/verdict";
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
@@ -13,7 +14,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { positiveInteger } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { analysisInput, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -29,7 +30,7 @@ export const connectivity: Command = {
   ],
   description: [
     "Show who may open connections to whom, and on which ports, with the verdicts of explain. Traffic that is not listed is denied; replies are always allowed.",
-    "Pods are grouped by workload. If policy treats the pods of a workload differently, each group is named after its first pod, as in shop/db[db-0]. A CIDR stands for its addresses that belong to no pod or host endpoint. A domain name is listed for the workloads whose rules mention it.",
+    'Pods are grouped by workload. If policy treats the pods of a workload differently, each group is named after its first pod, as in shop/db[db-0]. A CIDR stands for its addresses that belong to no listed pod or host endpoint, including those of pods that the manifests do not have. With -f, a selector that matches no listed pod is shown in words, as in "any pod in a namespace with team=ops". A domain name is listed for the workloads whose rules mention it.',
     "Pod policy does not apply to a pod that uses the host network. With -f, such a pod is listed with the verdicts of its node, which reaches pods on an overlay from its tunnel address. With --live, it is not listed.",
     "PEER is a namespace, namespace/workload, namespace/pod, hostendpoint:NODE/NAME, an address, a CIDR or, for --to, a domain name.",
     "Exits with 1 if there are no workloads. It also exits with 1, after printing the result, if a manifest is invalid or a limit made the result incomplete.",
@@ -80,7 +81,8 @@ async function runConnectivity(args: Arguments, io: CommandIo): Promise<number> 
     .flatMap(({ resource }) => (resource.kind === "Pod" ? (resource as PodResource) : []))
     .filter((pod) => pod.spec?.hostNetwork === true && !isFinishedPod(pod) && !validateResource(pod).some(isBlocking));
   requireWorkloads(core, hostNetworkPods, options.namespaces ?? []);
-  const computed = computeConnectivity(core, { ...options, hostNetworkPods });
+  const known = computeConnectivity(core, { ...options, hostNetworkPods });
+  const computed = args.has("live") ? known : withPossiblePeers(known, analysisInput(cluster), options);
   const invalid = summarizeInvalid(cluster.problems);
   const incomplete = [
     ...(invalid === undefined ? [] : [`${invalid}: fail-closed fallbacks were evaluated where available`]),
@@ -136,14 +138,14 @@ function requireWorkloads(
   );
 }
 
-async function printTable(result: Connectivity, { out, err }: CommandIo): Promise<void> {
+async function printTable(result: Listing, { out, err }: CommandIo): Promise<void> {
   const labels = connectionLabels(result);
   const rows = result.connections.map(({ from, to }, i) => [from, to, labels[i] ?? ""]);
   if (rows.length > 0) await printRows(out, ["FROM", "TO", "TRAFFIC"], rows);
   else if (result.incomplete.length === 0) await err.write("No connections are allowed.\n");
 }
 
-async function printMermaid(result: Connectivity, { out, err }: CommandIo): Promise<void> {
+async function printMermaid(result: Listing, { out, err }: CommandIo): Promise<void> {
   const text = connectivityMermaid(result);
   await out.write(text);
   const { edges, characters } = MERMAID_LIMITS;

@@ -1,11 +1,11 @@
-import type { Connectivity, Peer } from "@bulrush/analysis";
+import type { Listing, Peer } from "@bulrush/analysis";
 import { connectionLabels } from "./labels.ts";
 
 /** Mermaid's default `maxEdges` and `maxTextSize`. Viewers such as GitHub do not render a larger diagram. */
 export const MERMAID_LIMITS = { edges: 500, characters: 50_000 } as const;
 
 /** Formats connectivity as a Mermaid flowchart with one subgraph per namespace. */
-export function connectivityMermaid(connectivity: Connectivity): string {
+export function connectivityMermaid(connectivity: Listing): string {
   const { peers, connections, incomplete } = connectivity;
   const nodeIds = new Map(peers.map(({ id }, i) => [id, `n${i}`]));
   const node = ({ id, kind, namespace }: Peer): string =>

@@ -80,7 +80,7 @@ function comparisonOf(count: number, name: string): Comparison {
   });
   const names = [name, ...changes.map(({ to }) => to)];
   const members = Object.fromEntries(names.map((id) => [id, [{ id }]]));
-  const counts = { evaluatedFlows: count, endpointClasses: count, trafficClasses: 1 };
+  const counts = { losesDns: [], evaluatedFlows: count, endpointClasses: count, trafficClasses: 1 };
   return { changes, members, added: names, removed: names, incomplete: names, ...counts };
 }
 
