@@ -21,7 +21,7 @@ function sidesOf({ egress, ingress, hosts = [] }: Partial<FlowVerdict> = {}): Re
   const add = (side: string, outcome: Outcome | undefined): void => {
     if (outcome === undefined) return;
     const decider = decidedBy(outcome);
-    out.set(side, { verdict: outcome.verdict, by: decider === "" ? outcome.why : decider });
+    out.set(side, { verdict: outcome.verdict, by: decider === "" ? `a built-in rule (${outcome.why})` : decider });
   };
   add("egress", egress);
   add("ingress", ingress);

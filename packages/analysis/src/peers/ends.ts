@@ -1,6 +1,7 @@
 /** The sources and destinations of flows, in the form in which a search evaluates them in several states. */
 import { must } from "@bulrush/base";
 import type { StateWorkload } from "@bulrush/calc";
+import { parseProfileName } from "@bulrush/convert";
 import type { Address } from "@bulrush/ip";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import { type FlowEnd, hostEndpointsOf, type ResolvedEnd } from "@bulrush/verdict";
@@ -135,8 +136,9 @@ function workloadOf(
   profile_ids: readonly string[],
 ): StateWorkload {
   const addresses = { ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [], allow_spoofed_source_prefixes: [] };
+  const { namespace = WILDCARD } = parseProfileName(profile_ids[0] ?? "") ?? {};
   return {
-    id: { hostname, orchestrator, workload: WILDCARD, endpoint: "eth0" },
+    id: { hostname, orchestrator, workload: `${namespace}/${WILDCARD}`, endpoint: "eth0" },
     endpoint: {
       state: "active",
       name: "",

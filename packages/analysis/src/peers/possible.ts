@@ -211,7 +211,7 @@ export function describe(
   const isNamed = (namespace ?? WILDCARD) !== WILDCARD;
   let place = isNamed && `in namespace ${namespace}${ofNamespace && ` (if it has ${ofNamespace})`}`;
   place ||= ofNamespace && `in a namespace with ${ofNamespace}`;
-  place ||= (kind === "pod" || namespace !== undefined) && `in any ${rest.size > 0 ? "" : "other "}namespace`;
+  place ||= (kind === "pod" || namespace !== undefined) && "in any other namespace";
   const parts = [
     name ?? `any ${kind === "network set" ? "network set or host endpoint" : kind}`,
     rest.size > 0 && `with ${listed(rest)}`,

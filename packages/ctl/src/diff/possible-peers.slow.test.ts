@@ -72,7 +72,10 @@ const toService = (name: string): object =>
     },
   );
 const fromSelector = (selector: string): object =>
-  global({ selector: "app == 'db'", ingress: [{ action: "Allow", source: { selector } }] });
+  global({
+    selector: "app == 'db' && projectcalico.org/namespace == 'shop'",
+    ingress: [{ action: "Allow", source: { selector } }],
+  });
 
 const CASES: readonly (readonly [
   title: string,
@@ -140,7 +143,7 @@ const CASES: readonly (readonly [
     [deployment("db", { locked: "yes" })],
     [
       "- any pod in any other namespace -> shop/db (if its namespace has env=prod)  TCP",
-      "- other addresses (203.0.113.7) -> shop/db (if its namespace has env=prod)  TCP",
+      "- shop/db, other addresses (203.0.113.7) -> shop/db (if its namespace has env=prod)  TCP",
     ],
   ],
   ["the DNS rule", [DB], [egress(DNS)], [egress()], ["- shop/db -> cluster DNS  UDP 53"]],
@@ -183,7 +186,9 @@ const CASES: readonly (readonly [
     [DB],
     [fromSelector("app == 'web'")],
     [fromSelector("app starts with 'web'")],
-    ["+ any pod with app=web* in any namespace -> shop/db  all traffic"],
+    ["any other namespace", "namespace shop"].map(
+      (place) => `+ any pod with app=web* in ${place} -> shop/db  all traffic`,
+    ),
   ],
   [
     "IPv6",
