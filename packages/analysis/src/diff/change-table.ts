@@ -7,7 +7,7 @@ import { MAX_ALTERNATIVES } from "../peers/explore.ts";
 import { type Named, Names } from "../peers/names.ts";
 import type { Party } from "../peers/parties.ts";
 import type { Difference } from "../peers/search.ts";
-import type { ChangedTraffic, Comparison, FlowChange } from "./comparison.ts";
+import type { ChangedTraffic, Comparison, FlowChange, SideChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
 const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] };
@@ -16,7 +16,6 @@ const DNS_QUERY: Traffic = { protocol: "udp", ports: [{ first: 53, last: 53 }] }
 interface Row extends Pick<FlowChange, "before" | "after" | "sides"> {
   readonly source: Named;
   readonly destination: Named;
-  /** What allows or denies the flow in the state in which it does not do so by default. */
   readonly causes: readonly string[];
   /** The traffic classes whose verdict changed, by IP version. */
   readonly hits: Readonly<Record<Family, Traffic[]>>;
@@ -46,11 +45,7 @@ export class ChangeTable {
   add(found: Difference, from: Party, to: Party): void {
     const [before, after] = found.verdicts;
     const sides = sideChanges(before, after);
-    const causes = sides
-      .filter((side) => side.before.verdict !== side.after.verdict)
-      .flatMap((side) => [side.before, side.after])
-      .filter(({ verdict, by }) => verdict === "allow" || /\brule \d/.test(by))
-      .map(({ by }) => by);
+    const causes = causesOf(found, sides);
     const isOpened = after?.verdict === "allow";
     for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {
       const source = this.#names.of(from, found.source, assignment, isOpened, from.ends[0].name);
@@ -69,7 +64,7 @@ export class ChangeTable {
         before: before?.verdict ?? "absent",
         after: after?.verdict ?? "absent",
         sides,
-        causes: causes.length > 0 ? causes : [JSON.stringify(sides)],
+        causes,
         hits: { 4: [], 6: [] },
       };
       this.#rows.set(key, row);
@@ -111,6 +106,17 @@ export class ChangeTable {
     const [x = 0, y = 0] = [a, b].map(({ party }) => this.#order.get(party) ?? this.#order.size);
     return x - y || compareStrings(a.name, b.name);
   }
+}
+
+/** Returns the ends that exist in only one state or, without any, the rules that allow or deny the flow differently. */
+function causesOf({ source, destination }: Difference, sides: readonly SideChange[]): string[] {
+  const unmatched = [source, destination].filter(({ end }) => end.versions.includes(undefined));
+  if (unmatched.length > 0) return unmatched.map(({ end }) => end.name);
+  const rules = sides
+    .filter(({ before, after }) => before.verdict !== after.verdict)
+    .flatMap(({ before, after }) => [before, after])
+    .filter(({ verdict, by }) => verdict === "allow" || /\brule \d/.test(by));
+  return rules.length > 0 ? rules.map(({ by }) => by) : [JSON.stringify(sides)];
 }
 
 /** Builds a {@link FlowChange}, merging adjacent traffic classes and IP versions with the same traffic. */

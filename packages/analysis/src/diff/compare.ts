@@ -66,7 +66,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       compareSubjects(explorer, subjects);
       compareWith(explorer, known.hosts);
       // What a changed pod inherits rarely decides, and trying it with every subject is slow.
-      const changed = table.isEmpty ? possible.changedPods() : [];
+      const changed = table.isEmpty ? possible.changedPods(known) : [];
       compareSubjects(explorer, changed);
       compareWith(explorer, changed);
       for (const [pod, node] of table.isEmpty ? possible.movedPods(known.workloads) : [])

@@ -1,13 +1,6 @@
 import { must } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import {
-  isPendingEndpoint,
-  NAMESPACE_PROFILE_PREFIX,
-  sameValue,
-  SERVICE_ACCOUNT_PROFILE_PREFIX,
-  type Update,
-  type WorkloadEndpoint,
-} from "@bulrush/model";
+import { isPendingEndpoint, sameValue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { parseProfileName } from "@bulrush/convert";
 import type { DataplaneRule } from "@bulrush/proto";
 import { builtInMatches } from "@bulrush/verdict";
@@ -33,6 +26,8 @@ export class Cluster implements Surroundings {
   readonly changed: Surroundings["changed"];
   /** The namespaces that have a policy or that differ between the states. Any other is like an unknown one. */
   readonly namespaces: readonly string[];
+  /** The profiles that differ between the states and belong to no namespace or service account. */
+  readonly otherProfiles: readonly string[];
   /** One node for each combination of settings that a node can have in the states. */
   readonly settingsNodes: readonly string[];
   /** The pods of each state, by `namespace/name`. */
@@ -57,12 +52,12 @@ export class Cluster implements Surroundings {
       [...(states[i]?.profileLabels.keys() ?? [])].filter((name) => !assumedProfiles?.has(name)),
     );
     this.definedProfiles = new Set(profiles.flat());
-    const changed = [...this.definedProfiles]
-      .filter((name) => {
-        const [first, ...rest] = states.map((it) => [it.profileLabels.get(name), it.state.profiles.get(name)]);
-        return rest.some((other) => !sameValue(first, other));
-      })
-      .flatMap((name) => parseProfileName(name) ?? []);
+    const changedProfiles = [...this.definedProfiles].filter((name) => {
+      const [first, ...rest] = states.map((it) => [it.profileLabels.get(name), it.state.profiles.get(name)]);
+      return rest.some((other) => !sameValue(first, other));
+    });
+    this.otherProfiles = changedProfiles.filter((name) => parseProfileName(name) === undefined);
+    const changed = changedProfiles.flatMap((name) => parseProfileName(name) ?? []);
     this.changed = {
       namespaces: [...new Set(changed.map(({ namespace }) => namespace))].sort(),
       accounts: [...new Set(changed.flatMap(({ serviceAccount }) => serviceAccount ?? []))].sort(),
@@ -76,12 +71,6 @@ export class Cluster implements Surroundings {
     const dataplanes = states.map(({ state }) => state);
     this.traits = new AddressTraits(dataplanes, this.rules);
     this.external = classifyExternal(dataplanes, this.traits);
-  }
-
-  /** The profiles that belong to no namespace or service account. */
-  get otherProfiles(): readonly string[] {
-    const prefixes = [NAMESPACE_PROFILE_PREFIX, SERVICE_ACCOUNT_PROFILE_PREFIX];
-    return [...this.definedProfiles].filter((name) => !prefixes.some((prefix) => name.startsWith(prefix)));
   }
 
   possible(spec: PossibleSpec): Possible {

@@ -33,6 +33,8 @@ export interface KnownParties {
   /** Host endpoints, Nodes, and the other addresses of Nodes. */
   readonly hosts: readonly Party[];
   readonly addresses: readonly Party[];
+  /** For each pod, its name in each state. A pod that replaces another of its workload is a version of it. */
+  readonly pods: readonly (readonly (string | undefined)[])[];
   /** The names of the endpoints that are missing from each state. */
   readonly missing: readonly (readonly string[])[];
 }
@@ -84,6 +86,9 @@ export function knownParties(cluster: Cluster): KnownParties {
       ...grouped(others.flat(), 2),
     ],
     addresses: cluster.external.map((external) => addressParty(states, external)),
+    pods: classes
+      .filter(isWorkload)
+      .flatMap((members) => members.map((all) => all.map((it) => it?.resolved.workload?.id.workload))),
     missing: states.map((_, index) =>
       classes.flat().flatMap((versions) => (versions[index] === undefined ? nameOf(states, versions) : [])),
     ),

@@ -4,7 +4,7 @@ import { CLUSTER_DNS, isClusterDns } from "./cluster-dns.ts";
 import { WILDCARD } from "./conditions.ts";
 import { type End, possibleEnd, possibleHostEnd, unprotected, versionOf } from "./ends.ts";
 import { ANY_NODE, possibleHostName } from "./open-state.ts";
-import { type Party, partyOf } from "./parties.ts";
+import { type KnownParties, type Party, partyOf } from "./parties.ts";
 import { type PossibleSpec, SERVICE_FACT } from "./possible.ts";
 
 /** The parties that the cluster may have besides those of the input. */
@@ -68,18 +68,15 @@ export class PossibleParties {
   }
 
   /** Returns the pods that differ between the states, with whatever they inherit or are assigned left open. */
-  changedPods(): readonly Party[] {
+  changedPods(known: KnownParties): readonly Party[] {
     const { pods, definedProfiles } = this.#cluster;
-    const names = new Set(pods.flatMap((all) => [...all.keys()]));
-    const changed = [...names].flatMap((name) => {
-      const versions = pods.map((all) => all.get(name));
+    return known.pods.flatMap((names) => {
+      const versions = names.map((name, index) => pods[index]?.get(name ?? ""));
       const facts = versions.map((pod) => pod && { labels: pod.labels, ports: pod.ports ?? [] });
       const isKnown = versions.every((pod) => pod?.profile_ids.every((id) => definedProfiles.has(id)) ?? true);
-      return isKnown || sameValue(facts[0], facts[1]) ? [] : [{ name, facts }];
-    });
-    return changed.map(({ name, facts }) => {
+      if (isKnown || sameValue(facts[0], facts[1])) return [];
       const namespace = facts.find(Boolean)?.labels.get(NAMESPACE_LABEL) ?? WILDCARD;
-      return this.#party({ kind: "pod", namespace, facts }, 0, name);
+      return this.#party({ kind: "pod", namespace, facts }, 0, names.findLast(Boolean));
     });
   }
 

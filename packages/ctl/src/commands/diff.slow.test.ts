@@ -321,7 +321,9 @@ test("diff compares flows to domain names", async () => {
   const { code, out, err } = await runCli([...before, "-f", allowing("wide", "*.example.com")]);
   assert.equal(code, 1, err);
   assert.deepEqual(out.match(/^[+-] .*/gm)?.sort(), [
+    "+ deny -> allow  any pod with app=web in any other namespace -> *.example.com  all traffic",
     "+ deny -> allow  shop/web -> *.example.com  all traffic",
+    "- allow -> deny  any pod with app=web in any other namespace -> example.org  all traffic",
     "- allow -> deny  shop/web -> example.org  all traffic",
   ]);
   assert.doesNotMatch(out, /incomplete/);
