@@ -76,6 +76,7 @@ function totals(rows: readonly Row[]): string {
 function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[] {
   const unmatched = new Set([...added, ...removed]);
   const isAddress = (name: string): boolean => members[name]?.[0]?.cidr !== undefined;
+  const isPossible = (name: string): number => Number(members[name]?.[0]?.isPossible === true);
   const isInbound = ({ from, to, sides }: FlowChange): boolean =>
     unmatched.has(to) ||
     isAddress(from) ||
@@ -96,7 +97,7 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
         : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
     return { peer, cells: { subject, isOpened, direction, traffic: escapeText(changedTrafficText(change)), cause } };
   });
-  return [...Map.groupBy(entries, ({ cells }) => JSON.stringify(cells)).values()]
+  return [...Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells])).values()]
     .flatMap((group) => {
       if (group[0] === undefined) return [];
       const { subject, isOpened, direction, traffic, cause } = group[0].cells;
@@ -107,7 +108,12 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
         text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |`,
       };
     })
-    .sort((a, b) => Number(b.isOpened) - Number(a.isOpened) || compareStrings(a.subject, b.subject));
+    .sort(
+      (a, b) =>
+        Number(b.isOpened) - Number(a.isOpened) ||
+        isPossible(a.subject) - isPossible(b.subject) ||
+        compareStrings(a.subject, b.subject),
+    );
 }
 
 /** Returns distinct names. An address range that fills an exception of another is merged into it. */
