@@ -1,13 +1,27 @@
-export { type LoadedManifests, loadManifests, type LoadOptions } from "./manifest/load.ts";
 export {
-  FILE_CONCURRENCY,
-  type ManifestFile,
-  asDatastoreError,
-  isManifestName,
-  listManifestFiles,
-} from "./manifest/list-files.ts";
-export { isDirectory, readStream } from "./manifest/load.ts";
-export { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "./manifest/parse.ts";
+  hasManifestExtension,
+  isToolPath,
+  kubectlItemsOf,
+  mayDefineObjects,
+  walkDirectory,
+} from "./manifest/kubectl.ts";
+export { FILE_CONCURRENCY } from "./manifest/list-files.ts";
+export {
+  isDirectory,
+  loadAppliedManifests,
+  type LoadedManifests,
+  loadManifests,
+  type LoadOptions,
+  readStream,
+  replacedProblem,
+} from "./manifest/load.ts";
+export {
+  EMPTY_MANIFEST,
+  type ManifestObject,
+  type ParsedManifest,
+  parseManifest,
+  readObject,
+} from "./manifest/parse.ts";
 export {
   DEFAULT_MAX_FILES,
   DEFAULT_MAX_FILE_BYTES,

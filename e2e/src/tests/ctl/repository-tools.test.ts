@@ -1,10 +1,12 @@
 /** Checks repositories with the real Kustomize, which is part of kubectl, and the real Helm. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join, relative } from "node:path";
 import { before, describe, test } from "node:test";
+import { readRepository } from "@bulrush/analysis/repository";
 import { runCli } from "@bulrush/ctl/testing";
+import { loadAppliedManifests } from "@bulrush/datastore/manifests";
 import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -35,8 +37,61 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     const { code, out, err } = await runCli(["validate", "-f", path, "-o", "json"], "", env);
     assert.equal(code, 0, err);
     const results = JSON.parse(out) as readonly Record<string, string>[];
-    return results.map(({ kind, namespace, name, file }) => `${kind} ${namespace}/${name} ${file}`);
+    return results.map(
+      ({ kind, namespace, name, file }) => `${kind} ${namespace}/${name} ${relative(path, file ?? "")}`,
+    );
   }
+
+  test("a directory yields the objects that kubectl finds in it, and the last definition of each", async () => {
+    const policy = (name: string, from = name) => ({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name, labels: { from } },
+    });
+    const files = {
+      "in/.hidden.yaml": policy("hidden"),
+      "in/.yaml": policy("bare"),
+      "in/.dir/p.yml": policy("hidden-directory"),
+      "in/node_modules/p.json": policy("module"),
+      "in/upper.YAML": policy("upper"),
+      "in/a.yaml": policy("twice", "file"),
+      "in/a/z.yaml": policy("twice", "directory"),
+      "in/items.yaml": { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, items: [policy("item")] },
+      "in/no-version.yaml": { kind: "Anything", items: [policy("no-version")] },
+      "in/inherited.yaml": { ...policy("outer"), items: [{ metadata: policy("inner").metadata }] },
+      "in/null.yaml": { ...policy("null"), items: null },
+      "in/list.yaml": { apiVersion: "v1", kind: "List", items: [policy("same", "1"), policy("same", "2")] },
+      "out/file.yaml": policy("linked-file"),
+      "out/directory/p.yaml": policy("linked-directory"),
+    };
+    const root = tempDirectory();
+    for (const [path, value] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), JSON.stringify(value));
+    }
+    const directory = join(root, "in");
+    writeFileSync(join(directory, ".escaped.json"), JSON.stringify(policy("escaped")).replace("api", "\\u0061pi"));
+    for (const name of ["file.yaml", "directory"]) symlinkSync(`../out/${name}`, join(directory, name));
+    const format = 'jsonpath={.metadata.name} {.metadata.labels.from}{"\\n"}';
+    const argv = ["annotate", "--local", "--recursive", "-f", directory, "a=b", "-o", format];
+    const { status, stdout, stderr } = spawnSync(await kubectlBinary(), argv, { encoding: "utf8" });
+    assert.equal(status, 0, stderr);
+    const applied = Object.fromEntries(
+      stdout
+        .trim()
+        .split("\n")
+        .map((line) => line.split(" ")),
+    );
+    assert.ok("item" in applied);
+
+    mkdirSync(join(directory, ".github"));
+    writeFileSync(join(directory, ".github/ci.yml"), "on: push\njobs: {a: {run: 'echo apiVersion'}}");
+    for (const { resources, problems } of [await readRepository([directory]), await loadAppliedManifests(directory)]) {
+      const read = resources.map(({ resource: { metadata } }) => [metadata.name, metadata.labels?.["from"]]);
+      assert.deepEqual(Object.fromEntries(read), applied);
+      assert.deepEqual(new Set(problems.map(({ code }) => code)), new Set(["duplicate-definition"]));
+    }
+  });
 
   test("kustomizations put the same policy into different namespaces", async () => {
     assert.deepEqual(await validated(join(REPOSITORY, "packages/ctl/testdata/repositories/kustomize-namespace")), [
@@ -60,7 +115,7 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     const root = withOverlays({ dev: "resources: [../base, absent.yaml]" });
     const { code, err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(code, 1);
-    assert.match(err, /^error: dev\/kustomization\.yaml: .* failed: .*absent\.yaml/m);
+    assert.match(err, /^error: \S+dev\/kustomization\.yaml: .* failed: .*absent\.yaml/m);
   });
 
   test("a repository cannot run a command through a plugin or a remote base", async () => {
@@ -75,7 +130,7 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     });
     const { err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(existsSync(marker), false);
-    assert.match(err, /^error: plugin\/kustomization\.yaml: [^]*^error: remote\/kustomization\.yaml: /m);
+    assert.match(err, /^error: \S+plugin\/kustomization\.yaml: [^]*^error: \S+remote\/kustomization\.yaml: /m);
   });
 
   test("diff compares a changed kustomization, and is incomplete if one that it did not build changes", async () => {

@@ -2,18 +2,18 @@
 import { dirname } from "node:path";
 import { pluralize } from "@bulrush/base";
 import { identityOf, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
-import { errorAt, objectName, sameValue, validateResource } from "@bulrush/model";
+import { replacedProblem } from "@bulrush/datastore/manifests";
+import { objectName, sameValue, validateResource } from "@bulrush/model";
 import { formatNames, type Repository, type RepositoryResource } from "./repository.ts";
 import { asWorkloadProblem } from "./workloads.ts";
 
 /**
- * Keeps the first definition within an input. A later input replaces an earlier one, as with `kubectl apply`.
- * Definitions that are not used are still validated. Different definitions in one directory are an error, which does
- * not prevent analysis.
+ * Keeps the last definition of each object, as `kubectl apply` does. Definitions that are not used are still validated.
+ * A different definition in the same input gets a warning.
  */
 export function chooseDefinitions(
   inputs: readonly (readonly RepositoryResource[])[],
-): Omit<Repository, "skippedPolicies" | "skipped"> {
+): Pick<Repository, "resources" | "alternatives" | "problems" | "notes"> {
   const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
   const groups = Map.groupBy(definitions, ({ entry }) => `${entry.workload?.kind} ${identityOf(entry.resource)}`);
   const resources: RepositoryResource[] = [];
@@ -21,21 +21,17 @@ export function chooseDefinitions(
   const problems: Problem[] = [];
   const conflicting: RepositoryResource[] = [];
   for (const group of groups.values()) {
-    const chosen = group.reduce((best, next) => (next.input > best.input ? next : best));
+    const chosen = group.reduce((_, next) => next);
     resources.push(chosen.entry);
-    for (const other of group) if (other !== chosen && other.input === chosen.input) alternatives.push(other.entry);
-    const different = group.filter(({ entry }) => !sameValue(entry.resource, chosen.entry.resource));
-    if (different.length > 0) conflicting.push(chosen.entry);
-    for (const { entry, input } of different) {
+    for (const { entry, input } of group.slice(0, -1)) {
+      const isSameDeployment = input === chosen.input && originOf(entry) === originOf(chosen.entry);
+      if (input === chosen.input && !isSameDeployment) alternatives.push(entry);
       const { resource, source, workload } = entry;
-      const issues = [...validateResource(resource)];
-      const { file, line } = chosen.entry.source;
-      if (input === chosen.input && dirname(file) === dirname(source.file))
-        issues.push({ ...errorAt([], `Already defined in ${file}${line > 0 ? `:${line}` : ""}`), enforceable: true });
-      for (const issue of issues) {
-        const problem = problemOf(resourceIdOf(resource), issue, source, "ignored");
-        problems.push(workload ? asWorkloadProblem(problem, workload) : problem);
-      }
+      if (sameValue(resource, chosen.entry.resource)) continue;
+      const found = validateResource(resource).map((it) => problemOf(resourceIdOf(resource), it, source, "ignored"));
+      if (input === chosen.input) found.push(replacedProblem(entry, chosen.entry));
+      if (!isSameDeployment && conflicting.at(-1) !== chosen.entry) conflicting.push(chosen.entry);
+      for (const problem of found) problems.push(workload ? asWorkloadProblem(problem, workload) : problem);
     }
   }
   const choices = conflicting.map(
@@ -44,4 +40,8 @@ export function chooseDefinitions(
   );
   const note = `Found different definitions of ${pluralize(choices.length, "object")}; using ${formatNames(choices)}. Pass one directory to choose`;
   return { resources, alternatives, problems, notes: choices.length > 0 ? [note] : [] };
+}
+
+function originOf({ origin, source }: RepositoryResource): string {
+  return origin ?? dirname(source.file);
 }

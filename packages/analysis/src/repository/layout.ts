@@ -1,9 +1,14 @@
 /** Decides which files of a directory tree are manifests, and which directories Kustomize builds. */
 import { existsSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { Problem } from "@bulrush/convert";
-import { isManifestName, listManifestFiles, type ManifestFile } from "@bulrush/datastore/manifests";
+import { failedManifest, hasManifestExtension, walkDirectory } from "@bulrush/datastore/manifests";
 import { type Kustomization, KUSTOMIZATION_NAMES, readKustomization } from "./kustomize.ts";
+
+export interface ManifestFile {
+  readonly path: string;
+  readonly absolute: string;
+}
 
 /** A directory for Kustomize to build. */
 export interface Build {
@@ -31,13 +36,22 @@ const CHART_PART = /\.(?:tpl|tgz)$/;
 /** Throws DATASTORE_NOT_FOUND or DATASTORE_FAILED if the directory cannot be listed. */
 export async function readLayout(directory: string, maxFiles: number): Promise<Layout> {
   const root = resolve(directory);
-  const { files, problems } = await listManifestFiles(root, maxFiles, {
-    includesFile: (name) => isManifestName(name) || KUSTOMIZATION_NAMES.includes(name) || CHART_PART.test(name),
-    excludes: (name) => name === "node_modules",
-    reportsDangling: true,
-  });
+  const { files: all, problems } = await walkDirectory(directory);
+  const files = all
+    .filter(
+      (path) => hasManifestExtension(path) || KUSTOMIZATION_NAMES.includes(basename(path)) || CHART_PART.test(path),
+    )
+    .map((path) => ({ path, absolute: resolve(path) }));
+  if (files.length > maxFiles)
+    return {
+      plain: [],
+      builds: [],
+      charts: [],
+      unused: [],
+      ...failedManifest(directory, `More than ${maxFiles} files`),
+    };
   if (basename(root) === "templates" && existsSync(resolve(root, "../Chart.yaml")))
-    return { plain: [], builds: [], charts: [{ path: "..", inputs: files }], unused: [], problems };
+    return { plain: [], builds: [], charts: [{ path: join(directory, ".."), inputs: files }], unused: [], problems };
   const directoriesWith = (names: readonly string[], among: readonly ManifestFile[]): Map<string, ManifestFile> =>
     new Map(among.filter(({ path }) => names.includes(basename(path))).map((file) => [dirname(file.absolute), file]));
 

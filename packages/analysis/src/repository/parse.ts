@@ -1,7 +1,14 @@
 /** Parses the files of a repository, most of which are not about network policy. */
 import { nearestName } from "@bulrush/base";
 import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
-import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "@bulrush/datastore/manifests";
+import {
+  EMPTY_MANIFEST,
+  kubectlItemsOf,
+  type ManifestObject,
+  type ParsedManifest,
+  parseManifest,
+  readObject,
+} from "@bulrush/datastore/manifests";
 import { readPolicy } from "./api-server.ts";
 import { objectAt } from "./object-at.ts";
 import { isWorkload, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
@@ -15,7 +22,6 @@ export interface ParseOptions {
   onSkipped(kind: string | undefined): void;
 }
 
-export const EMPTY_MANIFEST: ParsedManifest = { resources: [], problems: [] };
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
 const POLICY_TEXT =
   /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.*projectcalico/;
@@ -32,7 +38,7 @@ function mentionsPolicy(text: string): boolean {
 
 /** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
 export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedManifest {
-  const parsed = parseManifest(text, file, (object) => readRepositoryObject(object, options));
+  const parsed = parseManifest(text, file, (object) => readRepositoryObject(object, options), kubectlItemsOf);
   const isUnreadable = parsed.problems.length > 0 && parsed.problems.every(({ path }) => path === undefined);
   if (!isUnreadable || !options.isDiscovered || parsed.resources.length > 0 || mayBeRelevant(text)) return parsed;
   options.onSkipped(undefined);

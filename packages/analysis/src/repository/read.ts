@@ -1,18 +1,19 @@
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { readFile } from "node:fs/promises";
+import { basename, dirname, relative } from "node:path";
 import { pluralize } from "@bulrush/base";
 import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/convert";
 import { sameValue } from "@bulrush/model";
 import pMap from "p-map";
 import {
-  asDatastoreError,
+  EMPTY_MANIFEST,
+  isToolPath,
+  mayDefineObjects,
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
   failedManifest,
   FILE_CONCURRENCY,
   isDirectory,
-  type ManifestFile,
   type ManifestParser,
   type ParsedManifest,
   parseManifest,
@@ -21,8 +22,8 @@ import {
 } from "@bulrush/datastore/manifests";
 import { chooseDefinitions } from "./choose.ts";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
-import { readLayout, type Build } from "./layout.ts";
-import { EMPTY_MANIFEST, isPolicyKind, parseRepositoryFile } from "./parse.ts";
+import { readLayout, type Build, type ManifestFile } from "./layout.ts";
+import { isPolicyKind, parseRepositoryFile } from "./parse.ts";
 import { formatNames, type Repository, type RepositoryOptions, type SkippedInput } from "./repository.ts";
 
 const BUILD_CONCURRENCY = 4;
@@ -72,7 +73,7 @@ class RepositoryReader {
       return [await readStream(this.#options.stdin ?? process.stdin, this.#maxBytes, this.#parser(false))];
     if (await isDirectory(path)) return this.#readDirectory(path);
     if (KUSTOMIZATION_NAMES.includes(basename(path))) return this.#readDirectory(dirname(path));
-    return [await readManifestFile(path, basename(path), this.#maxBytes, this.#parser(false))];
+    return [await readManifestFile(path, path, this.#maxBytes, this.#parser(false))];
   }
 
   notes(): readonly string[] {
@@ -115,26 +116,27 @@ class RepositoryReader {
       this.#options.maxFiles ?? DEFAULT_MAX_FILES,
     );
     for (const { path, inputs } of charts) {
-      const name = join(root, path);
+      const name = path;
       this.#charts.push(name);
-      this.skipped.push({ path: name, digest: await digestOf(inputs) });
+      this.skipped.push({ path: name, digest: await digestOf(root, inputs) });
       if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
     }
-    const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
+    const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => path);
     for (const file of await this.#unusedInputs(unused))
-      this.skipped.push({ path: join(root, file.path), digest: await digestOf([file]) });
+      this.skipped.push({ path: file.path, digest: await digestOf(root, [file]) });
     for (const [directory, files] of Map.groupBy(unusedPolicies, (file) => dirname(file)))
       this.#unusedPolicies.push(files.length > 1 ? `${pluralize(files.length, "file")} in ${directory}` : files.join());
-    const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
-    const parse = this.#parser(true);
+    const built = await pMap(builds, (build) => this.#build(build), { concurrency: BUILD_CONCURRENCY });
+    const parse: ManifestParser = (text, file) =>
+      isToolPath(relative(root, file)) && !mayDefineObjects(text) ? EMPTY_MANIFEST : this.#parser(true)(text, file);
     const read = await pMap(plain, ({ absolute, path }) => readManifestFile(absolute, path, this.#maxBytes, parse), {
       concurrency: FILE_CONCURRENCY,
     });
-    return [{ resources: [], problems }, ...read, ...built];
+    return [{ resources: [], problems }, ...built, ...read];
   }
 
-  async #build(root: string, { file, inputs }: Build): Promise<ParsedManifest> {
-    const name = join(root, dirname(file.path));
+  async #build({ file, inputs }: Build): Promise<ParsedManifest> {
+    const name = dirname(file.path);
     const result = await buildKustomization(dirname(file.absolute), this.#options.env ?? process.env);
     if (result === undefined) {
       this.#unbuilt.push(name);
@@ -162,7 +164,10 @@ class RepositoryReader {
       const document = item.source?.document ?? 0;
       return { ...item, source: { file: file.path, document, line: 0, ...sources.get(document) } };
     };
-    return { resources: resources.map(relocate), problems: problems.map(relocate) };
+    return {
+      resources: resources.map((entry) => ({ ...relocate(entry), origin: name })),
+      problems: problems.map(relocate),
+    };
   }
 
   /** Returns the unused files that are policies, or that belong to a kustomization that was not built. */
@@ -187,15 +192,8 @@ class RepositoryReader {
 }
 
 /** Hashes the relative paths and the contents of files. */
-async function digestOf(files: readonly ManifestFile[]): Promise<string> {
+async function digestOf(root: string, files: readonly ManifestFile[]): Promise<string> {
   const hash = createHash("sha256");
-  for (const { path, absolute, bytes } of files) {
-    hash.update(`${path}\0${bytes}\0`);
-    try {
-      if (bytes > 0) for await (const chunk of createReadStream(absolute, { end: bytes - 1 })) hash.update(chunk);
-    } catch (error) {
-      throw asDatastoreError(absolute, error);
-    }
-  }
+  for (const { path } of files) hash.update(`${relative(root, path)}\0`).update(await readFile(path).catch(() => ""));
   return hash.digest("hex");
 }

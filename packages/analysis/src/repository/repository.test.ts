@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { convertResources, formatProblem } from "@bulrush/convert";
@@ -7,6 +7,7 @@ import type { PodResource } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { loadRepository } from "./assume.ts";
+import { readRepository } from "./read.ts";
 import type { Repository } from "./repository.ts";
 
 /** Writes files. A list becomes a List of manifests. */
@@ -136,6 +137,7 @@ test("other tools' objects and files are skipped with one note", async () => {
     "values.yaml": "kind: Deployment\nreplicas: 2\n",
     "playbook.yml": "- hosts: all\n",
     "node_modules/x/policy.yaml": "kind: NetworkPolicy\nspec: [",
+    ".github/workflows/ci.yml": "on: push",
   });
   const { resources, problems, notes } = await loadRepository([root]);
   assert.deepEqual([resources[0]?.resource.kind, problems], ["NetworkPolicy", []]);
@@ -177,20 +179,30 @@ test("charts, and Kustomize directories without the tool, are skipped with advic
   assert.match(notes.join("\n"), /^Skipped Kustomize .* Install kustomize.*\nSkipped Helm .* helm template to -f -$/);
 });
 
-test("of several definitions, the first in a path or the last path wins, and all are validated", async () => {
-  const root = tree({
-    "a/p.yaml": [policy()],
-    "b/p.yaml": [policy({ policyTypes: ["Sideways"] })],
-    "c/p.yaml": [policy()],
-  });
+test("of several definitions, the last wins with a warning, and all are validated", async () => {
+  const invalid = policy({ policyTypes: ["Sideways"] });
+  const root = tree({ "a/p.yaml": [policy()], "b/p.yaml": [invalid], "c/p.yaml": [policy()] });
   const all = await loadRepository([root]);
-  assert.match(all.notes.join(), /using NetworkPolicy default\/p from a\/p\.yaml/);
+  assert.match(all.notes.join(), /using NetworkPolicy default\/p from \S+c\/p\.yaml/);
   assert.match(
-    all.problems.map(formatProblem).join(),
-    /^b\/p\.yaml:1: NetworkPolicy default\/p: spec\.policyTypes\[0\]/,
+    all.problems.map(formatProblem).join("\n"),
+    /b\/p\.yaml:1: NetworkPolicy default\/p: spec\.policyTypes\[0\].*\n.*Defined again in \S+c\/p\.yaml:1/,
   );
   const ordered = await loadRepository([join(root, "a"), join(root, "b")]);
   assert.match(JSON.stringify(ordered.resources), /Sideways/);
   const same = await loadRepository([join(root, "a"), join(root, "c")]);
   assert.deepEqual([same.notes, same.problems], [[], []]);
+  const oneFile = await load(policy(), invalid);
+  assert.match(JSON.stringify(oneFile.resources), /Sideways/);
+  assert.deepEqual([oneFile.alternatives, oneFile.problems.map(({ code }) => code)], [[], ["duplicate-definition"]]);
+});
+
+test("a maze of links to directories is read once", async () => {
+  const root = tree({ "14/p.yaml": [policy()] });
+  for (let i = 0; i < 14; i++) {
+    mkdirSync(join(root, String(i)));
+    for (const name of "abcd") symlinkSync(`../${i + 1}`, join(root, String(i), name));
+  }
+  for (const { resources, problems } of [await readRepository([root]), await loadManifests(root)])
+    assert.deepEqual([resources.length, problems], [1, []]);
 });

@@ -17,6 +17,8 @@ export interface Workload {
 export interface RepositoryResource extends ManifestResource {
   /** Set on a stand-in: the Pod that stands for all pods of this workload. `source` is the workload's position. */
   readonly workload?: Workload;
+  /** Names the Kustomize build or the deployer that produced it. Absent if it is read directly from a file. */
+  readonly origin?: string;
   /** Set on a Pod whose address is assumed. */
   readonly hasAssumedAddress?: true;
   /** Set on a Namespace, ServiceAccount or Node that no manifest defines. `source` is its first reference. */
@@ -27,7 +29,7 @@ export interface RepositoryResource extends ManifestResource {
 export interface Repository {
   /** The resources without duplicates. */
   readonly resources: readonly RepositoryResource[];
-  /** The definitions that are not used, because the same input has an earlier one. They can be identical to it. */
+  /** The definitions that are not used, because another directory of the same input has a later one, which can be identical. */
   readonly alternatives: readonly RepositoryResource[];
   readonly problems: readonly Problem[];
   /** Notes on the inputs that were built, skipped, chosen or assumed, one line per topic. */

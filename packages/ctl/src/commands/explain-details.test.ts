@@ -249,11 +249,11 @@ test("explain shows where the deciding rule is defined, for manifests and for a 
   const policy = `${SHOP}/policy.yaml`;
   const flow = ["--from", "shop/web", "--to", "shop/db", "--port", "5432"];
   const { out } = await runCli(["explain", "-f", SHOP, ...flow]);
-  assert.match(out, /^ {2}defined at policy\.yaml:12, spec\.egress\[1\]$/m);
-  assert.match(out, /^ {2}defined at policy\.yaml:2, spec\.ingress\[0\]\.from\[0\]$/m);
+  assert.match(out, /^ {2}defined at \S+shop\/policy\.yaml:12, spec\.egress\[1\]$/m);
+  assert.match(out, /^ {2}defined at \S+shop\/policy\.yaml:2, spec\.ingress\[0\]\.from\[0\]$/m);
   const json = await runCli(["explain", "-f", policy, "-f", `${SHOP}/cluster.yaml`, ...flow, "-o", "json"]);
   const { ingress } = JSON.parse(json.out) as { ingress: { source: object } };
-  assert.deepEqual(ingress.source, { file: "policy.yaml", line: 2, field: "spec.ingress[0].from[0]" });
+  assert.deepEqual(ingress.source, { file: policy, line: 2, field: "spec.ingress[0].from[0]" });
   const live = await runCli(["explain", "--live", ...flow], "", {
     DATASTORE_TYPE: "file",
     BULRUSH_DATASTORE_DIR: SHOP,

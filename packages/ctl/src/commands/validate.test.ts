@@ -16,20 +16,20 @@ test("validate prints only a summary and exits with 0 for valid manifests", asyn
 test("validate exits 1 and names file, line, resource and field", async () => {
   const { code, out, err } = await runCli(["validate", "-f", BAD]);
   assert.equal(code, 1);
-  assert.equal(out, "5 resources, 4 invalid\n");
-  const [note = "", ...lines] = err.trimEnd().split("\n");
-  assert.match(note, /^note: .*using NetworkPolicy shop\/good from broken\.yaml/);
+  assert.equal(out, "5 resources, 3 invalid, 1 warning\n");
+  const lines = err.trimEnd().split("\n");
+  assert.ok(lines.every((line) => line.includes(`: ${BAD}/`)));
   assert.equal(lines.length, 4);
   assert.match(
     lines[0] ?? "",
-    /^error: broken\.yaml:1: NetworkPolicy shop\/bad-selector: spec\.selector: Cannot parse selector/,
+    /^error: \S+broken\.yaml:1: NetworkPolicy shop\/bad-selector: spec\.selector: Cannot parse selector/,
   );
   assert.match(
     lines[1] ?? "",
-    /^error: broken\.yaml:8 \(document 2\): GlobalNetworkSet bad-net: spec\.nets\[0\]: .*"10\.0\.0\.0\/33"/,
+    /^error: \S+broken\.yaml:8 \(document 2\): GlobalNetworkSet bad-net: spec\.nets\[0\]: .*"10\.0\.0\.0\/33"/,
   );
-  assert.match(err, /^error: unreadable\.yaml:\d+: /m);
-  assert.match(err, /^error: twice\.yaml:1: NetworkPolicy shop\/good: Already defined in broken\.yaml:13/m);
+  assert.match(err, /^error: \S+unreadable\.yaml:\d+: /m);
+  assert.match(err, /^warning: \S+broken\.yaml:13 .*shop\/good: Defined again in \S+twice\.yaml:1,/m);
 });
 
 test("validate -o json lists each resource once with all its errors", async () => {
@@ -50,7 +50,7 @@ test("validate -o json lists each resource once with all its errors", async () =
       ["GlobalNetworkSet", "", "bad-net", false, ["spec.nets[0]"]],
       ["NetworkPolicy", "shop", "good", true, []],
       ["", "", "", false, [""]],
-      ["NetworkPolicy", "shop", "good", false, [""]],
+      ["NetworkPolicy", "shop", "good", true, []],
     ],
   );
   for (const { errors } of results) for (const { message } of errors) assert.notEqual(message, "");

@@ -1,5 +1,6 @@
 /** Finds the parts of a change to a repository that the comparison of its two states does not cover. */
 import type { Repository, RepositoryResource } from "@bulrush/analysis/repository";
+import { identityOf } from "@bulrush/convert";
 import { policyKeyOf } from "../input/policy-kinds.ts";
 
 const RENDER_ADVICE = "pass the output of helm template or kustomize build instead";
@@ -38,8 +39,11 @@ export function omissions(baseline: Repository, applied: Repository, removed: Re
   const unused = definitions.find((entry) => alternatives.has(entry)) ?? [...alternatives].find(isCopy);
   if (unused !== undefined) {
     const { resource, workload, source } = unused;
+    const later = (applied.alternatives.includes(unused) ? applied : baseline).resources.find(
+      (it) => identityOf(it.resource) === identityOf(resource),
+    );
     messages.push(
-      `${workload?.kind ?? resource.kind} ${resource.metadata.name} is defined again in ${source.file}, so several deployments were merged: pass one directory`,
+      `${workload?.kind ?? resource.kind} ${resource.metadata.name} is defined again in ${later?.source.file} after ${source.file}, so several deployments were merged: pass one directory`,
     );
   }
   return messages;

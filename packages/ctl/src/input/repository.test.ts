@@ -140,7 +140,7 @@ test("diff is incomplete if only a definition that was not chosen changes", asyn
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: NetworkPolicy db is defined again in prod\/db\.json/);
+  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+prod\/db\.json/);
   assert.equal(code, 2);
 });
 
@@ -178,7 +178,7 @@ for (const [title, before, after, reason] of [
     "a policy that only one of two overlays loses",
     { "dev/p.json": OPEN, "prod/p.json": OPEN },
     { "dev/p.json": OPEN },
-    /defined again in prod/,
+    /defined again in \S+prod/,
   ],
   [
     "a policy that another overlay hides",
@@ -248,7 +248,7 @@ test("validate reports a dangling link to a manifest", async () => {
   const directory = repository({});
   symlinkSync("absent", join(directory, "policy.yaml"));
   const { code, err } = await run(`validate -f ${directory}`);
-  assert.match(err, /policy\.yaml: Cannot access/);
+  assert.match(err, /policy\.yaml: Cannot read/);
   assert.equal(code, 1);
 });
 

@@ -64,8 +64,11 @@ test("the README lists exactly the warning codes", () => {
   const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
   const table = readme.slice(readme.indexOf("## Warnings"));
   const listed = [...table.matchAll(/^\| `([a-z-]+)` \|/gm)].map((match) => match[1]);
-  // Two warnings come from outside the linter: incorrect-case from the schemas and node-limit from the cost checks.
-  assert.deepEqual(new Set(listed), new Set([...WARNING_CODES, "incorrect-case", "node-limit"]));
+  // The schemas, the cost checks and the reader each add a warning.
+  assert.deepEqual(
+    new Set(listed),
+    new Set([...WARNING_CODES, "incorrect-case", "node-limit", "duplicate-definition"]),
+  );
 });
 
 test("lint() skips namespace selectors when the Namespaces are not in the manifests", async () => {

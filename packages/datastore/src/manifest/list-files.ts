@@ -37,43 +37,29 @@ export function isManifestName(name: string): boolean {
   return MANIFEST.test(name);
 }
 
-/** Selects the entries of a listing by their base name. */
-export interface ListFilter {
-  includesFile(name: string): boolean;
-  /** Applies to files and directories. */
-  excludes(name: string): boolean;
-  /** Whether a dangling symlink with an included name is an error. A watched directory has them during updates. */
-  readonly reportsDangling?: boolean;
-}
-
-const MANIFESTS: ListFilter = { includesFile: isManifestName, excludes: () => false };
-
 /**
  * Recursively lists the `.yaml`, `.yml` and `.json` files in a directory, following symlinks. Skips names that start
- * with a dot, such as editor swap files and the internal directories of a mounted ConfigMap.
+ * with a dot, such as editor swap files and the internal directories of a mounted ConfigMap. A directory that several
+ * links lead to is listed once.
  *
  * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_FAILED if the root cannot be listed.
  */
-export async function listManifestFiles(
-  root: string,
-  maxFiles: number,
-  filter: ListFilter = MANIFESTS,
-): Promise<DirectoryListing> {
+export async function listManifestFiles(root: string, maxFiles: number): Promise<DirectoryListing> {
   const files: ManifestFile[] = [];
   const directories = new Map<string, string>();
+  const visited = new Set<string>();
   const inaccessible: string[] = [];
   const problems: Problem[] = [];
   const report = (path: string, message: string, effect?: string): void => {
     const source = { file: path, document: 0, line: 0 };
     problems.push({ severity: "error", message, source, ...(effect !== undefined && { effect }) });
   };
-  const walk = async (absolute: string, path: string, ancestors: readonly string[]): Promise<void> => {
+  const walk = async (absolute: string, path: string, depth: number): Promise<void> => {
     const identity = identityOf(await fs.stat(absolute, { bigint: true }));
-    if (ancestors.includes(identity)) return;
+    if (visited.has(identity)) return;
+    visited.add(identity);
     directories.set(absolute, identity);
-    const names = (await fs.readdir(absolute))
-      .filter((name) => !name.startsWith(".") && !filter.excludes(name))
-      .sort(compareBytes);
+    const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
     const stats: (BigIntStats | { readonly error: unknown })[] = [];
     await pMap(
       names,
@@ -89,21 +75,21 @@ export async function listManifestFiles(
         const stat = stats[i] as (typeof stats)[number];
         if ("error" in stat) throw stat.error;
         if (stat.isDirectory()) {
-          if (ancestors.length + 1 < MAX_DEPTH) await walk(childAbsolute, child, [...ancestors, identity]);
+          if (depth < MAX_DEPTH) await walk(childAbsolute, child, depth + 1);
           else report(child, `More than ${MAX_DEPTH} directories deep`, "ignored");
-        } else if (stat.isFile() && filter.includesFile(name)) {
+        } else if (stat.isFile() && isManifestName(name)) {
           files.push({ path: child, absolute: childAbsolute, stamp: stampOf(stat), bytes: Number(stat.size) });
         }
       } catch (error) {
         // The entry was removed after readdir, or is a dangling symlink.
-        if (hasCode(error, "ENOENT") && !(filter.reportsDangling && filter.includesFile(name))) continue;
+        if (hasCode(error, "ENOENT")) continue;
         inaccessible.push(child);
         report(child, `Cannot access the path: ${messageOf(error)}`);
       }
     }
   };
   try {
-    await walk(root, "", []);
+    await walk(root, "", 1);
   } catch (error) {
     throw asDatastoreError(root, error);
   }

@@ -1,10 +1,19 @@
 import { promises as fs } from "node:fs";
-import { basename } from "node:path";
+import { basename, relative } from "node:path";
 import { pushAll } from "@bulrush/base";
-import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
+import {
+  identityOf,
+  type ManifestResource,
+  mergeManifests,
+  type Problem,
+  problemOf,
+  resourceIdOf,
+} from "@bulrush/convert";
+import { isObject, sameValue, warningAt } from "@bulrush/model";
 import pMap from "p-map";
+import { hasManifestExtension, isToolPath, kubectlItemsOf, mayDefineObjects, walkDirectory } from "./kubectl.ts";
 import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles } from "./list-files.ts";
-import { type ParsedManifest, parseManifest, readObject } from "./parse.ts";
+import { EMPTY_MANIFEST, type ParsedManifest, parseManifest, readObject } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
@@ -60,6 +69,54 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   for (const file of parsed) pushAll(problems, file.problems);
   const merged = mergeManifests(parsed.map((file) => file.resources));
   return { resources: merged.resources, problems: [...problems, ...merged.problems] };
+}
+
+/**
+ * Like {@link loadManifests}, but reads what `kubectl apply --recursive` would apply, and names files as the user
+ * would. The last definition of an object wins. Unlike kubectl, it skips hidden files that hold no Kubernetes object.
+ */
+export async function loadAppliedManifests(path: string, options: LoadOptions = {}): Promise<LoadedManifests> {
+  const { maxFileBytes = DEFAULT_MAX_FILE_BYTES, maxFiles = DEFAULT_MAX_FILES } = options;
+  const parse: ManifestParser = (text, file) => {
+    const isTool = file !== path && isToolPath(relative(path, file));
+    if (isTool && !mayDefineObjects(text)) return EMPTY_MANIFEST;
+    let hasObjects = false;
+    const parsed = parseManifest(
+      text,
+      file,
+      (object) => {
+        hasObjects ||= isObject(object.value) && "apiVersion" in object.value && "metadata" in object.value;
+        return readObject(object, options.namespace);
+      },
+      kubectlItemsOf,
+    );
+    return !isTool || hasObjects || /^\W*apiVersion\b/m.test(text) ? parsed : EMPTY_MANIFEST;
+  };
+  const walk = path !== "-" && (await isDirectory(path)) ? await walkDirectory(path) : undefined;
+  const files = walk?.files.filter(hasManifestExtension) ?? [path];
+  if (files.length > maxFiles) return failedManifest(path, `More than ${maxFiles} files`);
+  const parsed = await pMap(
+    files,
+    (file) =>
+      file === "-"
+        ? readStream(options.stdin ?? process.stdin, maxFileBytes, parse)
+        : readManifestFile(file, file, maxFileBytes, parse),
+    { concurrency: FILE_CONCURRENCY },
+  );
+  const definitions = parsed.flatMap(({ resources }) => resources);
+  const last = new Map(definitions.map((entry) => [identityOf(entry.resource), entry]));
+  const replaced = definitions.flatMap((entry) => {
+    const winner = last.get(identityOf(entry.resource)) ?? entry;
+    return sameValue(entry.resource, winner.resource) ? [] : replacedProblem(entry, winner);
+  });
+  const problems = [...(walk?.problems ?? []), ...parsed.flatMap((file) => file.problems), ...replaced];
+  return { resources: [...last.values()], problems };
+}
+
+/** Returns the warning for a definition that a later one replaces. */
+export function replacedProblem({ resource, source }: ManifestResource, { source: later }: ManifestResource): Problem {
+  const message = `Defined again in ${later.file}${later.line > 0 ? `:${later.line}` : ""}, and the last definition wins`;
+  return problemOf(resourceIdOf(resource), { ...warningAt([], message), code: "duplicate-definition" }, source);
 }
 
 /** Throws DATASTORE_NOT_FOUND or DATASTORE_FAILED if the path cannot be accessed. */

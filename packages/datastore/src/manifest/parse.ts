@@ -28,8 +28,12 @@ export interface ParsedManifest {
   readonly problems: readonly Problem[];
 }
 
+export const EMPTY_MANIFEST: ParsedManifest = { resources: [], problems: [] };
+
 /** Returns the 1-based line number of a field path in a document, or 0 if it is unknown. */
 type LineOf = (path: readonly (string | number)[]) => number;
+
+type ListItems = (value: unknown, isItem: boolean) => readonly unknown[] | undefined;
 
 /**
  * Maximum nesting depth of a document. It allows deep unrelated objects, such as CRDs, without risking a stack
@@ -52,11 +56,13 @@ export interface ManifestObject {
  *
  * @param file The file name to use in source positions.
  * @param read Turns each object into resources and problems.
+ * @param listItems Returns the items of a list, given whether the value is itself an item.
  */
 export function parseManifest(
   text: string,
   file: string,
   read: (object: ManifestObject) => ParsedManifest = readObject,
+  listItems: ListItems = itemsOf,
 ): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
@@ -73,7 +79,7 @@ export function parseManifest(
         problems.push({ severity: "error", message, source: positionAt(lineOf(issue.path)) });
         continue;
       }
-      for (const object of objectsOf({ value, position: positionAt(lineOf([])), lineOf })) {
+      for (const object of objectsOf({ value, position: positionAt(lineOf([])), lineOf }, listItems)) {
         const parsed = read(object);
         pushAll(resources, parsed.resources);
         pushAll(problems, parsed.problems);
@@ -83,12 +89,12 @@ export function parseManifest(
   return { resources, problems: boundedProblems(problems, MAX_PROBLEMS).map(truncateProblem) };
 }
 
-function* objectsOf(object: ManifestObject): Iterable<ManifestObject> {
-  const items = itemsOf(object.value);
+function* objectsOf(object: ManifestObject, listItems: ListItems, isItem = false): Iterable<ManifestObject> {
+  const items = listItems(object.value, isItem);
   if (items === undefined) yield object;
   for (const [i, value] of items?.entries() ?? []) {
     const lineOf: LineOf = (path) => object.lineOf(["items", i, ...path]);
-    yield* objectsOf({ value, position: { ...object.position, line: lineOf([]) }, lineOf });
+    yield* objectsOf({ value, position: { ...object.position, line: lineOf([]) }, lineOf }, listItems, true);
   }
 }
 

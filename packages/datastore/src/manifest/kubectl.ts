@@ -1,0 +1,82 @@
+/** Finds files and objects as `kubectl apply --recursive` does. A directory datastore has its own rules. */
+import { promises as fs } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "@bulrush/base";
+import type { Problem } from "@bulrush/convert";
+import { isObject } from "@bulrush/model";
+import { compareBytes } from "./compare-bytes.ts";
+import { asDatastoreError } from "./list-files.ts";
+import { failedManifest } from "./read-file.ts";
+
+/** The result of {@link walkDirectory}. Every path starts with the directory as it was given. */
+export interface DirectoryWalk {
+  /** The files of every type, and the links that do not lead to a directory, in the order in which kubectl applies them. */
+  readonly files: readonly string[];
+  /** The symbolic links to directories, which kubectl does not follow. */
+  readonly links: readonly string[];
+  /** One error for each subdirectory that cannot be listed. */
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * Lists a directory recursively, including hidden entries. Omits `.git`, to which no commit can add a file.
+ *
+ * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_FAILED if `root` cannot be listed.
+ */
+export async function walkDirectory(root: string): Promise<DirectoryWalk> {
+  const files: string[] = [];
+  const links: string[] = [];
+  const problems: Problem[] = [];
+  const walk = async (directory: string): Promise<void> => {
+    const entries = await fs.readdir(directory, { withFileTypes: true });
+    for (const entry of entries.sort((a, b) => compareBytes(a.name, b.name))) {
+      if (entry.name === ".git") continue;
+      const path = join(directory, entry.name);
+      const target = entry.isSymbolicLink() ? await fs.stat(path).catch(() => undefined) : entry;
+      if (entry.isDirectory())
+        await walk(path).catch((error: unknown) => {
+          problems.push(...failedManifest(path, `Cannot access the path: ${messageOf(error)}`).problems);
+        });
+      else if (target?.isDirectory()) links.push(path);
+      else if (target === undefined || target.isFile()) files.push(path);
+    }
+  };
+  await walk(root).catch((error: unknown) => Promise.reject(asDatastoreError(root, error)));
+  return { files, links, problems };
+}
+
+/** Returns whether kubectl reads a file that it finds in a directory. */
+export function hasManifestExtension(path: string): boolean {
+  return /\.(?:ya?ml|json)$/.test(path);
+}
+
+/** Returns whether a relative path is hidden or in `node_modules`, where most YAML and JSON belongs to other tools. */
+export function isToolPath(path: string): boolean {
+  return /(?:^|\/)(?:\.(?!\.?\/)|node_modules\/)/.test(path);
+}
+
+/**
+ * Returns false if a text cannot define a Kubernetes object, without parsing it. An escape sequence or a tag could
+ * spell `apiVersion` in another way.
+ */
+export function mayDefineObjects(text: string): boolean {
+  return /apiVersion|\\(?:x|u00|U0{6})[4-7]|\\\r?\n|![!<]\S*binary|^%TAG/m.test(text);
+}
+
+/**
+ * Returns the items of a list, or undefined for another value. To kubectl, an object of any kind is a list if it has
+ * `items`. An item that has neither a kind nor an API version inherits them.
+ *
+ * @param isItem Whether the value is itself in a list, where `items: null` has no effect.
+ */
+export function kubectlItemsOf(value: unknown, isItem: boolean): readonly unknown[] | undefined {
+  if (!isObject(value) || typeof value["kind"] !== "string") return undefined;
+  const { kind, apiVersion, items } = value;
+  if (items === null && !isItem) return [];
+  if (!Array.isArray(items)) return undefined;
+  return items.map((item: unknown) =>
+    kind !== "List" && isObject(item) && !item["kind"] && !item["apiVersion"]
+      ? { ...item, apiVersion, kind: kind.replace(/List$/, "") }
+      : item,
+  );
+}
