@@ -247,6 +247,9 @@ importers:
       '@bulrush/verdict':
         specifier: workspace:*
         version: link:../verdict
+      ignore:
+        specifier: 7.0.17
+        version: 7.0.17
       p-map:
         specifier: 7.1.2
         version: 7.1.2

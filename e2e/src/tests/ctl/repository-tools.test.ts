@@ -1,7 +1,7 @@
 /** Checks repositories with the real Kustomize, which is part of kubectl, and the real Helm. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join, relative } from "node:path";
 import { before, describe, test } from "node:test";
 import { readRepository } from "@bulrush/analysis/repository";
@@ -111,6 +111,67 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     ]);
   });
 
+  /** Returns a tree with a base and one deployer. */
+  function withDeployer(apiVersion: string, kind: string, spec: object, overlays = {}): string {
+    const root = withOverlays(overlays);
+    writeFileSync(join(root, "deployer.yaml"), JSON.stringify({ apiVersion, kind, metadata: { name: "d" }, spec }));
+    return root;
+  }
+
+  function withFlux(spec: object, overlays = {}): string {
+    const sourceRef = { kind: "GitRepository", name: "flux-system" };
+    return withDeployer("kustomize.toolkit.fluxcd.io/v1", "Kustomization", { sourceRef, ...spec }, overlays);
+  }
+
+  test("a Flux Kustomization edits the kustomization, and may include a file of another directory", async () => {
+    const patches = [
+      { target: { kind: "StatefulSet" }, patch: "{$patch: delete, kind: StatefulSet, metadata: {name: _}}" },
+    ];
+    const root = withFlux(
+      { path: "./prod", targetNamespace: "shop", namePrefix: "flux-", components: ["../extra"], patches },
+      {
+        prod: "{namespace: prod, namePrefix: prod-, resources: [../base/cache.yaml]}",
+        extra: "{kind: Component, apiVersion: kustomize.config.k8s.io/v1alpha1, resources: [../base/deny-all.yaml]}",
+      },
+    );
+    rmSync(join(root, "base/kustomization.yaml"));
+    assert.deepEqual(await validated(root), ["NetworkPolicy shop/flux-deny-all base/deny-all.yaml"]);
+  });
+
+  test("Flux generates a kustomization that includes the nested ones", async () => {
+    assert.deepEqual(await validated(withFlux({ path: "./", targetNamespace: "shop" })), [
+      "StatefulSet shop/cache ",
+      "NetworkPolicy shop/deny-all base/deny-all.yaml",
+    ]);
+  });
+
+  test("an Application passes its options to Kustomize", async () => {
+    const source = { repoURL: "https://example.com/r", path: "base", kustomize: { namespace: "a", nameSuffix: "-x" } };
+    const root = withDeployer("argoproj.io/v1alpha1", "Application", { source, destination: { namespace: "b" } });
+    assert.deepEqual(await validated(root), [
+      "StatefulSet a/cache-x base/kustomization.yaml",
+      "NetworkPolicy a/deny-all-x base/deny-all.yaml",
+    ]);
+  });
+
+  test("a Flux build cannot read a file outside the repository", async () => {
+    const outside = join(EXAMPLE, "overlay/deny-all.yaml");
+    const upward = "../".repeat(20) + outside;
+    const plugin = { apiVersion: "builtin", kind: "ConfigMapGenerator", metadata: { name: "c" }, files: [upward] };
+    for (const fields of [
+      { resources: [outside] },
+      { Resources: [upward] },
+      { resources: ["link.yaml"] },
+      { configMapGenerator: [{ name: "c", files: [`key=${upward}`] }] },
+      { generators: [JSON.stringify(plugin)] },
+    ]) {
+      const root = withFlux({ path: "prod" }, { prod: JSON.stringify(fields) });
+      symlinkSync(outside, join(root, "prod/link.yaml"));
+      const { resources, skipped } = await readRepository([join(root, "deployer.yaml")], { env });
+      assert.deepEqual([resources, skipped[0]?.reason], [[], "external"], JSON.stringify(fields));
+    }
+  });
+
   test("a failed build is an error with Kustomize's reason", async () => {
     const root = withOverlays({ dev: "resources: [../base, absent.yaml]" });
     const { code, err } = await runCli(["validate", "-f", root], "", env);
@@ -130,7 +191,7 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     });
     const { err } = await runCli(["validate", "-f", root], "", env);
     assert.equal(existsSync(marker), false);
-    assert.match(err, /^error: \S+plugin\/kustomization\.yaml: [^]*^error: \S+remote\/kustomization\.yaml: /m);
+    assert.match(err, /^note: Skipped builds that need remote.*remote\. [^]*^error: \S+plugin\/kustomization\.yaml: /m);
   });
 
   test("diff compares a changed kustomization, and is incomplete if one that it did not build changes", async () => {

@@ -5,3 +5,9 @@ export function objectAt(value: unknown, ...path: readonly string[]): JsonObject
   const found = path.reduce((parent, field) => (isObject(parent) ? parent[field] : undefined), value);
   return isObject(found) ? found : {};
 }
+
+/** Returns the string at a path, or undefined if there is none or it is empty. */
+export function stringAt(value: unknown, ...path: readonly string[]): string | undefined {
+  const found = objectAt(value, ...path.slice(0, -1))[path.at(-1) ?? ""];
+  return typeof found === "string" && found !== "" ? found : undefined;
+}

@@ -1,35 +1,41 @@
 /** Parses the files of a repository, most of which are not about network policy. */
 import { nearestName } from "@bulrush/base";
-import { isObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
+import { isObject, type JsonObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
 import {
   EMPTY_MANIFEST,
   kubectlItemsOf,
   type ManifestObject,
+  mayDefineObjects,
   type ParsedManifest,
   parseManifest,
   readObject,
 } from "@bulrush/datastore/manifests";
 import { readPolicy } from "./api-server.ts";
-import { objectAt } from "./object-at.ts";
+import { objectAt, stringAt } from "./object-at.ts";
+import type { SkipReason } from "./repository.ts";
+import type { ForeignObject } from "./skipped.ts";
 import { isWorkload, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
 
 export interface ParseOptions {
-  /** The namespace of namespaced objects that have none. */
-  readonly namespace: string | undefined;
+  /** The namespace of namespaced objects that have none. Such objects are skipped if it is null. */
+  readonly namespace: string | undefined | null;
   /** Whether the text was found in a directory, and may therefore be something other than a manifest. */
   readonly isDiscovered: boolean;
-  /** Receives the kind of each skipped object, or undefined for a document that is not a Kubernetes object. */
-  onSkipped(kind: string | undefined): void;
+  /** Changes an object as its deployer does. */
+  readonly transform?: (object: JsonObject) => JsonObject;
+  /** Whether `${NAME}` is a variable that `transform` could not substitute. */
+  readonly hasVariables?: boolean;
+}
+
+export interface ParsedFile extends ParsedManifest {
+  readonly foreign: readonly ForeignObject[];
+  /** Whether part of the text could not be read and may define an object, even if that is not reported as a problem. */
+  readonly isUnreadable: boolean;
 }
 
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
 const POLICY_TEXT =
   /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.*projectcalico/;
-
-/** Returns whether a kind is a network policy, including those of other projects, such as CiliumNetworkPolicy. */
-export function isPolicyKind(kind: string): boolean {
-  return kind.endsWith("NetworkPolicy");
-}
 
 /** Returns whether a text, which need not be valid YAML, appears to define a network policy. */
 function mentionsPolicy(text: string): boolean {
@@ -37,12 +43,34 @@ function mentionsPolicy(text: string): boolean {
 }
 
 /** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
-export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedManifest {
-  const parsed = parseManifest(text, file, (object) => readRepositoryObject(object, options), kubectlItemsOf);
-  const isUnreadable = parsed.problems.length > 0 && parsed.problems.every(({ path }) => path === undefined);
-  if (!isUnreadable || !options.isDiscovered || parsed.resources.length > 0 || mayBeRelevant(text)) return parsed;
-  options.onSkipped(undefined);
-  return EMPTY_MANIFEST;
+export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedFile {
+  const foreign: ForeignObject[] = [];
+  const read = (written: ManifestObject): ParsedManifest => {
+    const value = objectAt(written.value);
+    if (typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string")
+      return !options.isDiscovered || [written.value].flat().some(resemblesResource)
+        ? readObject(written)
+        : EMPTY_MANIFEST;
+    const object = { ...written, value: options.transform?.(value) ?? value };
+    const result = readRepositoryObject(object, options);
+    if (typeof result === "object") return result;
+    // The namespace is part of a skipped object, so that moving it is a change.
+    const { metadata } = object.value;
+    const placed =
+      isObject(metadata) && options.namespace ? { metadata: { namespace: options.namespace, ...metadata } } : {};
+    foreign.push({ value: { ...object.value, ...placed }, file, ...(result && { reason: result }) });
+    return EMPTY_MANIFEST;
+  };
+  const { resources, problems } = parseManifest(text, file, read, kubectlItemsOf);
+  const isMalformed = problems.length > 0 && problems.every(({ path }) => path === undefined);
+  if (isMalformed && options.isDiscovered && resources.length === 0 && !mayBeRelevant(text))
+    return { ...EMPTY_MANIFEST, foreign, isUnreadable: mayDefineObjects(text) };
+  return {
+    resources,
+    problems,
+    foreign,
+    isUnreadable: problems.some((it) => it.severity === "error" && !it.enforceable),
+  };
 }
 
 /** Returns whether a text that cannot be parsed may have been meant as a manifest of a kind that is read. */
@@ -54,24 +82,29 @@ function mayBeRelevant(text: string): boolean {
   );
 }
 
-function readRepositoryObject(object: ManifestObject, options: ParseOptions): ParsedManifest {
-  const value = objectAt(object.value);
-  const { apiVersion, kind } = value;
-  if (typeof apiVersion !== "string" || typeof kind !== "string") {
-    if (!options.isDiscovered || [object.value].flat().some(resemblesResource)) return readObject(object);
-    options.onSkipped(undefined);
-    return EMPTY_MANIFEST;
-  }
-  if (isWorkload(value)) return readWorkload(object, options.namespace);
-  if (lookupKind(apiVersion, kind) !== undefined)
-    return (isPolicyKind(kind) ? readPolicy : readObject)(object, options.namespace);
-  if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
-  if (isMistyped(apiVersion, kind, value)) {
+/** Reads an object that has a kind. Otherwise returns why it is skipped, or undefined if its kind is the reason. */
+function readRepositoryObject(
+  object: ManifestObject & { readonly value: JsonObject },
+  { namespace, hasVariables }: ParseOptions,
+): ParsedManifest | SkipReason | undefined {
+  const { value } = object;
+  const [apiVersion, kind] = [String(value["apiVersion"]), String(value["kind"])];
+  if (isObject(value["sops"])) return "encrypted";
+  if (!isWorkload(value) && lookupKind(apiVersion, kind) === undefined) {
+    if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
+    if (!isMistyped(apiVersion, kind, value)) return undefined;
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
   }
-  options.onSkipped(kind);
-  return EMPTY_MANIFEST;
+  const read = isWorkload(value) ? readWorkload : kind.endsWith("NetworkPolicy") ? readPolicy : readObject;
+  const parsed = read(object, namespace ?? undefined);
+  const { metadata, spec } = parsed.resources[0]?.resource ?? value;
+  // Annotations of other tools, and the fields of a workload that are not read, often have variables that do not matter.
+  const annotations = Object.entries(objectAt(metadata, "annotations")).filter(([name]) => name.includes("calico"));
+  const relevant = [objectAt(value, "metadata")["name"], { ...objectAt(metadata), annotations }, spec];
+  if (hasVariables && JSON.stringify(relevant).includes("${")) return "variable";
+  const isDefaulted = stringAt(metadata, "namespace") !== stringAt(value, "metadata", "namespace");
+  return namespace === null && isDefaulted ? "namespace" : parsed;
 }
 
 /** Returns whether an unknown type in an API group of Kubernetes itself was meant as a kind that is read. */

@@ -8,8 +8,9 @@ import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
 import { applyChange } from "../diff/state-change.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { NAMESPACE_OPTION, summarizeInvalid } from "../input/manifests.ts";
+import { NAMESPACE_OPTION } from "../input/manifests.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
+import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -28,7 +29,7 @@ export const diff: Command = {
     "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. One connection is evaluated for each affected pair of endpoint classes and each traffic class, so a result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
     "A workload such as a Deployment stands for its pods. If the baseline has running pods of a workload in -f, they take the labels, ports and service account of its pod template.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
-    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete or a manifest was invalid, and if there is nothing to compare.",
+    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete, for example because an invalid manifest or a HelmRelease changed, and if there is nothing to compare.",
   ],
   options: [
     { name: "against", value: "PATH", doc: "Manifests of the baseline." },
@@ -36,6 +37,7 @@ export const diff: Command = {
     { name: "file", short: "f", value: "PATH", doc: "Manifests to apply." },
     { name: "delete", value: "PATH", doc: "Manifests of the resources to delete." },
     NAMESPACE_OPTION,
+    EXCLUDE_OPTION,
     { name: "prune", doc: "Treat every resource that is not in -f as deleted." },
     { name: "enforce-staged", doc: "Enforce staged policies in the proposed state." },
     { name: "max-flows", value: "N", doc: `Maximum number of flows to evaluate. Default: ${DEFAULT_MAX_FLOWS}.` },
@@ -61,12 +63,7 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const { before, after: applied, incomplete: unread } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
   const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
-  const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
-  const incomplete = [
-    ...(invalidSummary === undefined ? [] : [`${invalidSummary}: fail-closed fallbacks were compared where available`]),
-    ...unread,
-    ...result.incomplete,
-  ];
+  const incomplete = [...unread, ...result.incomplete];
   const comparison: Comparison = { ...result, incomplete };
   if (format === "text") await io.out.write(comparisonText(comparison, io.out));
   else if (format === "markdown") await io.out.write(comparisonMarkdown(comparison));

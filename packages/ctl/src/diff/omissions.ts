@@ -1,49 +1,138 @@
 /** Finds the parts of a change to a repository that the comparison of its two states does not cover. */
-import type { Repository, RepositoryResource } from "@bulrush/analysis/repository";
-import { identityOf } from "@bulrush/convert";
+import {
+  type Repository,
+  type RepositoryResource,
+  SKIP_REASONS,
+  type SkippedInput,
+} from "@bulrush/analysis/repository";
+import { formatProblem, identityOf, type Problem } from "@bulrush/convert";
 import { policyKeyOf } from "../input/policy-kinds.ts";
 
-const RENDER_ADVICE = "pass the output of helm template or kustomize build instead";
+const MAX_MESSAGES = 100;
+
+/** The inputs of `diff`. Without `prune`, what `applied` lacks stays as it is. */
+export interface ChangeInputs {
+  readonly baseline: Repository;
+  readonly applied: Repository;
+  readonly removed: Repository;
+  readonly prune: boolean;
+}
 
 /**
  * Returns one message for each reason why a change may affect connections that the comparison does not show.
  *
- * @param prune Whether `applied` replaces `baseline`, so that what it lacks is deleted.
+ * @param invalid The problems that converting the resources of `baseline` and of `applied` found.
  */
-export function omissions(baseline: Repository, applied: Repository, removed: Repository, prune: boolean): string[] {
-  /** Returns the items that the change adds, edits or deletes. An item without a key always counts. */
-  const changed = <T>(itemsOf: (input: Repository) => readonly T[], keyOf: (item: T) => string | undefined): T[] => [
+export function omissions(
+  change: ChangeInputs,
+  invalid: { readonly baseline: readonly Problem[]; readonly applied: readonly Problem[] },
+): string[] {
+  const messages = [...skippedChanges(change), ...deployerChanges(change), ...invalidChanges(change, invalid)];
+  messages.push(...mergedDeployments(change, messages.length > 0));
+  if (messages.length <= MAX_MESSAGES) return messages;
+  return [...messages.slice(0, MAX_MESSAGES), `${messages.length - MAX_MESSAGES} more changes were not evaluated`];
+}
+
+/** Returns the items that the change adds, edits or deletes, new versions first. An item without a key always counts. */
+function changed<T>(
+  { baseline, applied, removed, prune }: ChangeInputs,
+  itemsOf: (input: Repository) => readonly T[],
+  keyOf: (item: T) => string | undefined,
+): T[] {
+  return [
     ...without(itemsOf(applied), itemsOf(baseline), keyOf),
     ...(prune ? without(itemsOf(baseline), itemsOf(applied), keyOf) : []),
     ...itemsOf(removed),
   ];
-  const skipped = changed(
-    (input) => input.skipped,
+}
+
+function skippedChanges(change: ChangeInputs): string[] {
+  const { baseline, applied, prune } = change;
+  // A deployer that the change does not contain was not read again with the new variables.
+  const notReread = prune ? [] : without(baseline.deployers, applied.deployers, ({ id }) => id);
+  const used = new Set([...baseline.skipped, ...applied.skipped, ...notReread].flatMap(({ uses = [] }) => uses));
+  const inputs = changed(
+    change,
+    ({ skipped }) => skipped.filter(({ provides }) => provides === undefined || used.has(provides)),
     ({ digest }) => digest,
   );
-  const definitions = changed(definitionsOf, contentOf);
-  const messages = skipped
-    .slice(0, 1)
-    .map(({ path }) => `a change in ${path} may be missing, because it was skipped: ${RENDER_ADVICE}`);
+  return Array.from(Map.groupBy(inputs, ({ id }) => id).values()).flatMap(([input]) =>
+    input
+      ? `a change in ${nameOf(input)} was not evaluated, because Bulrush skips ${SKIP_REASONS[input.reason][0]}`
+      : [],
+  );
+}
+
+function nameOf({ path, object }: SkippedInput): string {
+  return object === undefined ? path : `${path} (${object})`;
+}
+
+/** Finds changes to where a deployer gets its files, and to whether files that are read anyway are deployed. */
+function deployerChanges({ baseline, applied, prune }: ChangeInputs): string[] {
+  const versions = Map.groupBy(baseline.deployers, ({ id }) => id);
+  const moved = applied.deployers.filter(({ id, digest }) => {
+    const known = versions.get(id) ?? baseline.deployers;
+    return known.length > 0 && !known.some((it) => it.digest === digest);
+  });
+  const wasDeployed = new Map(baseline.resources.map((it) => [identityOf(it.resource), it.isDeployed]));
+  const adopted = applied.resources.filter(({ resource, isDeployed }) => {
+    const identity = identityOf(resource);
+    return prune && wasDeployed.has(identity) && wasDeployed.get(identity) !== isDeployed;
+  });
+  return [
+    ...moved.map((it) => `a change in ${nameOf(it)} to the source, revision, cluster or options was not evaluated`),
+    ...adopted.map(
+      (it) =>
+        `${describe(it)} in ${it.source.file} is ${it.isDeployed ? "now" : "no longer"} deployed by Flux or Argo CD, but was read in both states`,
+    ),
+  ];
+}
+
+/** Finds the invalid resources that the change adds, edits, repairs or deletes. */
+function invalidChanges(change: ChangeInputs, invalid: Parameters<typeof omissions>[1]): string[] {
+  const edited = new Set(changed(change, ({ resources }) => resources, contentOf).map(subjectOf));
+  const errorsOf = (problems: readonly Problem[]): readonly Problem[] =>
+    problems.filter(({ severity, enforceable }) => severity === "error" && !enforceable);
+  const [before, after] = [errorsOf(invalid.baseline), errorsOf(invalid.applied)];
+  const idOf = ({ kind, namespace, name }: Problem): string => `${kind} ${namespace} ${name}`;
+  // A change can also push another resource over a budget.
+  const found = [...without(after, before, idOf), ...[...after, ...before].filter((it) => edited.has(idOf(it)))];
+  return Array.from(Map.groupBy(found, idOf).values()).flatMap(([problem]) =>
+    problem ? `a resource failed validation, so its fail-closed fallback was compared: ${formatProblem(problem)}` : [],
+  );
+}
+
+function subjectOf({ resource: { kind, metadata }, workload }: RepositoryResource): string {
+  return `${workload?.kind ?? kind} ${metadata.namespace} ${workload?.name ?? metadata.name}`;
+}
+
+function describe({ resource, workload }: RepositoryResource): string {
+  return `${workload?.kind ?? resource.kind} ${resource.metadata.name}`;
+}
+
+/** Finds the policies that can hide a change: those that were not built, and those of another deployment. */
+function mergedDeployments(change: ChangeInputs, isIncomplete: boolean): string[] {
+  const { baseline, applied } = change;
+  const definitions = changed(change, definitionsOf, contentOf);
   // A resource that the baseline already has can still be new to one of the deployments in it.
-  if (definitions.length === 0 && definitionsOf(baseline).length === definitionsOf(applied).length) return messages;
+  if (definitions.length === 0 && definitionsOf(baseline).length === definitionsOf(applied).length) return [];
 
   const inputs = [baseline, applied];
+  const messages: string[] = [];
   const [unread] = inputs.flatMap(({ skippedPolicies }) => skippedPolicies);
-  if (unread !== undefined && skipped.length === 0)
-    messages.push(`the policies in ${unread} were skipped: ${RENDER_ADVICE}`);
-  // Overlays that deploy the same objects are merged, so that a policy of one can hide a change to another.
+  if (unread !== undefined && !isIncomplete)
+    messages.push(
+      `the policies in ${unread} were skipped: pass the output of helm template or kustomize build instead`,
+    );
   const alternatives = new Set(inputs.flatMap((input) => input.alternatives));
   const isCopy = ({ resource }: RepositoryResource): boolean =>
     resource.kind === "Pod" || policyKeyOf(resource) !== undefined;
   const unused = definitions.find((entry) => alternatives.has(entry)) ?? [...alternatives].find(isCopy);
   if (unused !== undefined) {
-    const { resource, workload, source } = unused;
-    const later = (applied.alternatives.includes(unused) ? applied : baseline).resources.find(
-      (it) => identityOf(it.resource) === identityOf(resource),
-    );
+    const { resources } = applied.alternatives.includes(unused) ? applied : baseline;
+    const later = resources.find((entry) => subjectOf(entry) === subjectOf(unused));
     messages.push(
-      `${workload?.kind ?? resource.kind} ${resource.metadata.name} is defined again in ${later?.source.file} after ${source.file}, so several deployments were merged: pass one directory`,
+      `${describe(unused)} is defined again in ${later?.source.file} after ${unused.source.file}, so several deployments were merged: pass one directory`,
     );
   }
   return messages;

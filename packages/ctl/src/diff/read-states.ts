@@ -1,4 +1,5 @@
-import { assumeCluster, planAddresses, type Repository } from "@bulrush/analysis/repository";
+import { assumeCluster, ignoreRulesOfChange, planAddresses, type Repository } from "@bulrush/analysis/repository";
+import type { Problem } from "@bulrush/convert";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -28,8 +29,14 @@ export async function readStates(
 ): Promise<{ readonly before: ClusterState; readonly after: ClusterState; readonly incomplete: readonly string[] }> {
   checkUsage(args);
   const live = args.has("live") ? await readLiveState(io) : undefined;
-  const read = (option: string): Promise<Repository> => readRepositoryPaths(args.all(option), args, io);
-  const inputs = [await read("against"), await read("file"), await read("delete")] as const;
+  const prune = args.has("prune");
+  const ignore = ignoreRulesOfChange(args.all("against"), args.all("file"));
+  // Two copies of a repository are read with the same rules, so that ignoring a file does not appear to delete it.
+  const inputs = [
+    await readRepositoryPaths(args.all("against"), args, io, prune ? ignore : []),
+    await readRepositoryPaths(args.all("file"), args, io, args.has("against") ? ignore : []),
+    await readRepositoryPaths(args.all("delete"), args, io),
+  ] as const;
   const addresses = planAddresses([
     ...inputs.flatMap(({ resources }) => resources.map(({ resource }) => resource)),
     ...(live?.updates ?? []).map(({ key, value }) => ({ kind: key.type, spec: value })),
@@ -43,19 +50,29 @@ export async function readStates(
   await reportNotes(new Set([...against.notes, ...applied.notes, ...inputs[2].notes]), io);
   const problems = [...applied.problems, ...removed.problems];
   await reportProblems([...against.problems, ...problems].filter(affectsEnforcement), io);
-  if (args.has("against")) requireContent(against, "--against");
-  if (args.has("file")) requireContent(applied, "-f");
-  if (args.has("delete")) requireContent(removed, "--delete");
+  // The reader's own errors are covered by the files that it lists as skipped.
+  const converted = ({ problems }: Repository, input: Repository): readonly Problem[] =>
+    problems.slice(input.problems.length);
+  const incomplete = omissions(
+    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune },
+    { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
+  );
+  // An incomplete result must reach the report, even if nothing could be evaluated.
+  if (incomplete.length === 0) {
+    if (args.has("against")) requireContent(against, "--against");
+    if (args.has("file")) requireContent(applied, "-f");
+    if (args.has("delete")) requireContent(removed, "--delete");
+  }
 
-  const after: ClusterState = args.has("prune")
+  const after: ClusterState = prune
     ? applied
     : {
         updates: applyChange(before.updates, { apply: applied.resources, remove: removed.resources }),
         resources: [...before.resources, ...applied.resources],
         problems,
       };
-  if (!before.updates.some(isEndpoint)) requireEndpoints(after);
-  return { before, after, incomplete: omissions(...inputs, args.has("prune")) };
+  if (incomplete.length === 0 && !before.updates.some(isEndpoint)) requireEndpoints(after);
+  return { before, after, incomplete };
 }
 
 function checkUsage(args: Arguments): void {

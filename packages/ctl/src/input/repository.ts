@@ -1,6 +1,12 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
 import { printable } from "@bulrush/base";
-import { asWorkloadProblem, loadRepository, readRepository, type Repository } from "@bulrush/analysis/repository";
+import {
+  asWorkloadProblem,
+  loadRepository,
+  readRepository,
+  type Repository,
+  type RepositoryOptions,
+} from "@bulrush/analysis/repository";
 import { isPendingEndpoint, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -15,12 +21,19 @@ import {
 } from "./manifests.ts";
 import { policyKeyOf } from "./policy-kinds.ts";
 
+export const EXCLUDE_OPTION: OptionSpec = {
+  name: "exclude",
+  value: "PATTERN",
+  doc: "Leave out the files that match a gitignore pattern, relative to each directory, in addition to those in .bulrushignore. Can be repeated.",
+};
+
 export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
   {
     ...FILE_OPTION,
-    doc: "A manifest file, a directory, or - for standard input. Workloads stand for their pods, Kustomize directories are built, and other kinds are skipped. Can be repeated.",
+    doc: "A manifest file, a directory, or - for standard input. Workloads stand for their pods, Kustomize directories are built, Flux Kustomizations and Argo CD Applications are followed, and other kinds are skipped. Can be repeated.",
   },
   NAMESPACE_OPTION,
+  EXCLUDE_OPTION,
 ];
 
 /** A repository with the v1 key-value pairs that Typha would send for it. */
@@ -29,12 +42,17 @@ export interface ConvertedRepository extends Repository {
 }
 
 /** Reads paths, with -n as the default namespace. Throws a datastore error if a path cannot be read. */
-export function readRepositoryPaths(paths: readonly string[], args: Arguments, io: CommandIo): Promise<Repository> {
-  return readRepository(paths, optionsOf(args, io));
+export function readRepositoryPaths(
+  paths: readonly string[],
+  args: Arguments,
+  io: CommandIo,
+  ignore: RepositoryOptions["ignore"] = [],
+): Promise<Repository> {
+  return readRepository(paths, { ...optionsOf(args, io), ignore });
 }
 
 function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
-  return { stdin, env, namespace: args.get("namespace") };
+  return { stdin, env, namespace: args.get("namespace"), exclude: args.all("exclude") };
 }
 
 /** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
