@@ -134,7 +134,9 @@ export class Checkout {
 
   /** @param objects The deployers and sources that the files in `directory` define. */
   constructor(directory: string, objects: readonly JsonObject[]) {
-    this.root = findRoot(directory, objects.flatMap(pathsNamedBy));
+    // The paths in an OCI artifact or a bucket need not start at the root.
+    const inGit = objects.filter((it) => (stringAt(it, "spec", "sourceRef", "kind") ?? "Git").startsWith("Git"));
+    this.root = findRoot(directory, inGit.flatMap(pathsNamedBy));
     for (const object of objects) {
       const url = object["kind"] === "GitRepository" ? stringAt(object, "spec", "url") : undefined;
       if (url !== undefined) this.#urls.set(`GitRepository/${stringAt(object, "metadata", "name")}`, url);

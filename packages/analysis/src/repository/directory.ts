@@ -124,7 +124,7 @@ class DirectoryReader {
     isDiscovered: boolean,
   ): Promise<Rendered> {
     const claims = [...written].flatMap(([file, objects]) =>
-      objects.flatMap((object) => this.#claimsOf(object)).map((directory) => ({ file, directory })),
+      objects.flatMap((object) => this.#claimsOf(object, file)).map((directory) => ({ file, directory })),
     );
     const generated = [...written.values()]
       .flat()
@@ -171,11 +171,12 @@ class DirectoryReader {
   }
 
   /** Returns the directories whose files must not be read except through a deployer. */
-  #claimsOf(object: JsonObject): readonly string[] {
+  #claimsOf(object: JsonObject, file: string): readonly string[] {
     return deploymentsOf(object).flatMap((deployment) => {
       const directory = this.#checkout.resolve(deployment.path);
       const isOwn = deployment.isSupported && this.#checkout.isOwn(deployment);
-      return directory === undefined || (directory === this.#checkout.root && !isOwn) ? [] : directory;
+      // A path of another source, such as "./", can match by chance. It must not hide the deployer itself.
+      return directory === undefined || (isWithin(directory, file) && !isOwn) ? [] : directory;
     });
   }
 
@@ -221,6 +222,13 @@ class DirectoryReader {
           : undefined,
       );
     }
+    // An object that creates a missing ConfigMap or Secret can override any variable.
+    const { kind, metadata } = object.value;
+    const sources = {
+      ...object,
+      value: { kind, metadata, spec: { postBuild: objectAt(object.value, "spec", "postBuild") } },
+    };
+    const unknown = variables?.isPartial ? [skipObject(sources, "variable")] : [];
     const all = merge(parts.map((part) => part ?? {}));
     const origin = `${scope} ${nameOf(object.value)}`;
     const settings = skipObject({ ...object, value: { settings: deployments.map((it) => it.settings) } }, "deployer");
@@ -229,7 +237,11 @@ class DirectoryReader {
     const rendered: Rendered = {
       ...all,
       resources: all.resources.map((entry) => ({ ...entry, origin, isDeployed: true })),
-      skipped: isFollowed ? all.skipped : [...all.skipped, await this.#skip(object, !parts.includes(undefined))],
+      skipped: [
+        ...all.skipped,
+        ...unknown,
+        ...(isFollowed ? [] : [await this.#skip(object, !parts.includes(undefined))]),
+      ],
       deployers: isFollowed ? [{ ...skipObject(object, "deployer"), digest: settings.digest ?? "" }] : [],
     };
     return { rendered, scope, ancestors: [...ancestors, stepOf(object.value)] };

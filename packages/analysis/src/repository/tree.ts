@@ -86,7 +86,7 @@ export class Tree {
       if (!this.isToolFile(link) && !isWithin(this.root, realPath(link) ?? "") && !this.#isHidden(link))
         this.skipped.set(link, { ...(await this.skip(link, "link")), digest: await fs.readlink(link) });
     const { maxFiles = DEFAULT_MAX_FILES } = this.#options;
-    const isTooLarge = files.filter(hasManifestExtension).length > maxFiles;
+    const isTooLarge = files.filter((file) => hasManifestExtension(file) && !this.isToolFile(file)).length > maxFiles;
     const tooLarge = isTooLarge ? failedManifest(directory, `More than ${maxFiles} files`).problems : [];
     for (const { source, message } of [...walk.problems, ...tooLarge]) {
       const path = source?.file ?? directory;

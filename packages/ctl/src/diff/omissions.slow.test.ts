@@ -124,6 +124,22 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
     /p\.yaml \(NetworkPolicy block\).*unknown variables/,
   ],
   [
+    "the ExternalSecret from which Flux takes variables",
+    {
+      "k.yaml": flux("k", variablesFrom("Secret", "x")),
+      "e.yaml": custom("external-secrets.io/v1", "ExternalSecret", { a: 1 }),
+    },
+    { "e.yaml": custom("external-secrets.io/v1", "ExternalSecret", { a: 2 }) },
+    2,
+    /ExternalSecret x/,
+  ],
+  [
+    "a policy next to a deployer whose source is an artifact",
+    { "shop/k.yaml": flux("k", { sourceRef: { kind: "OCIRepository", name: "o" }, path: "./" }) },
+    { "shop/open.yaml": OPEN },
+    1,
+  ],
+  [
     "a Flux source's revision",
     { "k.yaml": flux("k"), "g.yaml": custom("source.toolkit.fluxcd.io/v1", "GitRepository", { ref: { tag: "a" } }) },
     { "g.yaml": custom("source.toolkit.fluxcd.io/v1", "GitRepository", { ref: { tag: "b" } }) },

@@ -94,7 +94,8 @@ export async function loadAppliedManifests(path: string, options: LoadOptions = 
   };
   const walk = path !== "-" && (await isDirectory(path)) ? await walkDirectory(path) : undefined;
   const files = walk?.files.filter(hasManifestExtension) ?? [path];
-  if (files.length > maxFiles) return failedManifest(path, `More than ${maxFiles} files`);
+  if (files.filter((file) => !isToolPath(relative(path, file))).length > maxFiles)
+    return failedManifest(path, `More than ${maxFiles} files`);
   const parsed = await pMap(
     files,
     (file) =>
