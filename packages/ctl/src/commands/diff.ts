@@ -1,22 +1,21 @@
+import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { positiveInteger } from "../cli/option-values.ts";
-import { type Comparison, compareStates } from "../diff/compare.ts";
 import { comparisonMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
 import { applyChange } from "../diff/state-change.ts";
-import { explainerFor } from "../flow/explain-input.ts";
 import { NAMESPACE_OPTION } from "../input/manifests.ts";
-import type { ClusterState } from "../input/cluster-state.ts";
+import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;
-const DEFAULT_MAX_FLOWS = 1_000_000;
+const DEFAULT_MAX_FLOWS = 10_000_000;
 
 export const diff: Command = {
   usage: [
@@ -60,13 +59,13 @@ export const diff: Command = {
 async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
-  const { before, after: applied, incomplete: unread } = await readStates(args, io);
+  const { before, after: applied, incomplete: unread, unevaluated } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
-  const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
+  const result = compareStates(analysisInput(before), analysisInput(after), maxFlows);
   const incomplete = [...unread, ...result.incomplete];
   const comparison: Comparison = { ...result, incomplete };
   if (format === "text") await io.out.write(comparisonText(comparison, io.out));
-  else if (format === "markdown") await io.out.write(comparisonMarkdown(comparison));
+  else if (format === "markdown") await io.out.write(comparisonMarkdown(comparison, unevaluated));
   else await printValue(io.out, format, comparison);
   if (comparison.changes.length > 0) return 1;
   return comparison.incomplete.length > 0 ? 2 : 0;

@@ -1,8 +1,7 @@
 import { compareStrings, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
-import type { Comparison, FlowChange } from "./compare.ts";
-import type { Member } from "./compared-classes.ts";
-import { changedTrafficText } from "./print.ts";
+import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
+import { changedTrafficText, DNS_ADVICE } from "./print.ts";
 
 /** GitHub rejects a comment of more than 65,536 characters. The rest is left for the text that a CI job adds. */
 const MAX_BYTES = 60_000;
@@ -25,10 +24,13 @@ interface Row {
 /**
  * Formats a comparison as a pull-request comment of at most 60,000 bytes: a summary, then a collapsible table for each
  * workload. If rows must be omitted, opened connections are kept before closed ones.
+ *
+ * @param unevaluated The names of the policies that the comparison did not take into account.
  */
-export function comparisonMarkdown(comparison: Comparison): string {
+export function comparisonMarkdown(comparison: Comparison, unevaluated: readonly string[] = []): string {
   const rows = rowsOf(comparison);
-  const head = summary(comparison, rows);
+  const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
+  const head = summary(comparison, rows) + caveat;
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
@@ -56,11 +58,12 @@ export function comparisonMarkdown(comparison: Comparison): string {
   return `${[head, ...sections, omitted === 0 ? "" : note].join("").trimEnd()}\n`;
 }
 
-function summary({ added, removed, incomplete }: Comparison, rows: readonly Row[]): string {
+function summary({ added, removed, incomplete, losesDns }: Comparison, rows: readonly Row[]): string {
   const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
   return [
     `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
     ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(incomplete)}`]),
+    ...(losesDns.length === 0 ? [] : [`> **This change breaks DNS** for ${formatNames(losesDns)}: ${DNS_ADVICE}.`]),
     ...(added.length === 0 ? [] : [`Added: ${formatNames(added)}`]),
     ...(removed.length === 0 ? [] : [`Removed: ${formatNames(removed)}`]),
     "",

@@ -196,6 +196,7 @@ test("the Markdown comment names a changed HelmRelease, even in a repository wit
   const { code, out } = await diff(before, after, "-o", "markdown");
   assert.match(out, /incomplete[^]*r\.yaml \(HelmRelease x\)/);
   assert.equal(code, 2);
+  assert.equal((await diff(before, before)).code, 0);
 });
 
 test("without --prune, diff is incomplete if it hides a policy or changes the values of the baseline", async () => {
@@ -223,7 +224,9 @@ test("--exclude leaves files out of both states", async () => {
 });
 
 test("commands that give verdicts name the policies that they did not evaluate", async () => {
-  const { err } = await run("connectivity", "-f", write({ ...APP, "c.yaml": cilium }));
+  const root = write({ ...APP, "c.yaml": cilium });
+  assert.match((await diff(root, root, "-o", "markdown")).out, /not evaluated: <code>CiliumNetworkPolicy x/);
+  const { err } = await run("connectivity", "-f", root);
   assert.match(err, /^note: Skipped policies of other projects: CiliumNetworkPolicy x\. Verdicts do not reflect/m);
 });
 

@@ -5,28 +5,26 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
-import {
-  convertRepository,
-  isEndpoint,
-  readRepositoryPaths,
-  reportNotes,
-  requireContent,
-  requireEndpoints,
-} from "../input/repository.ts";
+import { convertRepository, readRepositoryPaths, reportNotes, requireContent } from "../input/repository.ts";
 import { omissions } from "./omissions.ts";
 import { withRunningPods } from "./running-pods.ts";
 import { applyChange } from "./state-change.ts";
 
 /**
  * Reads the baseline and the proposed state that the options of `diff` describe, and prints their notes and problems.
- * `incomplete` lists the changes that the states do not reflect.
+ * `incomplete` lists the changes that the states do not reflect, and `unevaluated` names the policies of other projects.
  *
  * @throws CtlError CTL_USAGE for conflicting options, or CTL_INPUT if there is nothing to compare.
  */
 export async function readStates(
   args: Arguments,
   io: CommandIo,
-): Promise<{ readonly before: ClusterState; readonly after: ClusterState; readonly incomplete: readonly string[] }> {
+): Promise<{
+  readonly before: ClusterState;
+  readonly after: ClusterState;
+  readonly incomplete: readonly string[];
+  readonly unevaluated: readonly string[];
+}> {
   checkUsage(args);
   const live = args.has("live") ? await readLiveState(io) : undefined;
   const prune = args.has("prune");
@@ -57,12 +55,12 @@ export async function readStates(
     { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune },
     { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
   );
-  // An incomplete result must reach the report, even if nothing could be evaluated.
-  if (incomplete.length === 0) {
-    if (args.has("against")) requireContent(against, "--against");
-    if (args.has("file")) requireContent(applied, "-f");
-    if (args.has("delete")) requireContent(removed, "--delete");
-  }
+  // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
+  const needsContent = ({ resources, skipped }: Repository): boolean =>
+    incomplete.length === 0 && (resources.length > 0 || !skipped.some(({ reason }) => reason === "object"));
+  if (args.has("against") && needsContent(against)) requireContent(against, "--against");
+  if (args.has("file") && needsContent(applied)) requireContent(applied, "-f");
+  if (args.has("delete") && needsContent(removed)) requireContent(removed, "--delete");
 
   const after: ClusterState = prune
     ? applied
@@ -71,8 +69,10 @@ export async function readStates(
         resources: [...before.resources, ...applied.resources],
         problems,
       };
-  if (incomplete.length === 0 && !before.updates.some(isEndpoint)) requireEndpoints(after);
-  return { before, after, incomplete };
+  const policies = (prune ? inputs[1].skipped : [...inputs[0].skipped, ...inputs[1].skipped]).filter(
+    ({ reason }) => reason === "policy",
+  );
+  return { before, after, incomplete, unevaluated: [...new Set(policies.map(({ id }) => id))] };
 }
 
 function checkUsage(args: Arguments): void {

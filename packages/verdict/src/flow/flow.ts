@@ -1,4 +1,5 @@
 import type { WorkloadEndpointID } from "@bulrush/proto";
+import type { ResolvedEnd } from "./host-endpoints.ts";
 
 /**
  * The source or destination of a flow: a workload name (`namespace/pod` in Kubernetes), a workload endpoint ID, a node
@@ -11,7 +12,9 @@ export type FlowEnd =
   | { readonly hostEndpoint: string }
   | { readonly address: string }
   /** A destination outside the cluster whose canonical domain name the source has just resolved. */
-  | { readonly domain: string };
+  | { readonly domain: string }
+  /** An end that is not in the state, such as a pod that the input does not list. */
+  | { readonly assumed: ResolvedEnd };
 
 /** A flow to evaluate, described by the first packet of its connection. */
 export interface Flow {
@@ -30,6 +33,19 @@ export interface Flow {
    * if the source and destination have only IPv6 in common.
    */
   readonly ipVersion?: 4 | 6;
+  /** Set if a node translates the destination (DNAT). `destination` and `port` are then those of the backend. */
+  readonly original?: OriginalDestination;
+}
+
+/** The destination that a client addressed, such as a Service's cluster IP and port. */
+export interface OriginalDestination {
+  /** Absent if it is not known, as for a manifest that leaves the cluster IP to the cluster. */
+  readonly address?: string | undefined;
+  readonly port?: number | undefined;
+  /** The node that translates. Defaults to the source's node, or else the destination's. */
+  readonly node?: string | undefined;
+  /** Whether that node also replaces the source with its own address, if it sends the packet to another machine. */
+  readonly masquerade?: boolean;
 }
 
 /**

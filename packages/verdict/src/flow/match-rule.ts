@@ -196,7 +196,8 @@ function icmpText(icmp: IcmpMatch): string {
   return icmp.code === undefined ? `${icmp.type}` : `${icmp.type} code ${icmp.code}`;
 }
 
-function inNets(nets: readonly string[], address: Address | undefined): boolean {
+/** Returns whether a known address is in one of the CIDRs. */
+export function inNets(nets: readonly string[], address: Address | undefined): boolean {
   if (address === undefined) return false;
   return nets.some((net) => {
     const cidr = parseCidr(net);
@@ -206,10 +207,12 @@ function inNets(nets: readonly string[], address: Address | undefined): boolean 
 
 function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
   const member = isNodeSet(id) ? (context.destinationAsNode ?? address) : address;
-  return member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
+  if (member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined) return true;
+  return context.packet.isMember?.(id, address) === true;
 }
 
 function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {
+  if (context.packet.isMember?.(id, address) === true) return true;
   if (address === undefined || port === undefined) return false;
   const protocol = protocolText(context.packet.protocol);
   return context.state.ipSets.get(id)?.findPort(address, protocol, port) !== undefined;

@@ -1,7 +1,7 @@
 import { type DataplaneState, workloadIdText } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
-import type { Flow, FlowEnd } from "./flow.ts";
+import type { Flow, FlowEnd, OriginalDestination } from "./flow.ts";
 import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
@@ -26,12 +26,15 @@ export interface Packet {
   readonly sourcePort: number | undefined;
   readonly port: number | undefined;
   readonly icmp: { readonly type: number; readonly code?: number } | undefined;
+  /** Adds members to IP sets. `address` is the object in `source` or `destination`, which tells the two apart. */
+  readonly isMember?: (setId: string, address: Address | undefined) => boolean;
 }
 
 export interface ResolvedFlow {
   readonly packet: Packet;
   readonly source: ResolvedEnd;
   readonly destination: ResolvedEnd;
+  readonly original?: Omit<OriginalDestination, "address"> & { readonly address: Address | undefined };
 }
 
 export function protocolNumber(name: string): number | undefined {
@@ -78,9 +81,13 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),
       icmp: flow.icmp,
+      ...((source.isMember ?? destination.isMember) && {
+        isMember: (id, address) => [source, destination].some((end) => end.address === address && end.isMember?.(id)),
+      }),
     },
     source,
     destination,
+    ...(flow.original && { original: { ...flow.original, address: parseAddress(flow.original.address ?? "") } }),
   };
 }
 
@@ -96,7 +103,9 @@ export interface Addresses {
   readonly 6: Address | undefined;
 }
 
-function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
+/** Finds the workload or node of one end. Throws like {@link resolveFlow}. */
+export function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
+  if ("assumed" in end) return end.assumed;
   if ("address" in end) {
     const address = parseAddress(end.address);
     if (address === undefined) throw invalidFlowError(`"${end.address}" is not an IP address`);
