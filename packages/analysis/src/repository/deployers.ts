@@ -1,6 +1,7 @@
 /** Reads Flux Kustomizations and Argo CD Applications, and finds the directories that they deploy. */
 import { existsSync } from "node:fs";
 import { dirname, join, matchesGlob } from "node:path";
+import { maxOf } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
 import { ancestorsOf, readOptional } from "./ignore.ts";
 import { objectAt, stringAt } from "./object-at.ts";
@@ -189,7 +190,7 @@ function findRoot(directory: string, paths: readonly string[]): string {
     const isCandidate = isInGit || (dirname(parent) !== parent && found.some((it) => isWithin(directory, it)));
     return isCandidate ? found.length : 0;
   });
-  const best = Math.max(...counts);
+  const best = maxOf(counts);
   if (best === 0) return (isInGit ? parents.at(-1) : undefined) ?? directory;
   return parents[counts.findIndex((count) => 2 * count >= best)] ?? directory;
 }

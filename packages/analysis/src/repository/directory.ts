@@ -1,6 +1,7 @@
 /** Reads a directory as its deployers would: kubectl, Kustomize, Flux and Argo CD. */
 import { statSync } from "node:fs";
 import { dirname, relative } from "node:path";
+import { minOf } from "@bulrush/base";
 import { FILE_CONCURRENCY, hasManifestExtension, mayDefineObjects } from "@bulrush/datastore/manifests";
 import type { JsonObject } from "@bulrush/model";
 import pMap from "p-map";
@@ -147,7 +148,7 @@ class DirectoryReader {
     while (this.#pending.length > 0) {
       // One deployer can create the ConfigMap from which another takes its variables.
       const waiting = this.#pending.map((deployer) => ({ deployer, variables: this.#variablesOf(deployer) }));
-      const fewest = Math.min(...waiting.map(({ variables }) => variables?.missing ?? 0));
+      const fewest = minOf(waiting.map(({ variables }) => variables?.missing ?? 0));
       const { ready = [], later = [] } = Object.groupBy(waiting, (it) =>
         (it.variables?.missing ?? 0) > fewest ? "later" : "ready",
       );

@@ -98,6 +98,8 @@ export function skipNotes(skipped: readonly SkippedInput[]): readonly string[] {
   const byReason = Map.groupBy(skipped, ({ reason }) => reason);
   return Object.entries(SKIP_REASONS).flatMap(([reason, [what, advice]]) => {
     const names = byReason.get(reason as SkipReason)?.map(({ object, path }) => object ?? path);
-    return names === undefined || advice === undefined ? [] : `Skipped ${what}: ${formatNames(names.sort())}. ${advice}`;
+    return names === undefined || advice === undefined
+      ? []
+      : `Skipped ${what}: ${formatNames(names.sort())}. ${advice}`;
   });
 }

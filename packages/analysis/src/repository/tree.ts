@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, promises as fs, realpathSync } from "node:fs";
 import { join, relative } from "node:path";
+import { pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -91,7 +92,7 @@ export class Tree {
     for (const { source, message } of [...walk.problems, ...tooLarge]) {
       const path = source?.file ?? directory;
       if (this.#isHidden(path)) continue;
-      this.problems.push(...failedManifest(this.name(path), message).problems);
+      pushAll(this.problems, failedManifest(this.name(path), message).problems);
       this.skipped.set(path, { id: path, path: this.name(path), reason: "unreadable" });
     }
     return isTooLarge ? [] : files;

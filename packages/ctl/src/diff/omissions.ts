@@ -27,8 +27,8 @@ export function omissions(
   change: ChangeInputs,
   invalid: { readonly baseline: readonly Problem[]; readonly applied: readonly Problem[] },
 ): string[] {
-  const messages = [...skippedChanges(change), ...deployerChanges(change), ...invalidChanges(change, invalid)];
-  messages.push(...mergedDeployments(change, messages.length > 0));
+  const unread = [...skippedChanges(change), ...deployerChanges(change), ...invalidChanges(change, invalid)];
+  const messages = [...unread, ...mergedDeployments(change, unread.length > 0)];
   if (messages.length <= MAX_MESSAGES) return messages;
   return [...messages.slice(0, MAX_MESSAGES), `${messages.length - MAX_MESSAGES} more changes were not evaluated`];
 }

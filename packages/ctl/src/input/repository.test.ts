@@ -134,13 +134,13 @@ test("diff gives a pod one address, outside the blocks of both sides", async () 
 test("diff is incomplete if only a definition that was not chosen changes", async () => {
   const [before, after] = ["a", "b"].map((app) => {
     const directory = cluster(deployment("web"), deployment("db"));
-    mkdirSync(join(directory, "prod"));
-    writeFileSync(join(directory, "prod/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
+    mkdirSync(join(directory, "base"));
+    writeFileSync(join(directory, "base/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
     return directory;
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+prod\/db\.json/);
+  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+ after \S+base\/db\.json/);
   assert.equal(code, 2);
 });
 

@@ -1,7 +1,7 @@
 /** Finds files and objects as `kubectl apply --recursive` does. A directory datastore has its own rules. */
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "@bulrush/base";
+import { messageOf, pushAll } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
 import { compareBytes } from "./compare-bytes.ts";
@@ -35,7 +35,7 @@ export async function walkDirectory(root: string): Promise<DirectoryWalk> {
       const target = entry.isSymbolicLink() ? await fs.stat(path).catch(() => undefined) : entry;
       if (entry.isDirectory())
         await walk(path).catch((error: unknown) => {
-          problems.push(...failedManifest(path, `Cannot access the path: ${messageOf(error)}`).problems);
+          pushAll(problems, failedManifest(path, `Cannot access the path: ${messageOf(error)}`).problems);
         });
       else if (target?.isDirectory()) links.push(path);
       else if (target === undefined || target.isFile()) files.push(path);
