@@ -6,7 +6,7 @@ import {
   type SkippedInput,
 } from "@bulrush/analysis/repository";
 import { formatProblem, identityOf, type Problem } from "@bulrush/convert";
-import { policyKeyOf } from "../input/policy-kinds.ts";
+import { policyKeyOf } from "@bulrush/model";
 
 const MAX_MESSAGES = 100;
 

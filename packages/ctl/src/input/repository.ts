@@ -7,7 +7,7 @@ import {
   type Repository,
   type RepositoryOptions,
 } from "@bulrush/analysis/repository";
-import { isPendingEndpoint, type Update } from "@bulrush/model";
+import { isPendingEndpoint, policyKeyOf, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -19,7 +19,6 @@ import {
   NAMESPACE_OPTION,
   reportProblems,
 } from "./manifests.ts";
-import { policyKeyOf } from "./policy-kinds.ts";
 
 export const EXCLUDE_OPTION: OptionSpec = {
   name: "exclude",
