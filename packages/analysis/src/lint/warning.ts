@@ -55,7 +55,7 @@ export const WARNING_CODES = [
   "address-request-denied",
 ] as const;
 
-/** All the warning codes that `validate` reports: also those of the schemas and of the cost checks. */
+/** All the warning codes that `validate` reports: also those of the schemas, the cost checks and the reader. */
 export const ALL_WARNING_CODES: readonly string[] = [
   ...WARNING_CODES,
   "incorrect-case",

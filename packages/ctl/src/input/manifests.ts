@@ -1,6 +1,6 @@
 import { pluralize } from "@bulrush/base";
 import { budgetsFromEnvironment } from "@bulrush/datastore";
-import { loadManifests } from "@bulrush/datastore/manifests";
+import { loadAppliedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import {
   type ConversionOptions,
   convertResources,
@@ -73,7 +73,8 @@ export function convertManifests(
  * Loads and converts manifests exactly as a file datastore does, without the assumptions of `readAnalysisState`.
  *
  * @param namespace The value of -n. As in kubectl, a manifest must not name another namespace.
- * @param defaultNamespace The namespace of the manifests that name none.
+ * @param defaultNamespace The namespace of the manifests that name none. If it is set, the manifests are meant for a
+ *   cluster, and are found as kubectl finds them.
  * @throws DatastoreError if a path cannot be read, or CTL_INPUT if a manifest is in another namespace.
  */
 export async function readManifests(
@@ -82,8 +83,9 @@ export async function readManifests(
   namespace?: string,
   defaultNamespace: string | undefined = namespace,
 ): Promise<ManifestInput> {
+  const load = defaultNamespace === undefined ? loadManifests : loadAppliedManifests;
   const loaded = [];
-  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace: defaultNamespace }));
+  for (const path of paths) loaded.push(await load(path, { stdin: io.stdin, namespace: defaultNamespace }));
   const resources = loaded.flatMap((result) => result.resources);
   for (const { kind, metadata } of resources.map(({ resource }) => resource))
     if (namespace !== undefined && (metadata.namespace ?? namespace) !== namespace)

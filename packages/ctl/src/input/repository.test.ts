@@ -277,3 +277,12 @@ test("apply and delete use every -f and -n, and write nothing that is assumed", 
     /in namespace "shop", but -n is "blog"/,
   );
 });
+
+test("apply writes a policy in a hidden file, and skips the hidden files of other tools", async () => {
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: tempDirectory() };
+  const directory = tempDirectory();
+  writeFileSync(join(directory, ".open.yaml"), OPEN);
+  writeFileSync(join(directory, ".pre-commit-config.yaml"), "repos: []");
+  assert.equal((await run(`apply -f ${directory}`, "", env)).code, 0);
+  assert.match((await run(`validate -o ndjson -f ${env.BULRUSH_DATASTORE_DIR}`)).out, /"name":"open"/);
+});
