@@ -272,5 +272,8 @@ test("explain names the policies that isolate a pod, including policies without 
     JSON.stringify({ ...deny, spec: { podSelector: {} } }),
   );
   assert.match(out, /^ {2}shop\/db is isolated for ingress by NetworkPolicy shop\/closed, shop\/db-only-from-web, /m);
-  assert.match(out, /^ {2}NetworkPolicy shop\/db-only-from-web selects it at policy\.yaml:2, spec\.podSelector$/m);
+  assert.match(
+    out,
+    /^ {2}NetworkPolicy shop\/db-only-from-web selects it at \S+shop\/policy\.yaml:2, spec\.podSelector$/m,
+  );
 });

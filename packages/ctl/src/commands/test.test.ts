@@ -43,11 +43,11 @@ test("test prints the expected verdict, actual verdict and deciding rule of a fa
         + actual   ingress by: NetworkPolicy shop/db-only-from-web (no rule allows it)
         egress: allow by GlobalNetworkPolicy/no-metadata, rule 1 (tier default)
           GlobalNetworkPolicy/no-metadata rule 1 allows it
-          defined at policy.yaml:12, spec.egress[1]
+          defined at ${join(TESTS, "../shop/policy.yaml")}:12, spec.egress[1]
           without it: deny by the end of tier default
         ingress: deny by NetworkPolicy shop/db-only-from-web (no rule allows it)
           shop/db is isolated for ingress by NetworkPolicy shop/db-only-from-web, and no ingress rule allows this flow
-          NetworkPolicy shop/db-only-from-web selects it at policy.yaml:2, spec.podSelector
+          NetworkPolicy shop/db-only-from-web selects it at ${join(TESTS, "../shop/policy.yaml")}:2, spec.podSelector
           ingress rule 1 of NetworkPolicy shop/db-only-from-web allows TCP port 5432, but only from pods with app=web in namespace shop; other/guest is in namespace other and has app=guest
           to allow it, add this rule to a NetworkPolicy that selects the pod:
             - {from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: other}}, podSelector: {matchLabels: {app: guest}}}], ports: [{protocol: TCP, port: 5432}]}

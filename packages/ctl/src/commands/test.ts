@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { messageOf } from "@bulrush/base";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -85,7 +85,7 @@ async function readStateUnderTest(file: TestFile, path: string, args: Arguments,
   if (args.has("file") || args.has("live")) return readClusterState(args, io);
   if (file.manifests.length === 0)
     throw usageError(`Nothing to test: specify -f PATH or --live, or "manifests" in ${path}`);
-  const paths = file.manifests.map((manifest) => resolve(dirname(path), manifest));
+  const paths = file.manifests.map((manifest) => (isAbsolute(manifest) ? manifest : join(dirname(path), manifest)));
   return requireEndpoints(await readAnalysisState(paths, args, io));
 }
 
