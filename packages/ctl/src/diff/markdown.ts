@@ -24,10 +24,13 @@ interface Row {
 /**
  * Formats a comparison as a pull-request comment of at most 60,000 bytes: a summary, then a collapsible table for each
  * workload. If rows must be omitted, opened connections are kept before closed ones.
+ *
+ * @param unevaluated The names of the policies that the comparison did not take into account.
  */
-export function comparisonMarkdown(comparison: Comparison): string {
+export function comparisonMarkdown(comparison: Comparison, unevaluated: readonly string[] = []): string {
   const rows = rowsOf(comparison);
-  const head = summary(comparison, rows);
+  const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
+  const head = summary(comparison, rows) + caveat;
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
