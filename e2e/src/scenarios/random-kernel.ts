@@ -13,6 +13,8 @@ import { guardFailures, guardResources, startGuardTraffic } from "../harness/ran
 import { describeRandomFlow, FlowPicker, type RandomFlow } from "../harness/random/random-flows.ts";
 import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
+import { kubernetesDirectory } from "../harness/real-cluster/tools.ts";
+import { compareHostFlows } from "./random-kernel-hosts.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const MANIFESTS: string = join(WORK_DIR, "manifests");
@@ -66,6 +68,16 @@ class RandomRun {
       this.totals.flows += flows.length;
     }
     this.totals.seeds++;
+  }
+
+  /** Checks host endpoints, nodes, Services and built-in rules. Their policies would interrupt the guard's traffic. */
+  runHosts(seed: number, count: number, progress: ScenarioOptions["progress"]): Promise<Record<string, number>> {
+    const apply = async (resources: readonly Resource[]): Promise<FlowEvaluator> => {
+      writeManifest(FILE, resources);
+      await this.#refresh();
+      return this.#evaluator;
+    };
+    return compareHostFlows({ session: this.#session, picker: this.#picker, apply, progress }, seed, count);
   }
 
   async #apply(resources: readonly Resource[], choices: Choices): Promise<void> {
@@ -164,7 +176,8 @@ async function runRandomKernel({ progress, quick, seed }: ScenarioOptions): Prom
       await traffic.stop();
     }
     const datagrams = traffic.report().reduce((sum, { sent }) => sum + sent, 0);
-    return { firstSeed: seed, ...run.totals, datagrams, wrong: 0 };
+    const hosts = await run.runHosts(seed, count, progress);
+    return { firstSeed: seed, ...run.totals, ...hosts, datagrams, wrong: 0 };
   } finally {
     await session.stop();
   }
@@ -174,5 +187,7 @@ export const randomKernel: Scenario = {
   name: "random-kernel",
   summary:
     "Real packets match the explained verdicts under random policies, and updates never leak or interrupt traffic",
+  needsKube: true,
+  prepare: kubernetesDirectory,
   run: runRandomKernel,
 };

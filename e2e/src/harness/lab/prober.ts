@@ -48,6 +48,8 @@ export interface Probe {
    * `connectTimeoutMs`. The actual result is reported either way.
    */
   readonly expect?: boolean;
+  /** Whether a UDP probe succeeds as soon as a listener receives it, even if the reply is lost. */
+  readonly oneWay?: boolean;
 }
 
 export interface ProberOptions {
@@ -177,7 +179,9 @@ export class Prober {
   #start(probe: Probe, index: number): Attempt {
     const startedMs = this.#nowMs();
     const fd = probe.from.run(() => openProbeSocket(this.#withSourcePort(probe)));
-    const payload = Buffer.alloc(Math.max(PAYLOAD.length, probe.payloadBytes ?? 0), PAYLOAD);
+    const payload = probe.oneWay
+      ? Buffer.from(`one-way ${this.#nextTag}`)
+      : Buffer.alloc(Math.max(PAYLOAD.length, probe.payloadBytes ?? 0), PAYLOAD);
     return { probe, index, fd, startedMs, tag: this.#nextTag++, payload, sends: 0, nextSendMs: startedMs, errno: 0 };
   }
 
@@ -211,7 +215,14 @@ export class Prober {
       results[attempt.index] = verdict;
       this.#finish(open, attempt);
     }
-    for (const [i, listener] of listeners.entries()) if (((ready[i] ?? 0) & POLLIN) !== 0) respond(listener);
+    const onDatagram = (bytes: Buffer): void => {
+      const attempt = open.values().find(({ probe, payload }) => probe.oneWay && payload.equals(bytes));
+      if (attempt === undefined) return;
+      results[attempt.index] = true;
+      this.#finish(open, attempt);
+    };
+    for (const [i, listener] of listeners.entries())
+      if (((ready[i] ?? 0) & POLLIN) !== 0) respond(listener, onDatagram);
   }
 
   #send(attempt: Attempt, nowMs: number): void {
@@ -315,13 +326,14 @@ function withoutHeader(bytes: Buffer, family: 4 | 6): Buffer {
   return family === 4 ? bytes.subarray((bytes.readUInt8(0) & 15) * 4) : bytes;
 }
 
-function respond(listener: Listener): void {
+function respond(listener: Listener, onDatagram: (bytes: Buffer) => void): void {
   if (listener.kind === "stream") {
     for (let fd = accept(listener.fd); fd !== undefined; fd = accept(listener.fd)) closeSocket(fd, { reset: true });
     return;
   }
   for (let datagram = receiveFrom(listener.fd); datagram !== undefined; datagram = receiveFrom(listener.fd)) {
     if (listener.kind === "udp") {
+      onDatagram(datagram.bytes);
       sendTo(listener.fd, datagram.bytes, datagram.from, datagram.port, 6);
       continue;
     }

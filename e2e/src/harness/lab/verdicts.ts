@@ -1,6 +1,13 @@
-import { CalcGraph, DataplaneState } from "@bulrush/calc";
 import { withOwnedAddresses } from "@bulrush/convert";
-import { explainFlow, type Flow, type FlowVerdict } from "@bulrush/verdict";
+import {
+  Explainer,
+  type Flow,
+  type FlowText,
+  type FlowVerdict,
+  knownEnds,
+  parseFlow,
+  Services,
+} from "@bulrush/verdict";
 import type { Update } from "@bulrush/model";
 import type { PodFlow } from "./matrix.ts";
 
@@ -9,28 +16,31 @@ import type { PodFlow } from "./matrix.ts";
  * states and passes only the differences to the graph, as a syncer would.
  */
 export class FlowEvaluator {
-  readonly #state = new DataplaneState();
-  readonly #graph: CalcGraph = new CalcGraph({
-    hostname: "*",
-    sink: (message) => {
-      if (message.msg !== "DatastoreNotReady") this.#state.apply(message);
-    },
-  });
+  readonly #explainer = new Explainer();
   #known = new Map<string, Update>();
-  #isInSync = false;
 
   /** Updates the calculation graph to match `next`, the complete set of KVs. */
   update(stored: readonly Update[]): void {
     const next = withOwnedAddresses(stored).updates;
-    this.#graph.onUpdates(differences(this.#known, next));
+    this.#explainer.update(differences(this.#known, next));
     this.#known = new Map(next.map((update) => [update.path, update]));
-    if (!this.#isInSync) this.#graph.onStatusUpdated("in-sync");
-    this.#isInSync = true;
-    this.#graph.flush();
   }
 
   explain(flow: Flow): FlowVerdict {
-    return explainFlow(this.#state, flow, { describeIpSet: (id) => this.#graph.describeIpSet(id) });
+    return this.#explainer.explain(flow);
+  }
+
+  /** Evaluates a flow as `bulrushctl explain` does, once for each path to a backend. Returns a problem as text. */
+  explainText(text: FlowText): { flow: Flow; verdict: FlowVerdict }[] | string {
+    const updates = [...this.#known.values()];
+    const ends = knownEnds(this.#explainer.state, updates);
+    const targets = new Services(this.#explainer.state, ends, updates).targetsOf(text);
+    if ("problem" in targets) return targets.problem;
+    return targets.flows.map((target) => {
+      const parsed = parseFlow(target, ends);
+      if ("problem" in parsed) throw new Error(parsed.problem);
+      return { flow: parsed.flow, verdict: this.explain(parsed.flow) };
+    });
   }
 
   explainPodFlow(flow: PodFlow): FlowVerdict {

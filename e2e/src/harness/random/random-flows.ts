@@ -43,7 +43,7 @@ export class FlowPicker {
    */
   forRetry(flow: RandomFlow): RandomFlow[] {
     if (flow.sourcePort === undefined || flow.sourcePort < FIRST_SOURCE_PORT) return [flow];
-    return [{ ...flow, sourcePort: this.#allocatePort() }];
+    return [{ ...flow, sourcePort: this.allocatePort() }];
   }
 
   #pickFlow(choices: Choices, pods: readonly RandomPod[]): RandomFlow | undefined {
@@ -60,7 +60,7 @@ export class FlowPicker {
     const lowPort = protocol === "TCP" && choices.chance(0.1) ? choices.pick([80, 81]) : undefined;
     // Only TCP reuses a listening port as its source port. A second UDP socket would steal the listener's datagrams.
     const isFree = lowPort !== undefined && this.#reserveLowPort(`${sourceAddress} ${lowPort}`, `${address} ${port}`);
-    const sourcePort = isFree ? lowPort : this.#allocatePort();
+    const sourcePort = isFree ? lowPort : this.allocatePort();
     return { ...endpoints, protocol, port, sourcePort, ...(protocol === "UDP" ? large : {}) };
   }
 
@@ -74,7 +74,8 @@ export class FlowPicker {
     return true;
   }
 
-  #allocatePort(): number {
+  /** Returns a source port that no recent flow has used. */
+  allocatePort(): number {
     if (this.#nextPort > LAST_SOURCE_PORT) this.#nextPort = FIRST_SOURCE_PORT;
     return this.#nextPort++;
   }

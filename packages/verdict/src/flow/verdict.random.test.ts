@@ -119,8 +119,8 @@ const HAIRPIN_VERDICT: NaiveVerdict = {
 };
 
 /** Returns the hosts whose host endpoint or Node has the address. */
-function hostsWithAddress({ contents }: View, address: Address | undefined): string[] {
-  const has = (texts: readonly string[]): boolean => address !== undefined && texts.includes(formatAddress(address));
+function hostsWithAddress({ contents }: View, address: Address): string[] {
+  const has = (texts: readonly string[]): boolean => texts.includes(formatAddress(address));
   return [
     ...entriesOf(contents, "HostEndpoint").flatMap(([{ hostname }, value]) =>
       has([...value.expected_ipv4_addrs, ...value.expected_ipv6_addrs]) ? hostname : [],
@@ -138,7 +138,7 @@ function findMismatch(rig: GraphHarness, view: View, random: RandomFlow, onVerdi
   const { flow, packet, source, destination } = random;
   const hairpin = source === destination && source?.state === "active" ? HAIRPIN_VERDICT : undefined;
   const egress = source && (hairpin ?? evaluateNaively(view, source, "egress", packet));
-  const owners = source === undefined ? hostsWithAddress(view, packet.source) : [];
+  const owners = source === undefined ? hostsWithAddress(view, packet.src.address) : [];
   const node = entriesOf(view.contents, "WorkloadEndpoint").find(([, value]) => value === destination)?.[0].hostname;
   // An address that several hosts claim does not tell which of them sends.
   if (new Set(owners).size > 1) return undefined;

@@ -1,0 +1,125 @@
+import { must, seededRandom } from "@bulrush/base";
+import { parseAddress } from "@bulrush/ip";
+import type { Resource } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
+import { execaSync } from "execa";
+import { programServices } from "../harness/lab/kube-proxy.ts";
+import type { Probe } from "../harness/lab/prober.ts";
+import type { LabSession } from "../harness/lab/session.ts";
+import type { FlowEvaluator } from "../harness/lab/verdicts.ts";
+import { casesOf, explainHostFlow, type HostFlow, pickHostFlow, REQUIRED_CASES } from "../harness/random/host-flows.ts";
+import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
+import type { FlowPicker } from "../harness/random/random-flows.ts";
+import * as lab from "../harness/random/random-hosts.ts";
+
+const FLOWS = 400;
+/** The number of further seeds after which a case that has not occurred is a failure. */
+const MAX_EXTRA_SEEDS = 40;
+
+interface HostRun {
+  readonly session: LabSession;
+  readonly picker: FlowPicker;
+  /** Makes the resources the cluster's state, and returns a new evaluator for it. */
+  apply(resources: readonly Resource[]): Promise<FlowEvaluator>;
+  progress(text: string): void;
+}
+
+/**
+ * Compares real packets with verdicts for host endpoints, nodes, Services and built-in rules. Runs at least `count`
+ * seeds, and continues until each of the required cases has occurred. Throws on the first seed with a difference.
+ */
+export async function compareHostFlows(
+  run: HostRun,
+  firstSeed: number,
+  count: number,
+): Promise<Record<string, number>> {
+  await prepare(run.session);
+  const covered = new Map<string, number>();
+  const missing = (): string[] => REQUIRED_CASES.filter((name) => !covered.has(name));
+  const totals = { hostSeeds: 0, hostFlows: 0 };
+  while (totals.hostSeeds < count || missing().length > 0) {
+    if (totals.hostSeeds >= count + MAX_EXTRA_SEEDS) throw new Error(`No flow covered: ${missing().join("; ")}`);
+    const seed = firstSeed + totals.hostSeeds++;
+    run.progress(`hosts and Services, seed ${seed} (${totals.hostFlows} flows so far)`);
+    for (const cases of await checkSeed(run, seed)) {
+      totals.hostFlows++;
+      for (const name of cases) covered.set(name, (covered.get(name) ?? 0) + 1);
+    }
+  }
+  run.progress(REQUIRED_CASES.map((name) => `${name} ${covered.get(name)}`).join(", "));
+  return totals;
+}
+
+async function prepare({ cluster: { network, prober } }: LabSession): Promise<void> {
+  const hosts = lab.NODES.map(({ name }) => must(network.host(name), name));
+  const outside = network.addHost({ name: lab.OUTSIDE.name, addresses: lab.OUTSIDE.addresses.map(addressOf) });
+  for (const { namespace } of [...hosts, outside])
+    for (const { protocol, targetPort } of lab.SERVICE_PORTS) prober.serve(namespace, protocol, targetPort);
+  for (const [i, cidr] of lab.EXTERNAL_CIDRS.entries()) {
+    const via = lab.NODES[0]?.addresses[i] ?? "";
+    const device = /dev (\S+)/.exec(execaSync`ip route get ${via}`.stdout)?.[1] ?? "";
+    execaSync`ip route add ${cidr} via ${via} dev ${device} onlink`;
+  }
+  const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "red" } };
+  const resources = [namespace, ...hostResources(), ...lab.serviceResources()];
+  await programServices({ hosts, resources, podCidrs: lab.POD_CIDRS, serviceCidrs: lab.SERVICE_CIDRS });
+}
+
+/** Returns the cases that each flow covers. */
+async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
+  const choices = new Choices(seededRandom(seed));
+  // doNotTrack policy also judges replies, while a verdict is that of the first packet. So only its arrival is probed.
+  const oneWay = seed % 3 === 0;
+  const cluster = new RandomCluster(choices);
+  const random = [
+    ...cluster.resources().filter((each) => fits(each, oneWay)),
+    ...lab.randomHostResources(choices, oneWay),
+  ];
+  const evaluator = await run.apply([...hostResources(), ...lab.serviceResources(), ...random]);
+  const { network, prober } = run.session.cluster;
+  const pods = cluster.pods.map((pod) => ({ ...pod, node: must(network.pod(pod.name), pod.name).plan.host }));
+  const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, oneWay)).flatMap((flow) =>
+    flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) },
+  );
+  const probeOf = ({ from, address, protocol, port }: HostFlow, expect: boolean): Probe => {
+    const { namespace } = must(network.pod(from.name) ?? network.host(from.name), from.name);
+    return {
+      from: namespace,
+      to: addressOf(address),
+      protocol,
+      port,
+      sourcePort: run.picker.allocatePort(),
+      expect,
+      oneWay,
+    };
+  };
+  const results = await prober.run(flows.map(({ flow, verdict }) => probeOf(flow, verdict?.verdict === "allow")));
+  const wrong = flows.filter(({ verdict }, i) => results[i] !== (verdict?.verdict === "allow"));
+  if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict));
+  throw new Error(
+    [
+      `seed ${seed}: ${wrong.length} of ${flows.length} flows of hosts and Services differ from their verdicts`,
+      ...wrong
+        .slice(0, 10)
+        .map(({ flow, verdict }) => `${JSON.stringify(flow.text)} (${flow.kinds.join()}) is not: ${verdict?.verdict}`),
+      `first verdict: ${JSON.stringify(wrong[0]?.verdict, (name, value: unknown) => (name === "steps" ? undefined : value))}`,
+      "resources:",
+      ...random.map((resource) => JSON.stringify(resource)),
+    ].join("\n"),
+  );
+}
+
+/** Excludes rules for source ports, which masquerading picks at random, and doNotTrack policy unless `oneWay` is set. */
+function fits({ spec }: Resource, oneWay: boolean): boolean {
+  type Rule = { readonly source?: { readonly ports?: unknown; readonly notPorts?: unknown } };
+  const {
+    ingress = [],
+    egress = [],
+    doNotTrack,
+  } = (spec ?? {}) as { ingress?: Rule[]; egress?: Rule[]; doNotTrack?: true };
+  return (oneWay || !doNotTrack) && ![...ingress, ...egress].some(({ source }) => source?.ports ?? source?.notPorts);
+}
+
+function addressOf(text: string) {
+  return must(parseAddress(text), text);
+}
