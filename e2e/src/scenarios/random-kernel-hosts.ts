@@ -68,14 +68,15 @@ async function prepare({ cluster: { network, prober } }: LabSession): Promise<vo
 /** Returns the cases that each flow covers. */
 async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   const choices = new Choices(seededRandom(seed));
-  // doNotTrack policy also judges replies, while a verdict is that of the first packet. So only its arrival is probed.
-  const oneWay = seed % 3 === 0;
+  const [withUntracked, withOverlay] = [seed % 4 === 2 || seed % 8 === 3, seed % 4 === 3];
+  // A verdict is that of the first packet, but doNotTrack policy and the outer packets of a tunnel also affect replies.
+  const oneWay = withUntracked || withOverlay;
   const cluster = new RandomCluster(choices);
   const random = [
-    ...cluster.resources().filter((each) => fits(each, oneWay)),
-    ...lab.randomHostResources(choices, oneWay),
+    ...cluster.resources().filter((each) => fits(each, withUntracked)),
+    ...lab.randomHostResources(choices, withUntracked, withOverlay),
   ];
-  const evaluator = await run.apply([...hostResources(), ...lab.serviceResources(), ...random]);
+  const evaluator = await run.apply([...lab.serviceResources(), ...random]);
   const { network, prober } = run.session.cluster;
   const pods = cluster.pods.map((pod) => ({ ...pod, node: must(network.pod(pod.name), pod.name).plan.host }));
   const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, oneWay)).flatMap((flow) =>
@@ -95,7 +96,7 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   };
   const results = await prober.run(flows.map(({ flow, verdict }) => probeOf(flow, verdict?.verdict === "allow")));
   const wrong = flows.filter(({ verdict }, i) => results[i] !== (verdict?.verdict === "allow"));
-  if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict));
+  if (wrong.length === 0) return flows.map(({ flow, verdict }) => casesOf(flow, verdict, withOverlay));
   throw new Error(
     [
       `seed ${seed}: ${wrong.length} of ${flows.length} flows of hosts and Services differ from their verdicts`,
@@ -109,15 +110,17 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   );
 }
 
-/** Excludes rules for source ports, which masquerading picks at random, and doNotTrack policy unless `oneWay` is set. */
-function fits({ spec }: Resource, oneWay: boolean): boolean {
+/** Excludes rules for source ports, which masquerading picks at random, and doNotTrack policy unless it is wanted. */
+function fits({ spec }: Resource, withUntracked: boolean): boolean {
   type Rule = { readonly source?: { readonly ports?: unknown; readonly notPorts?: unknown } };
   const {
     ingress = [],
     egress = [],
     doNotTrack,
   } = (spec ?? {}) as { ingress?: Rule[]; egress?: Rule[]; doNotTrack?: true };
-  return (oneWay || !doNotTrack) && ![...ingress, ...egress].some(({ source }) => source?.ports ?? source?.notPorts);
+  return (
+    (withUntracked || !doNotTrack) && ![...ingress, ...egress].some(({ source }) => source?.ports ?? source?.notPorts)
+  );
 }
 
 function addressOf(text: string) {

@@ -72,7 +72,7 @@ export function explainHostFlow(evaluator: FlowEvaluator, { from, kinds, text }:
 }
 
 /** Returns the cases that a flow covers, given a verdict that real packets have confirmed. */
-export function casesOf({ kinds }: HostFlow, result: FlowVerdict | undefined): string[] {
+export function casesOf({ kinds }: HostFlow, result: FlowVerdict | undefined, withOverlay: boolean): string[] {
   if (result === undefined) return ["no local backend: deny"];
   const { verdict, egress, ingress, hosts = [], notes = [] } = result;
   const sides = [egress, ingress, ...hosts].filter((side) => side !== undefined);
@@ -82,10 +82,12 @@ export function casesOf({ kinds }: HostFlow, result: FlowVerdict | undefined): s
     verdict === "allow" ? sides.filter((side) => side.verdict === "allow") : denying.length === 1 ? denying : [];
   const reasons = deciding.flatMap((side) => [
     ...("stage" in side ? [`${side.stage} host policy`] : []),
-    ...(side.why.match(/failsafe port|DefaultEndpointToHostAction|VXLAN packets|does not translate/) ?? []),
+    ...(side.why.match(/failsafe port|DefaultEndpointToHostAction|VXLAN packets|does not translate|outer packet/) ??
+      []),
   ]);
+  const overlay = withOverlay ? kinds.map((kind) => `${kind} with an overlay`) : [];
   const masquerade = notes.some((note) => note.includes("masquerades")) ? ["masquerade"] : [];
-  return [...kinds, ...reasons, ...masquerade].map((name) => `${name}: ${verdict}`);
+  return [...kinds, ...reasons, ...masquerade, ...overlay].map((name) => `${name}: ${verdict}`);
 }
 
 /** The cases that every run must cover. */
@@ -94,10 +96,11 @@ export const REQUIRED_CASES: readonly string[] = [
     ...["pod to own node", "pod to node", "pod to outside", "node to pod", "node to node", "node to own node"],
     ...["node to outside", "outside to pod", "outside to node"],
     ...["cluster IP", "node port", "external IP", "load balancer IP", "masquerade", "tunnel port"],
+    ...["node to pod", "pod to pod", "node port"].map((kind) => `${kind} with an overlay`),
     ...["untracked", "pre-dnat", "normal", "forward"].map((stage) => `${stage} host policy`),
   ].flatMap((name) => [`${name}: allow`, `${name}: deny`]),
   ...["node to own pod", "hairpin", "failsafe port"].map((name) => `${name}: allow`),
-  ...["DefaultEndpointToHostAction", "VXLAN packets", "does not translate", "no local backend"].map(
+  ...["DefaultEndpointToHostAction", "VXLAN packets", "does not translate", "outer packet", "no local backend"].map(
     (name) => `${name}: deny`,
   ),
 ];

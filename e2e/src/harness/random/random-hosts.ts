@@ -11,6 +11,7 @@ import type { Choices } from "@bulrush/testkit";
 import { SYNC_PORT } from "../lab/cluster.ts";
 import { calico, runningPod } from "../resources.ts";
 import { definedFields } from "./defined-fields.ts";
+import { hostResources } from "./random-cluster.ts";
 import { randomLabels } from "./random-selector.ts";
 import { POD_LABELS } from "./vocabulary.ts";
 
@@ -111,17 +112,29 @@ const STAGES = {
   untracked: { applyOnForward: true, doNotTrack: true },
 } as const;
 
-/** Generates the backend pods, host endpoints, their policies, the agents' settings and the IP pools. */
-export function randomHostResources(choices: Choices, withUntracked: boolean): Resource[] {
+/** The port of the agents' own VXLAN devices. {@link VXLAN_PORT} has a listener instead. */
+const OVERLAY_PORT = 8472;
+
+/** Generates the Nodes, backend pods, host endpoints, their policies, the agents' settings and the IP pools. */
+export function randomHostResources(choices: Choices, withUntracked: boolean, withOverlay: boolean): Resource[] {
   const stages = ["normal", "forward", "pre-dnat", ...(withUntracked ? (["untracked"] as const) : [])] as const;
   const natOutgoing = choices.chance(0.4);
+  const tunnelAddresses = (i: number): Record<string, string> => ({
+    "projectcalico.org/IPv4VXLANTunnelAddr": `10.65.255.${i + 1}`,
+    "projectcalico.org/IPv6VXLANTunnelAddr": `fd65::ff:${i + 1}`,
+  });
   return [
+    ...hostResources().map((node, i) =>
+      withOverlay ? { ...node, metadata: { ...node.metadata, annotations: tunnelAddresses(i) } } : node,
+    ),
     ...BACKEND_PODS.map(({ name, node = "", addresses: ips }) => {
       const ports = SERVICE_PORTS.map(({ protocol, targetPort }) => ({ protocol, containerPort: targetPort }));
       const labels = randomLabels(choices, POD_LABELS);
       return runningPod({ namespace: "red", name: name.slice("red/".length), labels, node, ips, ports });
     }),
-    ...POD_CIDRS.map((cidr, i) => calico("IPPool", `pool-${i}`, { cidr, natOutgoing })),
+    ...POD_CIDRS.map((cidr, i) =>
+      calico("IPPool", `pool-${i}`, { cidr, natOutgoing, vxlanMode: withOverlay ? "Always" : "Never" }),
+    ),
     ...NODES.flatMap(({ name: node, addresses }) =>
       choices.pick([[], ["eth0"], ["eth0"], ["*"], ["*"], ["eth0", "*"]]).map((interfaceName) => {
         const profiles = choices.chance(0.7) ? ["projectcalico-default-allow"] : [];
@@ -131,7 +144,11 @@ export function randomHostResources(choices: Choices, withUntracked: boolean): R
     ),
     calico("Tier", "hosts", { order: 0.5, defaultAction: choices.pick(["Pass", "Pass", "Deny"]) }),
     ...stages.flatMap((stage) => (stage === "untracked" || choices.chance(0.7) ? hostPolicy(choices, stage) : [])),
-    calico("FelixConfiguration", "default", randomSettings(choices)),
+    calico("FelixConfiguration", "default", {
+      ...randomSettings(choices),
+      vxlanPort: OVERLAY_PORT,
+      routeSource: "WorkloadIPs",
+    }),
     ...(choices.chance(0.6)
       ? [calico("FelixConfiguration", `node.${choices.pick(NODES).name}`, randomSettings(choices))]
       : []),
@@ -157,7 +174,9 @@ function hostRule(choices: Choices): object {
   const machines = [...NODES, OUTSIDE].map(({ addresses }) => `${addresses[i]}/${i === 0 ? 32 : 128}`);
   const sources = [...machines, POD_CIDRS[i]];
   const protocol = choices.maybe(0.6, () => choices.pick(["TCP", "UDP", "UDP"]));
-  const ports = protocol && choices.maybe(0.8, () => choices.some([53, 80, 81, 443, VXLAN_PORT, "30000:30099"], 1, 3));
+  const ports =
+    protocol &&
+    choices.maybe(0.8, () => choices.some([53, 80, 81, 443, VXLAN_PORT, OVERLAY_PORT, "30000:30099"], 1, 3));
   const nets = choices.maybe(ports ? 0.2 : 0.6, () =>
     choices.some([...sources, SERVICE_CIDRS[i], EXTERNAL_CIDRS[i]], 1, 3),
   );

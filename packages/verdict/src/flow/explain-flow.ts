@@ -127,11 +127,12 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     describeIpSet,
     describeMember,
   });
-  const hops = hopsOf(state, resolved, { ...details, settingsOf: details.settingsOf ?? sameSettings(details) });
+  const lookup = { ...details, settingsOf: details.settingsOf ?? sameSettings(details) };
+  const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
   const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
-  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], details);
+  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], lookup, details);
   const fixed = builtInVerdicts(state, resolved, hops);
   const egress =
     fixed.egress ?? (source.workload && evaluateWorkload(contextOf(hops[0]), source.workload, "egress", details));

@@ -1,10 +1,11 @@
 /** Follows a packet through the nodes on its path, and translates its addresses where their kernels do. */
 import type { DataplaneState } from "@bulrush/calc";
-import { type Address, parseAddress } from "@bulrush/ip";
+import { type Address, compareAddresses, parseAddress } from "@bulrush/ip";
 import type { NodeResource } from "@bulrush/model";
+import type { Flow } from "./flow.ts";
 import { addressOfHost, isNodeAddress, type ResolvedEnd } from "./host-endpoints.ts";
 import type { NodeSettings } from "./node-settings.ts";
-import { poolOf, sourceToRemotePod } from "./node-source.ts";
+import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
 
 /** What a path depends on besides the dataplane state. An `Explainer` is one. */
@@ -16,8 +17,9 @@ export interface NodeLookup {
   nodeOf?(name: string): NodeResource | undefined;
 }
 
-/** Where a packet enters or leaves a node: at a local workload, at a process of the host, or at another machine. */
-type Side = "workload" | "host" | "network";
+/** Where a packet enters or leaves a node: at a local workload, at a process of the host, at a network interface, or at the
+ * device of an overlay. */
+type Side = "workload" | "host" | "network" | "tunnel";
 
 /**
  * The passage of a packet through one node.
@@ -35,6 +37,8 @@ export interface Hop {
   readonly packet: Packet;
   /** Whether this node does the DNAT. */
   readonly translates: boolean;
+  /** The flow of the outer packet, if `to` is a tunnel. */
+  readonly outer?: Flow;
   /** Set if the node replaces the source address as the packet leaves. `source` is undefined if it is not known. */
   readonly masquerade?: { readonly source: Address | undefined };
 }
@@ -51,33 +55,53 @@ export function hopsOf(state: DataplaneState, flow: ResolvedFlow, lookup: NodeLo
     .filter((node, i, all) => node !== all[i - 1]);
   const sideOf = ({ workload, host }: ResolvedEnd): Side => (workload ? "workload" : host ? "host" : "network");
   let arriving = original ? { ...flow.packet, destination: original.address, port: original.port } : flow.packet;
+  let from = sideOf(source);
   return nodes.map((node, i) => {
+    const [next, settings] = [nodes[i + 1], lookup.settingsOf(node)];
     const translates = node === translator && i === nodes.indexOf(node);
-    const hop: Hop = {
-      node,
-      settings: lookup.settingsOf(node),
-      from: i === 0 ? sideOf(source) : "network",
-      to: i === nodes.length - 1 ? sideOf(destination) : "network",
-      arriving,
-      packet: translates ? { ...flow.packet, source: arriving.source } : arriving,
-      translates,
-    };
-    const masquerade = hop.to === "network" ? masqueradeOf(state, hop, flow, lookup) : undefined;
-    arriving = { ...hop.packet, ...masquerade };
-    return masquerade ? { ...hop, masquerade } : hop;
+    const packet = translates ? { ...flow.packet, source: arriving.source } : arriving;
+    const isToPod = i === nodes.length - 2 && destination.workload && packet.destination === flow.packet.destination;
+    const own = isToPod ? lookup.nodeOf?.(node) : undefined;
+    const route =
+      own && next && packet.destination ? sourceToRemotePod(state, own, lookup.nodeOf?.(next), packet.destination) : {};
+    const to = next === undefined ? sideOf(destination) : route.tunnel ? "tunnel" : "network";
+    const hop: Hop = { node, settings, from, to, arriving, packet, translates };
+    if (to === "workload" || to === "host") return hop;
+    const masquerade = masqueradeOf(state, hop, flow, route);
+    // Masquerading picks a random source port.
+    [from, arriving] = [to, masquerade ? { ...packet, ...masquerade, sourcePort: undefined } : packet];
+    const outer = route.tunnel && next && outerFlow(hop, next, route.tunnel);
+    return { ...hop, ...(masquerade && { masquerade }), ...(outer && { outer }) };
   });
 }
 
-/** Applies kube-proxy's masquerading, or else the outgoing NAT of the source's IP pool. */
-function masqueradeOf(state: DataplaneState, hop: Hop, flow: ResolvedFlow, lookup: NodeLookup): Hop["masquerade"] {
+function outerFlow(
+  { node, packet: { ipVersion }, settings }: Hop,
+  peer: string,
+  tunnel: NonNullable<NodeSource["tunnel"]>,
+): Flow {
+  const ports = {
+    vxlan: settings.VXLANPort,
+    wireguard: ipVersion === 4 ? settings.WireguardListeningPort : settings.WireguardListeningPortV6,
+    "flannel vxlan": 8472,
+    "flannel udp": 8285,
+    "flannel wireguard": ipVersion === 4 ? 51820 : 51821,
+  };
+  const traffic =
+    tunnel === "ipip" || tunnel === "flannel ipip" ? { protocol: 4 } : { protocol: "udp", port: ports[tunnel] };
+  return { source: { host: node }, destination: { host: peer }, ipVersion, ...traffic };
+}
+
+/** Applies the masquerading of kube-proxy, of the agent's tunnels, or of the source's IP pool. */
+function masqueradeOf(state: DataplaneState, hop: Hop, flow: ResolvedFlow, route: NodeSource): Hop["masquerade"] {
   const { ipVersion, source, destination } = hop.packet;
   const primary = (): Address | undefined => addressOfHost(state, hop.node, undefined, ipVersion);
-  if (hop.translates && flow.original?.masquerade === true) {
-    const [node, peer] = [lookup.nodeOf?.(hop.node), flow.destination.workload?.id.hostname];
-    const isToPod = node !== undefined && peer !== undefined && destination !== undefined;
-    const tunnel = isToPod ? sourceToRemotePod(state, node, lookup.nodeOf?.(peer), destination).address : undefined;
-    return { source: tunnel ?? primary() };
-  }
+  if (hop.translates && flow.original?.masquerade === true) return { source: route.address ?? primary() };
+  // A node that the flow names already sends from the tunnel's address.
+  const given = hop.from === "host" ? flow.source.address : undefined;
+  const isOwnTunnel = route.tunnel?.startsWith("flannel") === false && route.alternative === undefined;
+  if (given && route.address && isOwnTunnel && compareAddresses(given, route.address) !== 0)
+    return { source: route.address };
   if (hop.from !== "workload" || !source || !destination || poolOf(state, source)?.masquerade !== true)
     return undefined;
   const { NATOutgoingAddress, NATOutgoingExclusions } = hop.settings;

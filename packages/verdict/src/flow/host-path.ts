@@ -14,7 +14,7 @@ import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-p
 import type { MatchContext } from "./match-rule.ts";
 import { failsafeReason } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
-import type { ResolvedFlow } from "./packet.ts";
+import { type ResolvedFlow, resolveFlow } from "./packet.ts";
 import { tunnelExemption } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
@@ -45,7 +45,7 @@ interface Traversal {
 
 /** Evaluates only the host endpoints on the path of a flow. */
 export function evaluateHosts(context: MatchContext, flow: ResolvedFlow, lookup: NodeLookup): HostPath {
-  return evaluateHops(context, flow, hopsOf(context.state, flow, lookup), {});
+  return evaluateHops(context, flow, hopsOf(context.state, flow, lookup), lookup, {});
 }
 
 /**
@@ -56,6 +56,7 @@ export function evaluateHops(
   context: MatchContext,
   flow: ResolvedFlow,
   hops: readonly Hop[],
+  lookup: NodeLookup,
   options: HostOptions,
 ): HostPath {
   const verdicts: HostVerdict[] = [];
@@ -82,6 +83,15 @@ export function evaluateHops(
       enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
       if (results.length > 0 && match.assumption !== undefined) notes.add(match.assumption);
     }
+    if (hop.outer === undefined) continue;
+    const outerFlow = resolveFlow(context.state, hop.outer);
+    const outer = evaluateHops(context, outerFlow, hopsOf(context.state, outerFlow, lookup), lookup, options);
+    for (const denial of outer.verdicts.filter(({ verdict }) => verdict === "deny"))
+      verdicts.push({ ...denial, why: `for the outer packet of the tunnel: ${denial.why}` });
+    enforced.hasStaged ||= outer.staged !== undefined;
+    enforced.isDenied ||= outer.staged
+      ? outer.staged === "deny"
+      : outer.verdicts.some(({ verdict }) => verdict === "deny");
   }
   const [first, last] = [hops[0], hops.at(-1)];
   const isMasqueraded = hops.some(({ masquerade }) => masquerade !== undefined);
@@ -94,8 +104,8 @@ export function evaluateHops(
 }
 
 /**
- * Returns the host endpoint stages of a hop in order. The wildcard (`*`) endpoint also covers the loopback interface
- * and, for preDNAT and applyOnForward policy, workload interfaces.
+ * Returns the host endpoint stages of a hop in order. The wildcard (`*`) endpoint also covers loopback and tunnel
+ * devices and, for preDNAT and applyOnForward policy, workload interfaces.
  * ```
  * from network:  untracked ─> pre-dnat ─┬─> normal                        to host
  * from workload:              pre-dnat ─┴─> forward ingress ─> forward egress   to workload or network
@@ -107,7 +117,7 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   const wildcard = wildcardEndpoint(state, node);
   const uplink = (end?: ResolvedEnd): HostEndpointMatch | undefined => findHostEndpoint(state, node, end);
   if (from !== "host") {
-    const match = from === "workload" ? wildcard : uplink(to === "host" ? destination : undefined);
+    const match = from !== "network" ? wildcard : uplink(to === "host" ? destination : undefined);
     if (to === "host")
       return [
         {
@@ -118,7 +128,7 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
       ];
     return [
       { match, direction: "ingress", stages: ["untracked", "pre-dnat", "forward"] },
-      { match: to === "workload" ? wildcard : uplink(), direction: "egress", stages: ["forward"] },
+      { match: to === "network" ? uplink() : wildcard, direction: "egress", stages: ["forward"] },
     ];
   }
   // doNotTrack policy precedes DNAT, so it applies at the interface that leads to the original destination.
@@ -130,6 +140,7 @@ function traversalsOf(state: DataplaneState, hop: Hop, { source, destination }: 
   if (to === "network") return [{ match, direction: "egress", stages: [...untracked, "normal"] }];
   const beforeDnat: Traversal = { match, direction: "egress", stages: untracked };
   if (to === "workload") return [beforeDnat];
+  if (to === "tunnel") return [beforeDnat, { match: wildcard, direction: "egress", stages: ["normal"] }];
   return [
     beforeDnat,
     { match: wildcard, direction: "egress", stages: ["normal"] },

@@ -15,6 +15,8 @@ export interface NodeSource {
   readonly address?: Address;
   /** Describes the address, such as "VXLAN tunnel address". */
   readonly role?: string;
+  /** The tunnel that has the address. */
+  readonly tunnel?: TunnelKind | `flannel ${"vxlan" | "ipip" | "wireguard" | "udp"}`;
   /** Another possible source, under a condition that the datastore does not show. */
   readonly alternative?: { readonly address?: Address; readonly condition: string };
 }
@@ -81,7 +83,7 @@ export function sourceToRemotePod(
 }
 
 function tunnelSource({ kind, cidr }: NodeAddresses["tunnels"][number]): NodeSource {
-  return { address: cidr, role: `${TUNNEL_NAMES[kind]} tunnel address` };
+  return { address: cidr, role: `${TUNNEL_NAMES[kind]} tunnel address`, tunnel: kind };
 }
 
 /** Flannel gives its tunnel device the network address of the pod CIDR, whatever the backend. */
@@ -91,9 +93,13 @@ function flannelSource(node: NodeResource, family: 4 | 6): NodeSource {
   const address = network && parseAddress(network.tunnelAddress);
   if (backend === undefined || backend === "host-gw" || address === undefined) return {};
   const source = { address, role: "flannel tunnel address" };
-  if (backend === "wireguard" || backend === "udp") return source;
+  if (backend === "wireguard" || backend === "udp") return { ...source, tunnel: `flannel ${backend}` };
   if (backend === "vxlan" || backend === "ipip")
-    return { ...source, alternative: { condition: "flannel uses DirectRouting and the nodes share a subnet" } };
+    return {
+      ...source,
+      tunnel: `flannel ${backend}`,
+      alternative: { condition: "flannel uses DirectRouting and the nodes share a subnet" },
+    };
   return { alternative: { address, condition: "flannel's backend uses a tunnel" } };
 }
 
