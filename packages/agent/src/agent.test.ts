@@ -138,6 +138,20 @@ test("reloads process settings in place and ignores settings that have no effect
   assert.match(row(rig, "InternalDataplaneMainLoop"), / 121s /);
 });
 
+test("acknowledges a change of settings only once a dataplane has them", async () => {
+  const rig = agentRig();
+  await rig.sync([readyFlag(), setting("VXLANPort", "1")]);
+  await rig.clock.advance(100);
+  rig.dataplane.startError = new Error("not yet");
+  await rig.source.onUpdates([setting("VXLANPort", "2")]);
+  await rig.source.onSequence(8);
+  await rig.clock.advance(100);
+  assert.deepEqual(rig.dataplane.marks, []);
+  rig.dataplane.startError = undefined;
+  await rig.clock.advance(30_000);
+  assert.deepEqual(rig.dataplane.marks, [8]);
+});
+
 test("replaces the dataplane and replays its state when a dataplane setting changes", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), setting("VXLANPort", "1"), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);

@@ -129,6 +129,9 @@ export class Agent {
   /** The local pods that have no address yet, by path. The dataplane's state omits them. */
   readonly #pendingPods = new Map<string, Update>();
   readonly #reloads = new SerialQueue();
+  #pendingReloads = 0;
+  /** Passes the newest sequence number on. It waits for reloads, because its updates may include the new settings. */
+  #heldMark: (() => void) | undefined;
   #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
   /**
    * Time at which the previous run saved the state that this run restored. Cleared once the agent is in sync with the
@@ -321,7 +324,11 @@ export class Agent {
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#startDeadlineMs = Math.min(this.#startDeadlineMs, this.#options.clock.monotonicMs() + HUNG_START_MS);
     this.#health.watch(dataplane);
-    return { graph, dataplane, filter: (update) => this.#rejectSpoofing(update, values) };
+    const mark = (sequence: number): void => {
+      this.#heldMark = () => dataplane.mark(sequence);
+      this.#releaseMark();
+    };
+    return { graph, dataplane: { send: (messages) => dataplane.send(messages), mark }, filter: (update) => this.#rejectSpoofing(update, values) };
   }
 
   async #onConfig(message: ConfigUpdate): Promise<void> {
@@ -346,9 +353,20 @@ export class Agent {
 
   #queueReload(reload: () => Promise<void>): void {
     const { logger, shutdown } = this.#options;
-    this.#reloads
+    this.#pendingReloads++;
+    void this.#reloads
       .run(async () => (shutdown.signal.aborted ? undefined : reload()))
-      .catch((error: unknown) => logger.error("Failed to reload configuration", { error }));
+      .catch((error: unknown) => logger.error("Failed to reload configuration", { error }))
+      .finally(() => {
+        this.#pendingReloads--;
+        this.#releaseMark();
+      });
+  }
+
+  #releaseMark(): void {
+    if (this.#pendingReloads > 0 || this.#options.shutdown.signal.aborted) return;
+    this.#heldMark?.();
+    this.#heldMark = undefined;
   }
 
   #commit({ loaded }: SettingsChange): void {
