@@ -79,8 +79,8 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   const evaluator = await run.apply([...lab.serviceResources(), ...random]);
   const { network, prober } = run.session.cluster;
   const pods = cluster.pods.map((pod) => ({ ...pod, node: must(network.pod(pod.name), pod.name).plan.host }));
-  const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, oneWay)).flatMap((flow) =>
-    flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) },
+  const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, { oneWay, withUntracked })).flatMap(
+    (flow) => (flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) }),
   );
   const probeOf = ({ from, address, protocol, port }: HostFlow, expect: boolean): Probe => {
     const { namespace } = must(network.pod(from.name) ?? network.host(from.name), from.name);

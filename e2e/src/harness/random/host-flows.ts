@@ -20,7 +20,11 @@ const isPod = ({ name }: Machine): boolean => name.includes("/");
 const kindOf = (machine: Machine): string => (isPod(machine) ? "pod" : machine.node ? "node" : "outside");
 
 /** Returns a random flow, or undefined if its ends do not fit. `pods` are the sources besides the backend pods. */
-export function pickHostFlow(choices: Choices, pods: readonly Machine[], isUdpOnly: boolean): HostFlow | undefined {
+export function pickHostFlow(
+  choices: Choices,
+  pods: readonly Machine[],
+  { oneWay: isUdpOnly, withUntracked }: { readonly oneWay: boolean; readonly withUntracked: boolean },
+): HostFlow | undefined {
   const i = choices.below(2);
   const from = choices.pick(choices.pick([pods, BACKEND_PODS, NODES, NODES, [OUTSIDE]]));
   const source = from.addresses.find((address) => address.includes(":") === (i === 1));
@@ -52,6 +56,8 @@ export function pickHostFlow(choices: Choices, pods: readonly Machine[], isUdpOn
     return from === OUTSIDE ? undefined : flow(choices.pick(names), service.clusterIPs[i], servicePort.port, ...kinds);
   }
   if (frontend !== "node port") {
+    // The lab would route an untranslated packet of the first node back to that node.
+    if (withUntracked && from === NODES[0]) return undefined;
     const address = (frontend === "external IP" ? service.externalIPs : service.loadBalancerIPs)[i] ?? "";
     return flow(address, address, servicePort.port, frontend);
   }

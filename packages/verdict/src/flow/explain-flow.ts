@@ -133,6 +133,12 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
   const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
   const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], lookup, details);
+  if (path.isUntranslated && original?.untracked) {
+    const { untracked, ...addressed } = original;
+    const result = evaluateFlow(state, { ...resolved, original: { ...addressed, ...untracked } }, details);
+    const note = `doNotTrack policy keeps the source node from translating; assuming that ${untracked.node} receives the packet`;
+    return { ...result, notes: [...(result.notes ?? []), note] };
+  }
   const fixed = builtInVerdicts(state, resolved, hops);
   const egress =
     fixed.egress ?? (source.workload && evaluateWorkload(contextOf(hops[0]), source.workload, "egress", details));

@@ -43,6 +43,8 @@ export interface OriginalDestination {
   readonly node?: string | undefined;
   /** Whether that node also replaces the source with its own address, if it sends the packet to another machine. */
   readonly masquerade?: boolean;
+  /** The translation by another node, if the source node sends the packet untracked and the network delivers it there. */
+  readonly untracked?: Pick<OriginalDestination, "node" | "masquerade">;
 }
 
 /**

@@ -18,14 +18,20 @@ export function translations(
   client: ResolvedEnd | undefined,
   backend: ResolvedEnd,
   nodes: readonly string[],
-): Pick<OriginalDestination, "node" | "masquerade">[] {
+): Pick<OriginalDestination, "node" | "masquerade" | "untracked">[] {
   const [own, backendNode] = [nodeOf(client), nodeOf(backend)];
   const isPod = client?.workload !== undefined;
   const known = addressed.frontend === "node-port" ? addressed.node : (own ?? addressed.node);
   const node = known ?? backendNode;
   if (addressed.frontend === "cluster-ip")
     return spec?.internalTrafficPolicy === "Local" && node !== backendNode ? [] : [{ node, masquerade: !isPod }];
-  if (spec?.externalTrafficPolicy === "Local") {
+  const isLocal = spec?.externalTrafficPolicy === "Local";
+  if (own !== undefined && own === node && !isPod && addressed.frontend === "external-ip") {
+    const other = isLocal ? backendNode : (addressed.node ?? nodes.find((name) => name !== own));
+    const hasOther = other !== undefined && other !== own;
+    return [{ node, masquerade: true, ...(hasOther && { untracked: { node: other, masquerade: !isLocal } }) }];
+  }
+  if (isLocal) {
     // The policy does not restrict pods or the translating node itself.
     if (isPod || (own !== undefined && own === node)) return [{ node, masquerade: !isPod }];
     return node === backendNode ? [{ node, masquerade: false }] : [];
