@@ -186,7 +186,7 @@ async function runRandomKernel({ progress, quick, seed }: ScenarioOptions): Prom
 export const randomKernel: Scenario = {
   name: "random-kernel",
   summary:
-    "Real packets match the explained verdicts under random policies, and updates never leak or interrupt traffic",
+    "Real packets match the verdicts for pods, nodes, host endpoints and Services under random policies, and updates never leak or interrupt traffic",
   needsKube: true,
   prepare: kubernetesDirectory,
   run: runRandomKernel,

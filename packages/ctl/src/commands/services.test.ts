@@ -56,6 +56,30 @@ test("a rule that names a Service matches the pods and target ports that the Ser
   assert.equal(await verdictOf(path, "shop/web", "shop/cache", 5432), "deny");
 });
 
+test("explain and test resolve a Service's DNS name and cluster IP", async () => {
+  const path = write(...APP, service());
+  for (const to of ["db.shop.svc.cluster.local", "10.96.7.7"]) {
+    const { out } = await runCli([
+      "explain",
+      "-f",
+      path,
+      "--from",
+      "shop/web",
+      "--to",
+      to,
+      "--port",
+      "80",
+      "-o",
+      "json",
+    ]);
+    const expected = { verdict: "allow", service: "shop/db", egress: { policy: "NetworkPolicy/shop/to-db" } };
+    assert.partialDeepStrictEqual(JSON.parse(out), expected);
+    const tests = join(root, "tests.yaml");
+    writeFileSync(tests, JSON.stringify({ tests: [{ from: "shop/web", to, port: 80, expect: "deny" }] }));
+    assert.equal((await runCli(["test", tests, "-f", path])).code, 1);
+  }
+});
+
 test("malformed Services and pods are reported and get no backends", async () => {
   for (const bad of [7, [null], { a: 1 }]) {
     const pod = object("v1", "Pod", "bad", { spec: { containers: bad }, status: { podIPs: bad } }, { app: "db" });

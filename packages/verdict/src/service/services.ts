@@ -124,7 +124,8 @@ export class Services {
     // Without such a Service, the name is external, unless it looks like a mistake and no rule expects it.
     const service = names.at(-1)?.service ?? canonicalDomain(to);
     const isInNamespace = to.split(".").length === 2 && this.#state.namespaces.has(service.split("/")[0] ?? "");
-    const isInternal = to.includes(".cluster.local") || ((isClusterName(to) || isInNamespace) && !this.#isInRule(to));
+    const isInternal =
+      canonicalDomain(to).endsWith(".cluster.local") || ((isClusterName(to) || isInNamespace) && !this.#isInRule(to));
     return isInternal ? { service, frontend: "cluster-ip" } : undefined;
   }
 
