@@ -223,6 +223,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../convert
@@ -430,6 +433,9 @@ importers:
       tar:
         specifier: 8.2.0
         version: 8.2.0
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

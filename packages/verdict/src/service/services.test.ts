@@ -45,7 +45,7 @@ const CLUSTER: readonly KV[] = [
     ],
   }),
   policy("names", {
-    selector: "app == 'queue'",
+    selector: "app == 'queue'", types: ["egress"],
     outbound_rules: [{ action: "allow", dst_domains: ["*.svc.example.com"] }],
   }),
   service(
