@@ -328,7 +328,11 @@ export class Agent {
       this.#heldMark = () => dataplane.mark(sequence);
       this.#releaseMark();
     };
-    return { graph, dataplane: { send: (messages) => dataplane.send(messages), mark }, filter: (update) => this.#rejectSpoofing(update, values) };
+    return {
+      graph,
+      dataplane: { send: (messages) => dataplane.send(messages), mark },
+      filter: (update) => this.#rejectSpoofing(update, values),
+    };
   }
 
   async #onConfig(message: ConfigUpdate): Promise<void> {

@@ -1,3 +1,4 @@
+import { must } from "@bulrush/base";
 import { type CalcGraph, DataplaneState, workloadIdText } from "@bulrush/calc";
 import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
 import type {
@@ -138,9 +139,10 @@ export class LiveDataplane implements DataplaneHandle {
     lookups: Partial<Pick<CalcGraph, "describeIpSet" | "itemsAt">>,
     pending: readonly Update[] = [],
   ): HostExplanation {
-    const { hostEndpoints } = this.#state;
-    const ends = knownEnds(this.#state, pending);
-    const targets = new Services(this.#state, ends).targetsOf(text);
+    const settings = must(this.#settings, "the settings of a started dataplane");
+    const state = withQualifiedHostEndpoints(this.#state, settings.FelixHostname);
+    const ends = knownEnds(state, pending);
+    const targets = new Services(state, ends).targetsOf(text);
     if ("problem" in targets) return targets;
     const parsed = parseFlow(targets.flows[0] ?? text, ends);
     const blocked = this.#notices.filter(({ kind }) => kind === "BlockedPod");
@@ -149,18 +151,20 @@ export class LiveDataplane implements DataplaneHandle {
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
-      const verdict = explainFlow(this.#state, parsed.flow, { ...lookups, whatIf: true, settings: this.#settings });
+      const verdict = explainFlow(state, parsed.flow, {
+        ...lookups,
+        whatIf: true,
+        hostname: settings.FelixHostname,
+        settingsOf: () => settings,
+      });
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
-        ...(hostEndpoints.size > 0
-          ? ["This node has host endpoints, whose policy is not included in this verdict"]
-          : []),
         ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),
       ];
       return {
         verdict: {
-          ...withProblems(verdict, this.#state, parsed.flow, [...problems, ...blocked]),
+          ...withProblems(verdict, state, parsed.flow, [...problems, ...blocked]),
           ...(notes.length > 0 && { notes }),
         },
       };
@@ -418,3 +422,12 @@ const NOOP_HANDLE: DataplaneHandle = {
   resync: () => {},
   stop: () => Promise.resolve(),
 };
+
+/** Returns the state with host endpoint IDs of the form `node/name`, as flows and the graph of all hosts have them. */
+function withQualifiedHostEndpoints(state: DataplaneState, hostname: string): DataplaneState {
+  if (state.hostEndpoints.size === 0) return state;
+  const copy = new DataplaneState();
+  for (const message of replay(state))
+    copy.apply(message.msg === "HostEndpointUpdate" ? { ...message, id: `${hostname}/${message.id}` } : message);
+  return copy;
+}

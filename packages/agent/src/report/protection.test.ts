@@ -133,3 +133,20 @@ test("explain says that a local pod has no address yet", options, async () => {
   assert.match(JSON.stringify(result), /has no address yet/);
   await rig.agent.stop();
 });
+
+test("explain applies this node's host endpoints, failsafe ports and built-in rules", options, async () => {
+  const { rig } = await start();
+  const endpoint = { name: "eth0", expected_ipv4_addrs: ["192.0.2.1"], expected_ipv6_addrs: [], profile_ids: [] };
+  await rig.source.onUpdates([
+    update({ type: "HostEndpoint", hostname: "h", endpoint: "eth0" }, { ...endpoint, labels: new Map() }),
+  ]);
+  await rig.clock.advance(1000);
+  const verdictOf = (from: string, to: string, port: number): string | undefined => {
+    const result = rig.agent.explain({ from, to, protocol: "tcp", port });
+    return result && ("verdict" in result ? result.verdict.verdict : result.problem);
+  };
+  assert.equal(verdictOf("8.8.8.8", "192.0.2.1", 80), "deny");
+  assert.equal(verdictOf("8.8.8.8", "hostendpoint:h/eth0", 22), "allow");
+  assert.equal(verdictOf("hostendpoint:h/eth0", "shop/db", 80), "allow");
+  await rig.agent.stop();
+});

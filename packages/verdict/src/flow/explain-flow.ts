@@ -31,8 +31,6 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** Without `settingsOf`: the settings of every node, in addition to the defaults. */
-  readonly settings?: Partial<NodeSettings> | undefined;
   /** Without `settingsOf`: enables host endpoint evaluation with these failsafe ports. */
   readonly hosts?: FailsafePorts;
 }
@@ -182,9 +180,9 @@ function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["it
   };
 }
 
-function sameSettings({ settings, hosts }: ExplainDetails): () => NodeSettings {
+function sameSettings({ hosts }: ExplainDetails): () => NodeSettings {
   defaultSettings ??= nodeSettings();
-  const all = settings || hosts ? { ...defaultSettings, ...settings, ...failsafeSettings(hosts) } : defaultSettings;
+  const all = hosts ? { ...defaultSettings, ...failsafeSettings(hosts) } : defaultSettings;
   return () => all;
 }
 

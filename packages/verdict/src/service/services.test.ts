@@ -45,7 +45,8 @@ const CLUSTER: readonly KV[] = [
     ],
   }),
   policy("names", {
-    selector: "app == 'queue'", types: ["egress"],
+    selector: "app == 'queue'",
+    types: ["egress"],
     outbound_rules: [{ action: "allow", dst_domains: ["*.svc.example.com"] }],
   }),
   service(
