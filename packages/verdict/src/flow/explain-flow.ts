@@ -31,8 +31,6 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** Without `settingsOf`: the settings of every node, in addition to the defaults. */
-  readonly settings?: Partial<NodeSettings> | undefined;
   /** Without `settingsOf`: enables host endpoint evaluation with these failsafe ports. */
   readonly hosts?: FailsafePorts;
 }
@@ -129,11 +127,18 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     describeIpSet,
     itemsAt,
   });
-  const hops = hopsOf(state, resolved, { ...details, settingsOf: details.settingsOf ?? sameSettings(details) });
+  const lookup = { ...details, settingsOf: details.settingsOf ?? sameSettings(details) };
+  const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
   const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
-  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], details);
+  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], lookup, details);
+  if (path.isUntranslated && original?.untracked) {
+    const { untracked, ...addressed } = original;
+    const result = evaluateFlow(state, { ...resolved, original: { ...addressed, ...untracked } }, details);
+    const note = `doNotTrack policy keeps the source node from translating; assuming that ${untracked.node} receives the packet`;
+    return { ...result, notes: [...(result.notes ?? []), note] };
+  }
   const fixed = builtInVerdicts(state, resolved, hops);
   const egress =
     fixed.egress ?? (source.workload && evaluateWorkload(contextOf(hops[0]), source.workload, "egress", details));
@@ -175,9 +180,9 @@ function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["it
   };
 }
 
-function sameSettings({ settings, hosts }: ExplainDetails): () => NodeSettings {
+function sameSettings({ hosts }: ExplainDetails): () => NodeSettings {
   defaultSettings ??= nodeSettings();
-  const all = settings || hosts ? { ...defaultSettings, ...settings, ...failsafeSettings(hosts) } : defaultSettings;
+  const all = hosts ? { ...defaultSettings, ...failsafeSettings(hosts) } : defaultSettings;
   return () => all;
 }
 
