@@ -11,3 +11,4 @@ export {
   type SkippedInput,
 } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";
+export { withClusterDns } from "./repository/cluster-dns.ts";

@@ -295,6 +295,25 @@ test("diff calls out a change that breaks DNS, whether or not the input has the 
   }
 });
 
+test("explain assumes cluster DNS", async () => {
+  for (const to of ["service:kube-system/kube-dns", "kube-dns.kube-system.svc.cluster.local"])
+    for (const [rules, verdict] of [
+      [[DNS], /^allow/],
+      [[], /^deny/],
+    ] as const) {
+      const flow = ["--from", "shop/db", "--to", to, "--protocol", "udp", "--port", "53"];
+      const { out, err } = await runCli(["explain", "-f", manifest([DB, egress(...rules)]), ...flow]);
+      assert.match(out, verdict, err);
+    }
+});
+
+test("diff --prune accepts a directory that is empty before or after the change", async () => {
+  const [empty, full] = [tempDirectory(), manifest([toDb()])];
+  assert.equal((await runCli(["diff", "--against", empty, "--prune", "-f", full])).code, 1);
+  assert.equal((await runCli(["diff", "--against", full, "--prune", "-f", empty])).code, 1);
+  assert.equal((await runCli(["diff", "--against", empty, "--prune", "-f", empty])).code, 2);
+});
+
 test("connectivity lists the peers outside the input that a selector admits", async () => {
   const web = from({ podSelector: labels({ app: "web" }) });
   const path = manifest([DB, deployment("web"), toDb(from(OPS), web), egress(DNS)]);

@@ -58,8 +58,12 @@ export async function readStates(
   // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.
   const needsContent = ({ resources, skipped }: Repository): boolean =>
     incomplete.length === 0 && (resources.length > 0 || !skipped.some(({ reason }) => reason === "object"));
-  if (args.has("against") && needsContent(against)) requireContent(against, "--against");
-  if (args.has("file") && needsContent(applied)) requireContent(applied, "-f");
+  // A directory is empty before its first commit and after its last, but empty standard input is a failed build.
+  const mayBeEmpty = (option: string, { skipped }: Repository, other: Repository): boolean =>
+    prune && skipped.length === 0 && other.resources.length > 0 && !args.all(option).includes("-");
+  if (args.has("against") && needsContent(against) && !mayBeEmpty("against", against, applied))
+    requireContent(against, "--against");
+  if (args.has("file") && needsContent(applied) && !mayBeEmpty("file", applied, against)) requireContent(applied, "-f");
   if (args.has("delete") && needsContent(removed)) requireContent(removed, "--delete");
 
   const after: ClusterState = prune

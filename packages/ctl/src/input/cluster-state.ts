@@ -1,7 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
-import type { RepositoryResource } from "@bulrush/analysis/repository";
+import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { type Problem, profileName } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
@@ -45,19 +45,23 @@ export const STATE_OPTIONS: readonly OptionSpec[] = [
 ];
 
 /**
- * Reads the cluster state from -f or --live.
+ * Reads the cluster state from -f, to which cluster DNS is added, or from --live.
  *
  * @throws CtlError CTL_USAGE unless exactly one of the two is set, or CTL_INPUT if there is nothing to check.
  */
 export async function readClusterState(args: Arguments, io: CommandIo): Promise<ClusterState> {
-  return requireEndpoints(await readSelectedState(args, io));
+  return requireEndpoints(await readSelectedState(args, io, withClusterDns));
 }
 
-/** Like {@link readClusterState}, but accepts a state without endpoints. */
-export async function readSelectedState(args: Arguments, io: CommandIo): Promise<ClusterState> {
+/** Like {@link readClusterState}, but accepts a state without endpoints, and adds only what `extend` adds. */
+export async function readSelectedState(
+  args: Arguments,
+  io: CommandIo,
+  extend?: (repository: Repository) => Repository,
+): Promise<ClusterState> {
   if (!args.has("live")) {
     if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
-    return readAnalysisState(args.all("file"), args, io);
+    return readAnalysisState(args.all("file"), args, io, extend);
   }
   if (args.has("file")) throw usageError("-f and --live are mutually exclusive");
   return readLiveState(io);

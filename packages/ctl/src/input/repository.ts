@@ -76,8 +76,9 @@ export async function readAnalysisState(
   paths: readonly string[],
   args: Arguments,
   io: CommandIo,
+  extend = (repository: Repository): Repository => repository,
 ): Promise<ConvertedRepository> {
-  const state = convertRepository(await loadRepository(paths, optionsOf(args, io)), io);
+  const state = convertRepository(extend(await loadRepository(paths, optionsOf(args, io))), io);
   await reportNotes(state.notes, io);
   await reportProblems(state.problems.filter(affectsEnforcement), io);
   requireContent(state, "the input");
