@@ -111,7 +111,8 @@ test("diff follows a change to a Service's selector, its target port or a pod's 
     for (const [change, code] of [
       [service(), 0],
       [deployment("db"), 0],
-      [service({ selector: { name: "db" } }), 0],
+      // The known pods have both labels, but another pod may have only one.
+      [service({ selector: { name: "db" } }), 1],
       [service({ selector: { app: "cache" } }), 1],
       [service({ ports: [{ port: 80 }] }), 1],
       [deployment("cache", "db"), 1],
