@@ -2,7 +2,7 @@
 import type { DataplaneState } from "@bulrush/calc";
 import { type Address, compareAddresses, parseAddress } from "@bulrush/ip";
 import type { NodeResource } from "@bulrush/model";
-import type { Flow } from "./flow.ts";
+import type { Flow, FlowEnd } from "./flow.ts";
 import { addressOfHost, isNodeAddress, type ResolvedEnd } from "./host-endpoints.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
@@ -89,7 +89,9 @@ function outerFlow(
   };
   const traffic =
     tunnel === "ipip" || tunnel === "flannel ipip" ? { protocol: 4 } : { protocol: "udp", port: ports[tunnel] };
-  return { source: { host: node }, destination: { host: peer }, ipVersion, ...traffic };
+  // The state may lack the Node of a pod.
+  const host = (name: string): FlowEnd => ({ assumed: { host: { name }, workload: undefined, address: undefined } });
+  return { source: host(node), destination: host(peer), ipVersion, ...traffic };
 }
 
 /** Applies the masquerading of kube-proxy, of the agent's tunnels, or of the source's IP pool. */
