@@ -72,8 +72,8 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       for (const [pod, node] of table.isEmpty ? possible.movedPods(known.workloads) : [])
         for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
     }
-    if (table.isEmpty && possible.movedPods(known.workloads).length > 0 && filtersForwardedTraffic(cluster))
-      incomplete.push("a pod moves to another node, whose host endpoints may filter its traffic differently");
+    if (table.isEmpty && before.hasAllNodes !== true)
+      incomplete.push(...dependsOnOtherNodes(cluster, possible.movedPods(known.workloads).length > 0));
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
@@ -123,8 +123,18 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
   );
 }
 
-function filtersForwardedTraffic({ states }: Cluster): boolean {
-  return states.some(({ everyPolicy }) =>
-    HOST_STAGES.some((stage) => stage !== "tiers" && everyPolicy[stage].length > 0),
-  );
+/** Returns the changes whose effect depends on the addresses or host endpoints of nodes that the input may lack. */
+function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string[] {
+  const [old, next] = states.map(({ state, explainer }) => [
+    [state.ipamPools, state.encapsulation, [...state.wireguard.keys(), ...state.wireguardV6.keys()].sort()],
+    new Map([...state.hostMetadata.keys()].map((name) => [name, { ...explainer.nodeOf(name), metadata: undefined }])),
+  ]);
+  const has = (stages: readonly (typeof HOST_STAGES)[number][]): boolean =>
+    states.some(({ everyPolicy }) => stages.some((stage) => everyPolicy[stage].length > 0));
+  const advice = "compare with --live";
+  if (!sameValue(old, next) && has(HOST_STAGES))
+    return [`an IP pool, a tunnel or a Node changed, so nodes may send from other addresses: ${advice}`];
+  if (hasMovedPods && has(HOST_STAGES.filter((stage) => stage !== "tiers")))
+    return [`a pod moves to another node, whose host endpoints may filter its traffic differently: ${advice}`];
+  return [];
 }

@@ -17,6 +17,8 @@ export interface Input {
   readonly updates: readonly Update[];
   /** The profiles of the Namespaces and ServiceAccounts that are only assumed to exist, so that their labels are unknown. */
   readonly assumedProfiles?: ReadonlySet<string>;
+  /** Set if the input is known to have every Node, as a datastore does. */
+  readonly hasAllNodes?: boolean;
 }
 
 /** What the analysis of one or more states of a cluster needs to know about all of them. */
@@ -28,7 +30,7 @@ export class Cluster implements Surroundings {
   readonly namespaces: readonly string[];
   /** The profiles that differ between the states and belong to no namespace or service account. */
   readonly otherProfiles: readonly string[];
-  /** One node for each combination of settings that a node can have in the states. */
+  /** One node for each combination of settings that a node can have in the states. The first has the global ones. */
   readonly settingsNodes: readonly string[];
   /** The pods of each state, by `namespace/name`. */
   readonly pods: readonly ReadonlyMap<string, WorkloadEndpoint>[];

@@ -9,7 +9,7 @@ import type { Peer } from "../connectivity/connectivity.ts";
 import { networkPeers } from "../connectivity/peers.ts";
 import type { Cluster } from "./cluster.ts";
 import { type End, hostChains, unprotected, type Version, versionOf } from "./ends.ts";
-import { ANY_NODE, isPossibleHost, type OpenState } from "./open-state.ts";
+import { ANY_NODE, isPossibleHost, possibleHostName, type OpenState } from "./open-state.ts";
 
 /** A workload, a host endpoint, an address range, which has `cidr`, or a description of peers outside the input. */
 export type Member = Pick<Peer, "id" | "cidr" | "except"> & { readonly isPossible?: true };
@@ -117,7 +117,8 @@ export function domainParty({ states }: Cluster, domain: string): Party {
 
 /**
  * Returns pairs of different members that stand for all pairs. If a host takes part in the flow, there is one pair on the
- * same node, one in the same subnet and one elsewhere, as far as the members allow.
+ * same node, one in the same subnet and one elsewhere, as far as the members allow. A possible pod also runs on a node with
+ * each combination of settings.
  */
 export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, End])[] {
   const isPlaced = ({ ends: [end] }: Party): boolean => end.versions.some((it) => it?.isHost || it?.hosts.length);
@@ -131,7 +132,8 @@ export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, E
       return ends;
     const nodes = cluster.states.flatMap(({ state }) => [...state.hostMetadata.keys()]);
     const neighbor = nodes.find((name) => name !== node && subnetOf(cluster, name) === subnetOf(cluster, node));
-    return [...ends, on(node), ...(neighbor === undefined ? [] : [on(neighbor)])];
+    const configured = cluster.settingsNodes.slice(1).map((name) => possibleHostName("node", name));
+    return [...ends, ...[node, neighbor ?? [], configured].flat().map(on)];
   };
   const [xs, ys] = [endsOf(a, b), endsOf(b, a)];
   const byNode = Map.groupBy(ys, nodeOf);
@@ -144,7 +146,11 @@ export function pairsOf(cluster: Cluster, a: Party, b: Party): (readonly [End, E
     x.versions
       .map((version, index) => {
         const [first, second] = [version?.node, y.versions[index]?.node];
-        return first === second ? "same node" : subnetOf(cluster, first) === subnetOf(cluster, second);
+        if (first === second) return "same node";
+        return [
+          subnetOf(cluster, first) === subnetOf(cluster, second),
+          [first, second].filter((it = "") => isPossibleHost(it)),
+        ];
       })
       .join();
   return [...Map.groupBy(candidates, relationOf).values()].flatMap((group) => group.slice(0, 1));

@@ -62,7 +62,11 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
   const { before, after: applied, incomplete: unread, unevaluated } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
-  const result = compareStates(analysisInput(before), analysisInput(after), maxFlows);
+  const result = compareStates(
+    { ...analysisInput(before), hasAllNodes: args.has("live") },
+    analysisInput(after),
+    maxFlows,
+  );
   const incomplete = [...unread, ...result.incomplete];
   const comparison: Comparison = { ...result, incomplete };
   if (format === "text") await io.out.write(comparisonText(comparison, io.out));
