@@ -1,2 +1,2 @@
-export type { CommandIo, Output } from "./cli/io.ts";
+export type { Output, ProcessIo } from "./cli/io.ts";
 export { main } from "./main.ts";

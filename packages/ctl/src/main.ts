@@ -1,15 +1,15 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import { withKubeconfigOptions } from "./cli/cluster-options.ts";
-import type { CommandIo } from "./cli/io.ts";
+import type { CommandIo, ProcessIo } from "./cli/io.ts";
 import { commandFirst, parseCommandLine, PROGRAM } from "./cli/program.ts";
 import { COMMANDS } from "./commands/table.ts";
-import { isOperational } from "./errors.ts";
+import { inputError, isOperational } from "./errors.ts";
 
 /**
  * Runs a command line (without the program name) and returns the exit code. Usage and input errors are printed to
  * standard error. Any other error is a bug and is thrown.
  */
-export async function main(argv: readonly string[], io: CommandIo): Promise<number> {
+export async function main(argv: readonly string[], io: ProcessIo): Promise<number> {
   let failureCode = 1;
   try {
     const invocation = await parseCommandLine(argv, COMMANDS);
@@ -19,11 +19,17 @@ export async function main(argv: readonly string[], io: CommandIo): Promise<numb
     } else {
       const { name, command, args } = invocation;
       failureCode = command.failureCode ?? 1;
-      const commandIo = { ...io, env: withKubeconfigOptions(args, io.env) };
+      let failure: string | undefined;
+      const commandIo: CommandIo = {
+        ...io,
+        env: withKubeconfigOptions(args, io.env),
+        failAtExit: (reason) => (failure = reason),
+      };
       code =
         command.nodeArguments !== undefined && args.has("node")
           ? await (await import("./cluster/run-on-node.ts")).runOnNode(name, command, args, commandIo)
           : await command.run(args, commandIo);
+      if (code === 0 && failure !== undefined) throw inputError(failure);
     }
     await io.out.flush();
     await io.err.flush();

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
-import { type CommandIo, main } from "@bulrush/ctl";
+import { type ProcessIo, main } from "@bulrush/ctl";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { isObject, type Resource, type Update, validateResource } from "@bulrush/model";
@@ -47,7 +47,7 @@ function sendAndReceive(updates: readonly Update[]): void {
   }
 }
 
-const SILENT: CommandIo["out"] = {
+const SILENT: ProcessIo["out"] = {
   write: () => Promise.resolve(),
   flush: () => Promise.resolve(),
   terminal: false,

@@ -19,11 +19,20 @@ export interface Output {
   style(style: Style, text: string): string;
 }
 
-/** The standard streams and environment variables of a command. Tests inject their own. */
-export interface CommandIo {
+/** The standard streams and environment variables of the process. Tests inject their own. */
+export interface ProcessIo {
   readonly out: Output;
   readonly err: Output;
   /** Standard input, used when a path is "-". Can be read only once. */
   readonly stdin: AsyncIterable<Uint8Array>;
   readonly env: Readonly<Record<string, string | undefined>>;
+}
+
+/** What a running command reads from and writes to. */
+export interface CommandIo extends ProcessIo {
+  /**
+   * Lets the command continue, but prevents exit code 0. `reason` is printed as an error after the command's output;
+   * only the last reason is kept.
+   */
+  failAtExit(reason: string): void;
 }

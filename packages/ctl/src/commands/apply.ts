@@ -5,15 +5,14 @@ import type { Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
 import {
   FILE_OPTION,
   CONTEXT_NAMESPACE_OPTION,
+  type ManifestInput,
   readManifests,
   reportProblems,
-  requiredPaths,
 } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
@@ -51,17 +50,7 @@ export const apply: Command = {
 
 async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(requiredPaths(args), io, args.get("namespace"), await selectedNamespace(args, io));
-  const { validations, problems } = validateManifests(input);
-  // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
-  await reportProblems(
-    problems.filter(({ code }) => code !== "missing-tier" && code !== "overlapping-pools"),
-    io,
-  );
-  const invalidCount = validations.filter(({ valid }) => !valid).length;
-  if (invalidCount > 0)
-    throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
-  if (input.resources.length === 0) throw inputError("Nothing to apply: the manifests contain no resources");
+  const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
   const isDryRun = args.has("dry-run");
   const results = await withWriter(io, async (writer, signal) => {
     const conflicts = await findConflicts(writer, input.resources, signal);
@@ -78,6 +67,19 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
     return completed;
   });
   return printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
+}
+
+/** Prints every problem and warning. Unlike the other commands, apply also rejects errors that agents would tolerate. */
+async function requireValid(input: ManifestInput, io: CommandIo): Promise<void> {
+  const { validations, problems } = validateManifests(input);
+  // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
+  await reportProblems(
+    problems.filter(({ code }) => code !== "missing-tier" && code !== "overlapping-pools"),
+    io,
+  );
+  const invalidCount = validations.filter(({ valid }) => !valid).length;
+  if (invalidCount > 0)
+    throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
 }
 
 async function planAction(

@@ -45,9 +45,8 @@ async function runCalc(args: Arguments, io: CommandIo): Promise<number> {
   if (args.has("stream")) {
     if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
   } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
-  const counts = { invalid: 0 };
-  await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io, counts));
-  return counts.invalid > 0 ? 1 : 0;
+  await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io));
+  return 0;
 }
 
 interface Source {
@@ -58,14 +57,9 @@ interface Source {
 
 /**
  * Yields the calculation graph's messages lazily, so that long streams use bounded memory. Invalid input is reported on
- * standard error, and processing continues. `counts.invalid` counts only invalid `--stream` lines and values, not
- * unknown keys or problems in the `-f` manifests.
+ * standard error and fails the command, but processing continues.
  */
-async function* calculateMessages(
-  source: Source,
-  io: CommandIo,
-  counts: { invalid: number },
-): AsyncGenerator<CalcMessage> {
+async function* calculateMessages(source: Source, io: CommandIo): AsyncGenerator<CalcMessage> {
   const { hostname, paths } = source;
   const host = new StreamedHost(hostname);
   if (paths.length > 0) {
@@ -75,22 +69,23 @@ async function* calculateMessages(
   if (!source.stream) return;
   const diagnostics: string[] = [];
   const validate = createWireValidator((update, issues, outcome) => {
-    counts.invalid++;
     for (const issue of issues) diagnostics.push(`${update.path}: ${formatIssue(issue)} (${outcome})`);
   });
+  let isEmpty = paths.length === 0;
   for await (const { number, text } of readLines("-", io)) {
     const item = parseStreamLine(text);
-    if (item.type === "invalid") {
-      counts.invalid++;
-      diagnostics.push(item.message);
-    } else if (item.type === "updates") {
+    isEmpty = false;
+    if (item.type === "invalid") diagnostics.push(item.message);
+    else if (item.type === "updates") {
       host.onUpdates(validate(item.updates));
       for (const key of item.unknownKeys) diagnostics.push(`"${key}" is not a known key; skipped`);
     } else if (item.status === "in-sync") yield* host.setInSync();
     else host.onStatusUpdated(item.status);
+    if (diagnostics.length > 0) io.failAtExit("Some lines of standard input could not be used");
     for (const diagnostic of diagnostics.splice(0))
       await io.err.write(`line ${number} of standard input: ${diagnostic}\n`);
     yield* host.flush();
   }
+  if (isEmpty) io.failAtExit("Standard input contains no key-value pairs");
   yield* host.setInSync();
 }

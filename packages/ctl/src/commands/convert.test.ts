@@ -43,7 +43,7 @@ test("convert prints the same data as ndjson, json and yaml", async () => {
 
 test("convert reports an invalid policy and prints its fail-closed fallback", async () => {
   const { code, out, err } = await runCli(["convert", "-f", `${TESTDATA}/bad`]);
-  assert.equal(code, 0);
+  assert.equal(code, 1);
   assert.match(err, /NetworkPolicy shop\/bad-selector/);
   assert.match(out, /"key":"\/calico\/v1\/policy\/NetworkPolicy\/shop\/bad-selector"/);
   const line = out.split("\n").find((text) => text.includes("shop/bad-selector")) ?? "{}";

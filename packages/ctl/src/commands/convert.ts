@@ -9,7 +9,7 @@ const FORMATS = ["ndjson", "json", "yaml"] as const;
 export const convert: Command = {
   usage: ["convert -f PATH [-o FORMAT]"],
   description: [
-    "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, and its fail-closed fallback is printed.",
+    "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, its fail-closed fallback is printed, and the exit code is 1.",
     "FELIX_INTERFACEPREFIX sets the prefix of pod interface names, as it does for Typha. Default: cali.",
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "ndjson")],

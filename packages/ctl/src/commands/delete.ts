@@ -7,7 +7,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
-import { FILE_OPTION, readManifests, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
 import { parseTypes } from "../store/resource-types.ts";
@@ -24,7 +24,7 @@ export const deleteCommand: Command = {
     "delete -f PATH [--ignore-not-found] [-o FORMAT]",
   ],
   description: [
-    "Delete resources by name, or delete the resources that the manifests identify (their specs are ignored). Policies are deleted before tiers. If a resource is missing or cannot be deleted, the remaining resources are still deleted and the exit code is 1.",
+    "Delete resources by name, or delete the resources that the manifests identify (their specs are ignored). Nothing is deleted if any document cannot be read. Policies are deleted before tiers. If a resource is missing or cannot be deleted, the remaining resources are still deleted and the exit code is 1.",
     "Deleting ClusterInformation, a built-in tier or a tier that still has policies requires --force. Policies have no effect without their tier, and agents cannot start without ClusterInformation.",
     DATASTORE_HELP,
   ],
@@ -59,12 +59,10 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
 
 /** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
 async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {
-  const paths = args.all("file");
   const [text, ...names] = args.positionals;
-  if (paths.length > 0) {
+  if (args.has("file")) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const { resources } = await readManifests(paths, io, args.get("namespace"), await selectedNamespace(args, io));
-    if (resources.length === 0) throw inputError(`"${paths.join(", ")}" contains no resources`);
+    const resources = await readDeletions(args, io);
     const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
     return groups.toReversed().map((group) => group.map(resourceIdOf));
   }

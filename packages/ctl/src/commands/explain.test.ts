@@ -74,7 +74,7 @@ for (const [from, to, protocol, port, verdict, sides] of verdicts) {
   });
 }
 
-test("explain warns about an invalid resource and still prints a verdict", async () => {
+test("explain fails on an invalid resource, but still prints a verdict", async () => {
   const dir = tempDirectory();
   const file = join(dir, "unknown.yaml");
   writeFileSync(
@@ -88,8 +88,8 @@ test("explain warns about an invalid resource and still prints a verdict", async
     '{"from":"shop/web","to":"shop/db","protocol":"tcp","port":5432}\n',
   );
   for (const { code, out, err } of [single, batch]) {
-    assert.equal(code, 0);
-    assert.match(err, /^warning: 1 resource failed validation: verdicts may change once the errors are fixed$/m);
+    assert.equal(code, 1);
+    assert.match(err, /^error: 1 resource failed validation: the result may change once the errors are fixed$/m);
     assert.match(out, /allow/);
   }
 });
@@ -129,7 +129,7 @@ test("explain --flows prints one result or error per input line, in order", asyn
   ];
   const input = flows.map((line) => (typeof line === "string" ? line : JSON.stringify(line))).join("\n\n");
   const { code, out } = await runCli(["explain", "-f", SHOP, "--flows", "-", "-o", "ndjson"], input);
-  assert.equal(code, 0);
+  assert.equal(code, 1);
   const results = out
     .trimEnd()
     .split("\n")

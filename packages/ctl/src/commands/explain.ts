@@ -11,8 +11,7 @@ import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { manifestReader, storeReader, withSources } from "../flow/find-source.ts";
 import { type FlowTitle, verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { readLines } from "../input/lines.ts";
-import { summarizeInvalid } from "../input/manifests.ts";
-import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
+import { readClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
@@ -30,7 +29,7 @@ export const explain: Command = {
     "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
     "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
     'With --live or --agent, the output gives the reason if an agent blocks either pod regardless of policy. In JSON, "blocked" lists those pods and "verdict" remains the verdict of policy. --live asks Typha, as `status` does, and warns if it cannot. With a file or etcd datastore, it asks only if --admin is set.',
-    "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. The exit code is still 0; use `validate` or `test` to fail on invalid resources.",
+    "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. Whatever the verdict, the exit code is 0, unless a manifest is invalid or a flow cannot be evaluated: it is then 1.",
   ],
   options: [
     ...STATE_OPTIONS,
@@ -102,7 +101,7 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
     throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
-  const explainer = await explainerFor(await readStateAndWarn(args, io));
+  const explainer = await explainerFor(await readClusterState(args, io));
   const withSteps = args.has("steps") || format === "json";
   const blocked = await readBlockedPods(explainer, args, io);
   const evaluate = (text: FlowText): Record<string, unknown> => explainFlow(text, explainer, blocked, withSteps);
@@ -129,7 +128,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     else await io.out.write(verdictText(titleOf(text, String(text.to)), verdict, io.out, withSteps));
     return 0;
   }
-  const cluster = await readStateAndWarn(args, io);
+  const cluster = await readClusterState(args, io);
   const explainer = await explainerFor(cluster);
   const targets = explainer.targets(text);
   if ("problem" in targets) throw inputError(targets.problem);
@@ -168,17 +167,6 @@ function titleOf({ from, port, protocol }: Pick<FlowText, "from" | "port" | "pro
   return { from: String(from), to, traffic: `${String(protocol).toUpperCase()}${number}` };
 }
 
-/** Reads the cluster state and warns if invalid resources could affect verdicts. */
-async function readStateAndWarn(args: Arguments, io: CommandIo): Promise<ClusterState> {
-  const cluster = await readClusterState(args, io);
-  const invalidSummary = summarizeInvalid(cluster.problems);
-  if (invalidSummary !== undefined)
-    await io.err.write(
-      `${io.err.style("yellow", "warning:")} ${invalidSummary}: verdicts may change once the errors are fixed\n`,
-    );
-  return cluster;
-}
-
 /** Yields one result per line of a flows file, in order, holding only the current line in memory. */
 async function* explainFlowFile(
   path: string,
@@ -186,17 +174,19 @@ async function* explainFlowFile(
   evaluate: (text: FlowText) => Record<string, unknown>,
   io: CommandIo,
 ): AsyncGenerator<Record<string, unknown>> {
-  let isEmpty = true;
+  let [count, failed] = [0, 0];
   for await (const { number, text } of readLines(path, io)) {
-    isEmpty = false;
     const line = parseFlowLine(text);
-    if (typeof line === "string") {
-      yield { error: `Line ${number}: ${line}` };
-      continue;
-    }
-    yield { ...line, ...evaluate({ ...(ipVersion !== undefined && { ipVersion }), ...line }) };
+    const result =
+      typeof line === "string"
+        ? { error: `Line ${number}: ${line}` }
+        : { ...line, ...evaluate({ ...(ipVersion !== undefined && { ipVersion }), ...line }) };
+    count++;
+    if ("error" in result) failed++;
+    yield result;
   }
-  if (isEmpty) throw inputError(`Nothing to check: "${path}" contains no flows`);
+  if (count === 0) throw inputError(`Nothing to check: "${path}" contains no flows`);
+  if (failed > 0) io.failAtExit(`${failed} of ${count} flows could not be evaluated`);
 }
 
 function explainFlow(

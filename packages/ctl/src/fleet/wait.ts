@@ -11,16 +11,8 @@ import type {
 } from "@bulrush/proto/admin";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
-import {
-  affectsEnforcement,
-  CONTEXT_NAMESPACE_OPTION,
-  FILE_OPTION,
-  readManifests,
-  reportProblems,
-  requiredPaths,
-} from "../input/manifests.ts";
+import { CONTEXT_NAMESPACE_OPTION, FILE_OPTION, readManifests } from "../input/manifests.ts";
 import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
 import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
 
@@ -78,19 +70,10 @@ export const wait: Command = {
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
-  const namespace = await selectedNamespace(args, io);
-  const { updates, resources, problems } = await readManifests(
-    requiredPaths(args),
-    io,
-    args.get("namespace"),
-    namespace,
-  );
-  await reportProblems(problems.filter(affectsEnforcement), io);
+  const { updates } = await readManifests(args, io, "wait for");
   // A Pod manifest has no address, so its endpoint stops matching as soon as the pod starts.
   const kvs = updates.filter((update) => !isPendingEndpoint(update)).map(toCompared);
   const policies = new Set(updates.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])));
-  // Conversion adds the built-in tiers, so `updates` is never empty.
-  if (resources.length === 0) throw usageError("The manifests contain no resources that are sent to agents");
   const nodes = args
     .all("nodes")
     .flatMap((text) => text.split(","))

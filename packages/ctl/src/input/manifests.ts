@@ -1,6 +1,10 @@
+/**
+ * The one loader of manifests. It decides whether an input is usable, so that no command succeeds on an input that it
+ * could not use in full.
+ */
 import { pluralize } from "@bulrush/base";
 import { budgetsFromEnvironment } from "@bulrush/datastore";
-import { loadManifests } from "@bulrush/datastore/manifests";
+import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import {
   type ConversionOptions,
   convertResources,
@@ -12,7 +16,8 @@ import {
 import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { inputError } from "../errors.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
+import { inputError, usageError } from "../errors.ts";
 
 export const FILE_OPTION: OptionSpec = {
   name: "file",
@@ -69,26 +74,75 @@ export function convertManifests(
   return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
 }
 
-/**
- * Loads and converts manifests exactly as a file datastore does, without the assumptions of `readAnalysisState`.
- *
- * @param namespace The value of -n. As in kubectl, a manifest must not name another namespace.
- * @param defaultNamespace The namespace of the manifests that name none.
- * @throws DatastoreError if a path cannot be read, or CTL_INPUT if a manifest is in another namespace.
- */
-export async function readManifests(
+/** What a command does with its input, as in "Nothing to apply". */
+type Purpose = "apply" | "delete" | "wait for" | "check";
+
+/** Loads paths as a file datastore does. Throws if a path cannot be accessed or there are no resources. */
+async function loadPaths(
   paths: readonly string[],
-  io: CommandIo,
+  purpose: Purpose,
+  { stdin }: CommandIo,
   namespace?: string,
-  defaultNamespace: string | undefined = namespace,
-): Promise<ManifestInput> {
+): Promise<LoadedManifests> {
   const loaded = [];
-  for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin, namespace: defaultNamespace }));
+  for (const path of paths) loaded.push(await loadManifests(path, { stdin, namespace }));
   const resources = loaded.flatMap((result) => result.resources);
-  for (const { kind, metadata } of resources.map(({ resource }) => resource))
+  const problems = loaded.flatMap((result) => result.problems);
+  if (resources.length > 0 || summarizeInvalid(problems) !== undefined) return { resources, problems };
+  // Scripts rely on exit code 2 to tell that `wait` had nothing to wait for.
+  const error = purpose === "wait for" ? usageError : inputError;
+  throw error(`Nothing to ${purpose}: "${paths.join(", ")}" contains no resources`);
+}
+
+/** Loads -f for a cluster. As in kubectl, the context's namespace is the default, and a manifest must agree with -n. */
+async function loadForCluster(args: Arguments, purpose: Purpose, io: CommandIo): Promise<LoadedManifests> {
+  const namespace = args.get("namespace");
+  const loaded = await loadPaths(requiredPaths(args), purpose, io, await selectedNamespace(args, io));
+  for (const { kind, metadata } of loaded.resources.map(({ resource }) => resource))
     if (namespace !== undefined && (metadata.namespace ?? namespace) !== namespace)
       throw inputError(`${kind} ${metadata.name} is in namespace "${metadata.namespace}", but -n is "${namespace}"`);
-  return convertManifests({ resources, problems: loaded.flatMap((result) => result.problems) }, io);
+  return loaded;
+}
+
+/** Prints the problems that affect enforcement, and throws CTL_INPUT if a document is unreadable or invalid. */
+async function requireUsable(problems: readonly Problem[], io: CommandIo): Promise<void> {
+  await reportProblems(problems.filter(affectsEnforcement), io);
+  const summary = summarizeInvalid(problems);
+  if (summary !== undefined) throw inputError(`${summary}: nothing was done`);
+}
+
+/**
+ * Prints the problems that affect enforcement. If a document is unreadable or invalid, the command continues, so that
+ * it can show what agents would enforce, and then fails.
+ */
+export async function failUnlessUsable(problems: readonly Problem[], io: CommandIo): Promise<void> {
+  await reportProblems(problems.filter(affectsEnforcement), io);
+  const summary = summarizeInvalid(problems);
+  if (summary !== undefined) io.failAtExit(`${summary}: the result may change once the errors are fixed`);
+}
+
+/**
+ * Reads and converts -f for a command that acts on a cluster, without the assumptions of `readAnalysisState`.
+ *
+ * @param check Prints the problems and throws if the input is unusable. Set it only to be stricter than the default.
+ * @throws CtlError CTL_INPUT if the input is empty, unreadable or invalid, or DatastoreError if a path is missing.
+ */
+export async function readManifests(
+  args: Arguments,
+  io: CommandIo,
+  purpose: Purpose,
+  check = (input: ManifestInput): Promise<void> => requireUsable(input.problems, io),
+): Promise<ManifestInput> {
+  const input = convertManifests(await loadForCluster(args, purpose, io), io);
+  await check(input);
+  return input;
+}
+
+/** Like {@link readManifests}, but a spec may be invalid, because deletion uses only kinds and names. */
+export async function readDeletions(args: Arguments, io: CommandIo): Promise<readonly ManifestResource[]> {
+  const { resources, problems } = await loadForCluster(args, "delete", io);
+  await requireUsable(problems, io);
+  return resources;
 }
 
 /** Removes the address claims that Typha would ignore. The input must stand for a whole datastore, not for a change. */
@@ -97,10 +151,14 @@ export function asDatastore(input: ManifestInput): ManifestInput {
   return { ...input, updates, problems: [...input.problems, ...problems] };
 }
 
-/** Reads manifests {@link asDatastore} and prints problems that affect enforcement to standard error. */
+/**
+ * Reads paths {@link asDatastore} for a command that only shows a result. See {@link failUnlessUsable}.
+ *
+ * @throws CtlError CTL_INPUT if the input is empty, or DatastoreError if a path is missing.
+ */
 export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
-  const input = asDatastore(await readManifests(paths, io));
-  await reportProblems(input.problems.filter(affectsEnforcement), io);
+  const input = asDatastore(convertManifests(await loadPaths(paths, "check", io), io));
+  await failUnlessUsable(input.problems, io);
   return input;
 }
 

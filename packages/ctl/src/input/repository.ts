@@ -5,14 +5,7 @@ import { isPendingEndpoint, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import {
-  affectsEnforcement,
-  asDatastore,
-  convertManifests,
-  FILE_OPTION,
-  NAMESPACE_OPTION,
-  reportProblems,
-} from "./manifests.ts";
+import { asDatastore, convertManifests, failUnlessUsable, FILE_OPTION, NAMESPACE_OPTION } from "./manifests.ts";
 import { policyKeyOf } from "./policy-kinds.ts";
 
 export const REPOSITORY_OPTIONS: readonly OptionSpec[] = [
@@ -51,7 +44,7 @@ export function convertRepository(repository: Repository, io: CommandIo): Conver
 }
 
 /**
- * Reads and converts paths, and prints the notes and the problems that affect enforcement to standard error.
+ * Reads and converts paths, and prints the notes to standard error. See {@link failUnlessUsable} for the problems.
  *
  * @throws CtlError CTL_INPUT if {@link requireContent} fails.
  */
@@ -62,7 +55,7 @@ export async function readAnalysisState(
 ): Promise<ConvertedRepository> {
   const state = convertRepository(await loadRepository(paths, optionsOf(args, io)), io);
   await reportNotes(state.notes, io);
-  await reportProblems(state.problems.filter(affectsEnforcement), io);
+  await failUnlessUsable(state.problems, io);
   requireContent(state, "the input");
   return state;
 }

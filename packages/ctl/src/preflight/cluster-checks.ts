@@ -1,6 +1,6 @@
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
-import { readManifests } from "../input/manifests.ts";
+import { readManifestPaths } from "../input/manifests.ts";
 import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
 import { type Checks, type Finding, notChecked, once } from "./finding.ts";
@@ -14,7 +14,7 @@ const onEachNode = (): readonly Finding[] =>
 /** Returns the checks of the manifests at `paths`, or of the configured datastore if there are none. */
 export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
   const config = paths.length > 0 ? undefined : datastoreConfigFromEnvironment(io.env);
-  const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifests(paths, io)));
+  const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifestPaths(paths, io)));
   const containers = once(() => (config?.type === "kubernetes" ? readNodeContainers(config) : []));
   const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
   const agentEnvs = once(async () => readEnvs(await containers(), "bulrush-agent"));

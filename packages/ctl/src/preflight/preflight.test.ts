@@ -98,7 +98,7 @@ for (const [title, items, name, expected, env] of cases) {
 }
 
 test("preflight -f does not pass the checks that need a cluster or a node", async () => {
-  const { results } = await run([]);
+  const { results } = await run([{ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } }]);
   assert.deepEqual(
     results.filter(({ status }) => status === "pass").map(({ check }) => check),
     ["ebpf", "bgp", "cluster-routes", "settings", "http-rules", "verdicts"],

@@ -1,11 +1,12 @@
 import { hasCode, pushAll, systemClock } from "@bulrush/base";
 import type { DatastoreConfig, KubernetesDatastoreConfig } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { type Collection, listPages, openTransport } from "@bulrush/kube";
 import { applyDefaults, KINDS, type Resource } from "@bulrush/model";
 import type { V1ConfigMap, V1Container, V1DaemonSet } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { convertManifests, type ManifestInput, readManifests } from "../input/manifests.ts";
+import { convertManifests, type ManifestInput } from "../input/manifests.ts";
 import { listResources } from "../store/list-resources.ts";
 import { withWriterOf } from "../store/with-writer.ts";
 
@@ -23,7 +24,7 @@ export interface PolicyInput extends ManifestInput {
 
 /** Reads and converts a datastore's resources. Throws a coded error if a served kind cannot be listed. */
 export async function readDatastore(config: DatastoreConfig, io: CommandIo): Promise<PolicyInput> {
-  if (config.type === "file") return readManifests([config.directory], io);
+  if (config.type === "file") return convertManifests(await loadManifests(config.directory), io);
   if (io.err.terminal) await io.err.write("Reading the datastore...\n").then(() => io.err.flush());
   const kinds = KINDS.filter(({ kind }) => !UNUSED_KINDS.test(kind));
   const malformed = new Set<string>();
