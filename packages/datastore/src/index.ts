@@ -1,5 +1,5 @@
 export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
-export { applyResource, isEquivalent, needsUpdate } from "./api/apply.ts";
+export { applyResource, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredListRequest, StoredResource } from "./api/writer.ts";

@@ -1,4 +1,4 @@
-/** Tests `bulrushctl get|apply|delete|initialize|migrate` against a directory, etcd and kube-apiserver. */
+/** Tests `bulrushctl get|apply|delete|initialize` against a directory, etcd and kube-apiserver. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -10,11 +10,9 @@ import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { CRDS } from "../../harness/paths.ts";
+import { CRDS, REPOSITORY } from "../../harness/paths.ts";
 
 interface Store {
-  /** Datastore name to pass to `bulrushctl migrate --from` or `--to`. */
-  readonly name: string;
   readonly env: Readonly<Record<string, string>>;
   /** Stores a cluster-scoped Calico policy without any defaulting, as kubectl or etcdctl would. */
   putRaw(policy: { kind: "GlobalNetworkPolicy"; metadata: { name: string }; spec: object }): Promise<unknown>;
@@ -25,7 +23,6 @@ function directory(): Promise<Store> {
   const path = tempDirectory();
   const env = { BULRUSH_DATASTORE_DIR: path };
   return Promise.resolve({
-    name: `file:${path}`,
     env,
     putRaw: (policy) => writeFile(join(path, "raw.json"), JSON.stringify({ apiVersion: CALICO_CRD_V1, ...policy })),
     stop: () => Promise.resolve(rmSync(path, { recursive: true })),
@@ -35,7 +32,6 @@ function directory(): Promise<Store> {
 async function etcd(): Promise<Store> {
   const server = await EtcdServer.start();
   return {
-    name: "etcdv3",
     env: { DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: server.endpoint },
     putRaw: (policy) =>
       server.ctl(
@@ -52,7 +48,6 @@ async function kubernetes(): Promise<Store> {
   await server.admin.installCrds(join(CRDS, "crd.projectcalico.org"));
   await server.admin.createNamespace("shop");
   return {
-    name: "kubernetes",
     env: { DATASTORE_TYPE: "kubernetes", KUBECONFIG: server.kubeconfig },
     putRaw: (policy) => server.admin.create({ apiVersion: CALICO_CRD_V1, ...policy }),
     stop: () => server.stop(),
@@ -116,6 +111,13 @@ async function contents(env: Store["env"]): Promise<readonly unknown[]> {
       metadata: { ...metadata, labels, annotations },
       spec,
     }));
+}
+
+async function move(kinds: string, from: Store, to: Store): Promise<void> {
+  const exported = await runCli(["get", kinds, "-A", "--export", "-o", "yaml"], "", from.env);
+  assert.equal(exported.code, 0, exported.err);
+  const applied = await runCli(["apply", "-f", "-"], exported.out, to.env);
+  assert.equal(applied.code, 0, applied.err);
 }
 
 async function isReady(env: Store["env"]): Promise<unknown> {
@@ -234,7 +236,7 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
       assert.equal((await run(["delete", "-f", "-"], manifest(POLICY))).code, 0);
     });
 
-    test("a policy stored without types applies in both directions, also after get, apply and migrate", async () => {
+    test("a policy stored without types applies in both directions, also after get and apply", async () => {
       const spec = { ingress: [{ action: "Allow" }] };
       await store.putRaw({ kind: "GlobalNetworkPolicy", metadata: { name: "raw" }, spec });
       const endpoint = { node: "n", interfaceName: "eth0", expectedIPs: ["192.0.2.1"] };
@@ -247,11 +249,7 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
       assert.match(out, /types:\s+- Ingress\s+- Egress/);
       const copy = await directory();
       assert.equal((await runCli(["apply", "-f", "-"], out, copy.env)).code, 0);
-      const migrated = await directory();
-      const migration = await run(["migrate", "--from", store.name, "--to", migrated.name, "--unlock-source"]);
-      assert.equal(migration.code, 0, migration.err);
-      for (const { env } of [copy, migrated])
-        assert.match((await runCli(["get", "gnp", "raw"], "", env)).out, /Ingress,Egress/);
+      assert.match((await runCli(["get", "gnp", "raw"], "", copy.env)).out, /Ingress,Egress/);
       assert.equal((await run(["delete", "gnp", "raw"])).code, 0);
       assert.equal((await run(["delete", "-f", "-"], host)).code, 0);
     });
@@ -306,7 +304,7 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
   });
 }
 
-describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
+describe("a move with get --export and apply", { skip: skipWithoutKube() }, () => {
   const stores: Store[] = [];
   let kube: Store;
   let etcdStore: Store;
@@ -317,20 +315,16 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
     for (const store of stores) await store.stop();
   });
 
-  test("migrates all resources from a directory through etcd and Kubernetes to another directory", async () => {
+  test("copies all resources from a directory through etcd and Kubernetes to another directory", async () => {
     const from = await directory();
     const destination = await directory();
     stores.push(from, destination);
     assert.equal((await runCli(["apply", "-f", "-"], manifest(...ALL, ...IPAM_RESOURCES), from.env)).code, 0);
     const before = await contents(from.env);
-    const env = { ...kube.env, ...etcdStore.env };
-    let previous = from;
-    for (const next of [etcdStore, kube, destination]) {
-      const { code, err } = await runCli(["migrate", "--from", previous.name, "--to", next.name], "", env);
-      assert.equal(code, 0, err);
-      assert.deepEqual([await isReady(previous.env), await isReady(next.env)], [false, true], next.name);
-      previous = next;
-    }
+    await move("calico,nodes,workloadendpoints,profiles", from, etcdStore);
+    await move("calico", etcdStore, kube);
+    await move("all", kube, destination);
+    assert.equal(await isReady(destination.env), true);
     // The etcd and Kubernetes datastores store each policy with a tier label.
     const labeled = before.map((resource) => {
       const { kind, metadata } = resource as Resource;
@@ -343,24 +337,14 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(await contents(destination.env), labeled);
   });
 
-  test("rejects a nonempty target and lists its contents", async () => {
-    const from = await directory();
-    stores.push(from);
-    const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes"], "", kube.env);
-    assert.equal(code, 1);
-    assert.match(
-      err,
-      /kubernetes is not empty: it has 1 tiers, 1 ippools, .*1 ipamblocks, .*1 networkpolicies; --merge/,
-    );
-  });
-
-  test("rejects resources whose namespace does not exist in Kubernetes", async () => {
-    const from = await directory();
-    stores.push(from);
-    const orphanPolicy = { ...POLICY, metadata: { name: "t.x", namespace: "nowhere" } };
-    assert.equal((await runCli(["apply", "-f", "-"], manifest(tier(1), orphanPolicy), from.env)).code, 0);
-    const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes", "--merge"], "", kube.env);
-    assert.equal(code, 1);
-    assert.match(err, /kubernetes has no namespace nowhere: create it first; nothing was written/);
+  test("a copy of a directory gives agents the same data, including pod addresses", async () => {
+    const [from, to] = [await directory(), await directory()];
+    stores.push(from, to);
+    const shop = join(REPOSITORY, "packages/ctl/testdata/shop");
+    assert.equal((await runCli(["apply", "-f", shop], "", from.env)).code, 0);
+    await move("all", from, to);
+    const convert = async ({ env }: Store) => (await runCli(["convert", "-f", env["BULRUSH_DATASTORE_DIR"] ?? ""])).out;
+    assert.match(await convert(from), /ipv4_nets/);
+    assert.equal(await convert(to), await convert(from));
   });
 });

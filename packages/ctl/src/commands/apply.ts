@@ -17,6 +17,7 @@ import {
 import { outputFormat, outputOption } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
+import { namedFor } from "../store/exportable.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
@@ -57,7 +58,9 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
     await reportProblems(conflicts, io);
     if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
     const completed: WriteResult[] = [];
-    for (const group of groupByDependencyOrder(input.resources.map(({ resource }) => resource))) {
+    for (const group of groupByDependencyOrder(
+      input.resources.map(({ resource }) => namedFor(resource, writer.type)),
+    )) {
       const write = (resource: Resource): Promise<WriteResult> =>
         attemptWrite(resourceIdOf(resource), async () =>
           isDryRun ? planAction(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,

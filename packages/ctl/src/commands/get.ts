@@ -11,7 +11,7 @@ import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { listResources } from "../store/list-resources.ts";
 import { printResourceTable } from "../store/print-table.ts";
-import { parseTypes, typeName } from "../store/resource-types.ts";
+import { hasCategory, parseTypes, typeName } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
@@ -20,7 +20,7 @@ const FORMATS = ["table", "json", "yaml", "name"] as const;
 export const get: Command = {
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
-    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, gnp, hep, pool, ...), or `all`. `networkpolicies` refers to Calico policies and `networkpolicies.networking.k8s.io` to Kubernetes policies.",
+    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, or `all`. `networkpolicies` refers to Calico policies and `networkpolicies.networking.k8s.io` to Kubernetes policies.",
     "In JSON and YAML, multiple resources are printed as a List that apply accepts. Exits with 1 if a named resource does not exist or if stored data is malformed. Malformed data is reported on standard error, and the other resources are still printed.",
     DATASTORE_HELP,
   ],
@@ -33,7 +33,7 @@ export const get: Command = {
       value: "SELECTOR",
       doc: "Filter by labels, in kubectl syntax (a=b,c!=d,!e) or Calico selector syntax.",
     },
-    { name: "export", doc: "Omit status and server-managed metadata, so the output can be applied elsewhere." },
+    { name: "export", doc: "Omit the fields that the datastore manages, so the output can be applied elsewhere." },
     outputOption(FORMATS, "table"),
   ],
   examples: [
@@ -54,14 +54,13 @@ async function runGet(args: Arguments, io: CommandIo): Promise<number> {
   const filter = parseLabelFilter(args.get("selector") ?? "all()");
   const readErrors = new Set<string>();
   const namespace = args.has("all-namespaces") ? undefined : await selectedNamespace(args, io);
-  const all = await withWriter(io, (writer, signal) => {
-    return names.length > 0 && types[0] !== undefined
+  const all = await withWriter(io, async (writer, signal) => {
+    const found = await (names.length > 0 && types[0] !== undefined
       ? getNamed(writer, types[0], names, namespace ?? "", signal)
-      : listResources(writer, types, namespace, signal, types === KINDS, readErrors);
+      : listResources(writer, types, namespace, signal, hasCategory(kinds), readErrors));
+    return args.has("export") ? found.map((resource) => toExportable(resource, writer.type)) : found;
   });
-  const resources = all
-    .filter(({ metadata }) => filter(metadata.labels ?? {}))
-    .map((resource) => (args.has("export") ? toExportable(resource) : resource));
+  const resources = all.filter(({ metadata }) => filter(metadata.labels ?? {}));
   if (format === "table" || format === "name") {
     await print(resources, format, args.has("all-namespaces"), io);
     if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));

@@ -151,11 +151,6 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("./initialize.ts")).initialize,
     },
     {
-      name: "migrate",
-      summary: "Copy all resources from one datastore to another",
-      load: async () => (await import("./migrate.ts")).migrate,
-    },
-    {
       name: "tunnel-addresses",
       summary: "Assign a node's tunnel addresses from the IP pools",
       load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,

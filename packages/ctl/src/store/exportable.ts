@@ -1,4 +1,5 @@
-import type { Resource } from "@bulrush/model";
+import type { DatastoreWriter } from "@bulrush/datastore";
+import { isObject, type Resource } from "@bulrush/model";
 
 /** Metadata fields that are managed by the server or only meaningful in the original datastore. */
 const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
@@ -14,11 +15,25 @@ const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
   "finalizers",
 ]);
 
-/** Returns a resource without status and server-managed metadata, so that it can be written to another datastore. */
-export function toExportable(resource: Resource): Resource {
+/**
+ * Returns a resource without the fields that its datastore manages, so that it can be written to another one. In a
+ * directory, the user writes the status, such as a pod's addresses, so it is kept.
+ */
+export function toExportable(resource: Resource, source: DatastoreWriter["type"]): Resource {
   const { status: _status, ...rest } = resource as Resource & { readonly status?: unknown };
   const metadata = Object.fromEntries(
     Object.entries(resource.metadata).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name)),
   );
-  return { ...rest, metadata: metadata as unknown as Resource["metadata"] };
+  // Only etcd allows uppercase letters in a handle's name, and only one API group knows the kind IPAMConfiguration.
+  if (resource.kind === "IPAMHandle") metadata["name"] = resource.metadata.name.toLowerCase();
+  const kind = resource.kind === "IPAMConfiguration" ? "IPAMConfig" : resource.kind;
+  return { ...(source === "file" ? resource : rest), kind, metadata: metadata as unknown as Resource["metadata"] };
+}
+
+/** Returns a resource under the name by which `target` stores it: etcd names an IPAMHandle by its exact ID. */
+export function namedFor(resource: Resource, target: DatastoreWriter["type"]): Resource {
+  const { kind, metadata, spec } = resource;
+  const id = target === "etcdv3" && kind === "IPAMHandle" && isObject(spec) ? spec["handleID"] : undefined;
+  if (typeof id !== "string" || id.toLowerCase() !== metadata.name) return resource;
+  return { ...resource, metadata: { ...metadata, name: id } };
 }

@@ -23,15 +23,28 @@ export function typeName(type: ResourceType): string {
   return first === facts ? facts.plural : `${facts.plural}.${groupOf(facts)}`;
 }
 
+/** Calico kinds that the Kubernetes datastore derives from native objects, and so cannot take from another datastore. */
+const DERIVED_KINDS: ReadonlySet<string> = new Set(["Node", "WorkloadEndpoint", "Profile", "LiveMigration"]);
+
+/** Names for several kinds, like kubectl's categories. A datastore need not serve every kind of a category. */
+const CATEGORIES: ReadonlyMap<string, readonly KindInfo[]> = new Map([
+  ["all", KINDS],
+  ["calico", KINDS.filter(({ apiVersion, kind }) => apiVersion === CALICO_V3 && !DERIVED_KINDS.has(kind))],
+]);
+
+/** Returns whether a list for {@link parseTypes} has a category. */
+export function hasCategory(text: string): boolean {
+  return text.split(",").some((name) => CATEGORIES.has(name));
+}
+
 /**
- * Parses `all` or a comma-separated list of kinds. Each kind is a case-insensitive plural, singular or short name,
- * optionally with a group (`networkpolicies.networking.k8s.io`). Unqualified names prefer Calico kinds.
+ * Parses a comma-separated list of kinds and categories. Each kind is a plural, singular or short name in any
+ * case, optionally with a group (`networkpolicies.networking.k8s.io`). Unqualified names prefer Calico kinds.
  *
  * @throws CtlError CTL_USAGE for an unknown kind, suggesting the closest name.
  */
 export function parseTypes(text: string): readonly KindInfo[] {
-  if (text === "all") return KINDS;
-  return [...new Set(text.split(",").map(parseType))];
+  return [...new Set(text.split(",").flatMap((name) => CATEGORIES.get(name) ?? parseType(name)))];
 }
 
 function parseType(text: string): KindInfo {

@@ -50,10 +50,10 @@ function malformed(message: string): DatastoreError {
   return new DatastoreError(message, { code: "DATASTORE_MALFORMED", op: "Check for v1 data" });
 }
 
-/** Returns the error that directs the operator to migrate legacy data. */
+/** Returns the error that tells the operator how to convert legacy data. */
 export function legacyDataError({ version, where }: LegacyData): DatastoreError {
   const message = `The datastore contains unsupported v1 data from Calico ${version} (${where}) and was not modified`;
-  return new DatastoreError(`${message}; see "bulrushctl migrate --from-v1"`, {
+  return new DatastoreError(`${message}; convert it with Calico's upgrade from 2.6 to 3.x`, {
     code: "DATASTORE_LEGACY_DATA",
     op: "Open the datastore",
     data: { version, where },

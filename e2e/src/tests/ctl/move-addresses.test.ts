@@ -1,4 +1,4 @@
-/** Migrates IPAM data from etcd to a kube-apiserver and back, for both Calico API groups. */
+/** Moves IPAM data from etcd to a kube-apiserver and back, for both Calico API groups. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -50,7 +50,7 @@ async function readIpamEntries(etcd: EtcdServer): Promise<ReadonlyMap<string, un
   return new Map(kvs.map(({ key, value }) => [text(key), JSON.parse(text(value)) as unknown]));
 }
 
-describe("bulrushctl migrate with IPAM resources", { skip: skipWithoutKube() }, () => {
+describe("get --export and apply with IPAM resources", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   const etcds: EtcdServer[] = [];
   before(async () => {
@@ -77,17 +77,18 @@ describe("bulrushctl migrate with IPAM resources", { skip: skipWithoutKube() }, 
       const [from, destination] = [await startEtcd(), await startEtcd()];
       for (const [key, value] of IPAM_ENTRIES) await from.ctl("put", key, JSON.stringify(value));
       const env = { KUBECONFIG: kube.kubeconfig, CALICO_API_GROUP: apiVersion };
-      const migrate = async (source: string, target: string, etcd: EtcdServer): Promise<void> => {
-        const args = ["migrate", "--from", source, "--to", target, "-o", "json"];
-        const { code, err, out } = await runCli(args, "", { ...env, ETCD_ENDPOINTS: etcd.endpoint });
-        assert.equal(code, 0, err);
-        assert.deepEqual((JSON.parse(out) as { different: unknown }).different, []);
+      const move = async (source: string, target: string, etcd: EtcdServer): Promise<void> => {
+        const envOf = (type: string) => ({ ...env, ETCD_ENDPOINTS: etcd.endpoint, DATASTORE_TYPE: type });
+        const exported = await runCli(["get", "calico", "-A", "--export", "-o", "yaml"], "", envOf(source));
+        assert.equal(exported.code, 0, exported.err);
+        const applied = await runCli(["apply", "-f", "-"], exported.out, envOf(target));
+        assert.equal(applied.code, 0, applied.err);
       };
-      await migrate("etcdv3", "kubernetes", from);
+      await move("etcdv3", "kubernetes", from);
       const affinities = await kube.admin.list(apiVersion, "BlockAffinity");
       const flags = affinities.map(({ spec }) => spec as { readonly node: string; readonly deleted?: unknown });
       assert.deepEqual(Object.fromEntries(flags.map((spec) => [spec.node, spec.deleted])), deleted);
-      await migrate("kubernetes", "etcdv3", destination);
+      await move("kubernetes", "etcdv3", destination);
       assert.deepEqual(await readIpamEntries(destination), IPAM_ENTRIES);
     });
   }
