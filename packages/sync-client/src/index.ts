@@ -10,6 +10,6 @@ export { addressServers } from "./discovery/address-servers.ts";
 export { sliceFeed } from "./discovery/slice-feed.ts";
 export { serviceServers } from "./discovery/service-servers.ts";
 export type { ServerSource } from "./server-source.ts";
-export { checkChain, inspectFiles, type TLSFiles, type TLSFinding } from "./tls/inspect-files.ts";
-export { identityFinding, inspectServer } from "./tls/inspect-server.ts";
+export { inspectFiles, type TLSFinding } from "./tls/inspect-files.ts";
+export { inspectServer } from "./tls/inspect-server.ts";
 export { tlsOptions } from "./tls-check.ts";

@@ -10,57 +10,32 @@ import { runCli } from "../testing/run-cli.ts";
 
 const trustedCa = new CertificateAuthority("ours");
 const IDENTITIES = {
-  typha: trustedCa.issue({ commonName: "typha-server" }),
   felix: trustedCa.issue({ commonName: "typha-client" }),
   old: trustedCa.issue({ commonName: "typha-client", isExpired: true }),
   untrusted: new CertificateAuthority("theirs").issue({ commonName: "typha-client" }),
 };
 
-function felix(pair: keyof typeof IDENTITIES, cn = "typha-server"): Record<string, string> {
+function felix(pair: keyof typeof IDENTITIES): Record<string, string> {
   return {
     FELIX_TYPHACAFILE: trustedCa.caFile,
     FELIX_TYPHACERTFILE: IDENTITIES[pair].certFile,
     FELIX_TYPHAKEYFILE: IDENTITIES[pair].keyFile,
-    FELIX_TYPHACN: cn,
-  };
-}
-
-function typha(cn = "typha-client"): Record<string, string> {
-  return {
-    TYPHA_CAFILE: trustedCa.caFile,
-    TYPHA_SERVERCERTFILE: IDENTITIES.typha.certFile,
-    TYPHA_SERVERKEYFILE: IDENTITIES.typha.keyFile,
-    TYPHA_CLIENTCN: cn,
+    FELIX_TYPHACN: "typha-server",
   };
 }
 
 const rows: readonly [title: string, env: () => Record<string, string>, want: readonly RegExp[]][] = [
-  ["matching client and server certificates", () => ({ ...felix("felix"), ...typha() }), []],
+  ["a valid certificate", () => felix("felix"), []],
   [
     "a client certificate that has expired",
-    () => ({ ...felix("old"), ...typha() }),
+    () => felix("old"),
     [/^FAIL {2}client: certificate is within its validity period: O=bulrush, CN=typha-client: expired at 20\d\d-/],
   ],
   [
     "a client certificate from another CA",
-    () => ({ ...felix("untrusted"), ...typha() }),
+    () => felix("untrusted"),
     [
       /^FAIL {2}client: certificate chains to the CA: O=bulrush, CN=typha-client was issued by CN=theirs, which is not among: CN=ours/,
-      /^FAIL {2}client: certificate chains to Typha's CA: /,
-    ],
-  ],
-  [
-    "a server that requires a different client name",
-    () => ({ ...felix("felix"), ...typha("felix") }),
-    [
-      /^FAIL {2}client: certificate has the required identity: Certificate has common name "typha-client", expected "felix"/,
-    ],
-  ],
-  [
-    "a client that requires a different server name",
-    () => ({ ...felix("felix", "typha"), ...typha() }),
-    [
-      /^FAIL {2}server: certificate has the required identity: Certificate has common name "typha-server", expected "typha"/,
     ],
   ],
   [
@@ -107,7 +82,6 @@ test("tls-check --addr reports problems with the server's certificate", async (t
 const invalidCases: readonly [env: Record<string, string>, message: RegExp][] = [
   [{}, /No TLS settings found/],
   [{ FELIX_TYPHACN: "x" }, /Incomplete TLS configuration: missing CA file, certificate file, key file/],
-  [{ TYPHA_CLIENTCN: "x" }, /Typha's TLS settings are incomplete/],
 ];
 for (const [env, message] of invalidCases) {
   test(`tls-check rejects ${JSON.stringify(env)}`, async () => {

@@ -25,14 +25,6 @@ export interface TLSFiles {
   readonly keyFile: string;
 }
 
-/** The results of checking TLS files, with the certificates that could be parsed. */
-export interface InspectedFiles {
-  readonly findings: readonly TLSFinding[];
-  readonly certificate: X509Certificate | undefined;
-  /** Every certificate of the CA file. */
-  readonly authorities: readonly X509Certificate[];
-}
-
 /** The extended key usage that server and client certificates need (RFC 5280 section 4.2.1.12). */
 const PURPOSES: Readonly<Record<TLSSide, { readonly oid: string; readonly name: string }>> = {
   server: { oid: "1.3.6.1.5.5.7.3.1", name: "TLS server (serverAuth)" },
@@ -40,11 +32,9 @@ const PURPOSES: Readonly<Record<TLSSide, { readonly oid: string; readonly name: 
 };
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/**
- * Checks a client's or server's TLS files offline: readability, key match, validity period, extended key usage and CA
- * chain.
- */
-export async function inspectFiles(side: TLSSide, files: TLSFiles, nowMs: number): Promise<InspectedFiles> {
+/** Checks a client's TLS files offline: readability, key match, validity period, extended key usage and CA chain. */
+export async function inspectFiles(files: TLSFiles, nowMs: number): Promise<TLSFinding[]> {
+  const side = "client";
   const findings: TLSFinding[] = [];
   const addFinding = (rule: string, ok: boolean, detail: string): void =>
     void findings.push({ side, rule, ok, detail });
@@ -75,7 +65,7 @@ export async function inspectFiles(side: TLSSide, files: TLSFiles, nowMs: number
     findings.push(checkValidity(side, "certificate", certificate, nowMs), checkKeyUsage(side, certificate));
     if (authorities.length > 0) findings.push(checkChain(side, certificate, [...intermediates, ...authorities]));
   }
-  return { findings, certificate, authorities };
+  return findings;
 }
 
 /** Checks that `nowMs` is within a certificate's validity period. */
@@ -101,11 +91,7 @@ export function checkValidity(side: TLSSide, label: string, certificate: X509Cer
 }
 
 /** Checks that a certificate chains to a CA in `issuers`. */
-export function checkChain(
-  side: TLSSide,
-  certificate: X509Certificate,
-  issuers: readonly X509Certificate[],
-): TLSFinding {
+function checkChain(side: TLSSide, certificate: X509Certificate, issuers: readonly X509Certificate[]): TLSFinding {
   const rule = "certificate chains to the CA";
   let current = certificate;
   for (let depth = 0; depth < 8; depth++) {

@@ -9,7 +9,7 @@ import { SyncClientError } from "../errors.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { TLSMaterial } from "../tls.ts";
 import { isHangUp } from "../tls-check.ts";
-import { checkValidity, subjectOf, checkKeyUsage, type TLSFinding, type TLSSide } from "./inspect-files.ts";
+import { checkValidity, subjectOf, checkKeyUsage, type TLSFinding } from "./inspect-files.ts";
 
 /** The server address, client credentials and timeouts for {@link inspectServer}. */
 export interface InspectOptions {
@@ -50,7 +50,7 @@ export async function inspectServer(options: InspectOptions): Promise<readonly T
       ok: problem === undefined,
       detail: problem ?? `issued by ${certificate.issuer.replaceAll("\n", ", ")}`,
     },
-    identityFinding("server", certificate, {
+    identityFinding(certificate, {
       ...(tls.serverCN !== undefined && { commonName: tls.serverCN }),
       ...(tls.serverURISAN !== undefined && { uri: tls.serverURISAN }),
     }),
@@ -59,13 +59,13 @@ export async function inspectServer(options: InspectOptions): Promise<readonly T
   return findings;
 }
 
-/** Checks that a certificate has the common name or URI SAN that the other side requires. */
-export function identityFinding(side: TLSSide, certificate: X509Certificate, rule: IdentityRule): TLSFinding {
+/** Checks that a certificate has the common name or URI SAN that the client requires. */
+function identityFinding(certificate: X509Certificate, rule: IdentityRule): TLSFinding {
   const identity = identityOf(certificate);
   const problem = checkIdentity(identity, rule);
   const names = [...(identity.commonName === undefined ? [] : [identity.commonName]), ...identity.uris];
   return {
-    side,
+    side: "server",
     rule: "certificate has the required identity",
     ok: problem === undefined,
     detail: problem ?? names.join(", "),

@@ -7,7 +7,7 @@ import { CertificateAuthority, type Identity } from "@bulrush/testkit";
 import { ScriptedServer } from "../testing/scripted-server.ts";
 import type { TLSMaterial } from "../tls.ts";
 import { inspectFiles, type TLSFinding } from "./inspect-files.ts";
-import { identityFinding, inspectServer } from "./inspect-server.ts";
+import { inspectServer } from "./inspect-server.ts";
 
 let trustedCA: CertificateAuthority;
 let untrustedCA: CertificateAuthority;
@@ -25,9 +25,8 @@ function formatFailures(findings: readonly TLSFinding[]): string[] {
 
 test("inspectFiles() passes valid files and reports their expiration date", async () => {
   const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
-  const { findings, certificate } = await inspectFiles("client", files, Date.now());
+  const findings = await inspectFiles(files, Date.now());
   assert.deepEqual(formatFailures(findings), []);
-  assert.match(certificate?.subject ?? "", /CN=typha-client/);
   const dates = findings.find(({ rule }) => rule === "certificate is within its validity period");
   assert.ok(Date.parse(dates?.validTo ?? "") > Date.now());
   assert.match(dates?.detail ?? "", /CN=typha-client: valid until 20.*Z \([01] days\)/);
@@ -61,17 +60,14 @@ test("inspectFiles() reports the check and the file or date for each failure", a
     [trustedCA.caFile, client.certFile, `${client.keyFile}.missing`, [/key can be read: .*\.missing: ENOENT/]],
   ];
   for (const [caFile, certFile, keyFile, expected] of cases) {
-    const { findings } = await inspectFiles("server", { caFile, certFile, keyFile }, Date.now());
+    const findings = await inspectFiles({ caFile, certFile, keyFile }, Date.now());
     const found = formatFailures(findings);
     assert.equal(found.length, expected.length, found.join("\n"));
     for (const [index, pattern] of expected.entries()) assert.match(found[index] ?? "", pattern);
   }
   const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
-  const early = await inspectFiles("client", files, Date.now() - 30 * 86_400_000);
-  assert.match(
-    formatFailures(early.findings).join("\n"),
-    /CA is within its validity period: CN=ours: not valid before 20/,
-  );
+  const early = await inspectFiles(files, Date.now() - 30 * 86_400_000);
+  assert.match(formatFailures(early).join("\n"), /CA is within its validity period: CN=ours: not valid before 20/);
 });
 
 async function inspect(
@@ -142,12 +138,4 @@ test("inspectServer() reports a refused connection", async () => {
   const tls = { ca: trustedCA.ca, cert: client.cert, key: client.key, serverCN: "x" };
   const findings = await inspectServer({ address, tls, clock: systemClock({ keepAlive: true }) });
   assert.match(formatFailures(findings).join("\n"), /^server TLS handshake: 127.*ECONNREFUSED/);
-});
-
-test("identityFinding() applies the protocol's identity rule", async () => {
-  const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
-  const { certificate } = await inspectFiles("client", files, Date.now());
-  assert.ok(certificate);
-  assert.equal(identityFinding("client", certificate, { commonName: "typha-client" }).ok, true);
-  assert.match(identityFinding("client", certificate, { uri: "spiffe://x" }).detail, /has no URI, expected/);
 });
