@@ -1,12 +1,12 @@
 import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
-import { type DatastoreWriter, openStatusStore } from "@bulrush/datastore";
+import { type DatastoreWriter, openStatusStore, withDatastoreWriter } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
 import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
 import type { AgentListener } from "./agent.ts";
 import type { ProcessOptions } from "./config/local-settings.ts";
 import { CniController } from "./network/cni-controller.ts";
-import { datastoreOf, withDatastoreWriter } from "./source/datastore-writer.ts";
+import { datastoreOf } from "./source/datastore-writer.ts";
 import type { SourceFactory } from "./source/source.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
 import { LiveMigrationController } from "./tunnel/live-migration.ts";

@@ -7,9 +7,11 @@ const output = (stream: NodeJS.WriteStream): ReturnType<typeof streamOutput> => 
   return streamOutput(stream, { terminal, colors: shouldUseColor(terminal, process.env) });
 };
 
-process.exitCode = await main(process.argv.slice(2), {
+const code = await main(process.argv.slice(2), {
   out: output(process.stdout),
   err: output(process.stderr),
   stdin: process.stdin,
   env: process.env,
 });
+// The output has been flushed. A timer or socket that a failed command left open must not keep the user waiting.
+process.exit(code);

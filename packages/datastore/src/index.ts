@@ -9,7 +9,7 @@ export { ensureInitialized } from "./initialize/ensure-initialized.ts";
 export { findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
 export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
-export { openDatastore, openDatastoreWriter, openStatusStore } from "./open.ts";
+export { openDatastore, openDatastoreWriter, openStatusStore, withDatastoreWriter } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";
 export {
   createSyncer,

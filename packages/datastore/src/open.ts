@@ -1,3 +1,5 @@
+import type { Clock } from "@bulrush/base";
+import { DatastoreError } from "./api/errors.ts";
 import type { StatusStore } from "./api/status-store.ts";
 import type { DatastoreWriter } from "./api/writer.ts";
 import type { DatastoreConfig } from "./config.ts";
@@ -45,6 +47,30 @@ export async function openDatastoreWriter(
   }
   const { KubernetesWriter } = await import("./drivers/kubernetes/writer/kubernetes-writer.ts");
   return KubernetesWriter.open(config, context);
+}
+
+/** Calls `work` with the datastore open for writing, and closes it. `signal` aborts after `timeoutMs`. */
+export async function withDatastoreWriter<T>(
+  config: DatastoreConfig,
+  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
+  work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const timeout = new AbortController();
+  const cancel = clock.after(timeoutMs, () =>
+    timeout.abort(
+      new DatastoreError(`Datastore operation timed out after ${timeoutMs / 1000} s`, { code: "DATASTORE_TIMEOUT" }),
+    ),
+  );
+  try {
+    const writer = await openDatastoreWriter(config, { clock });
+    try {
+      return await work(writer, timeout.signal);
+    } finally {
+      await writer.close();
+    }
+  } finally {
+    cancel();
+  }
 }
 
 /**

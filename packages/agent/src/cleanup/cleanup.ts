@@ -11,7 +11,13 @@ import {
   statusDirectory,
   takeoverRecord,
 } from "@bulrush/dataplane";
-import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNodeNetwork } from "@bulrush/datastore";
+import {
+  datastoreCodeOf,
+  type DatastoreErrorCode,
+  openStatusStore,
+  withdrawNodeNetwork,
+  withDatastoreWriter,
+} from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
@@ -23,7 +29,7 @@ import {
   readLocalSettings,
 } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
-import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
+import { datastoreOf } from "../source/datastore-writer.ts";
 import { listStateFiles } from "../state/state-files.ts";
 import { StatusKeys } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";

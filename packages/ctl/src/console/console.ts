@@ -41,10 +41,11 @@ async function runConsole(args: Arguments, io: CommandIo): Promise<number> {
   const { statusCode } = (await typha.open("/")).resume();
   if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
 
-  const { server, signInUrl } = await startConsoleProxy(typha, port);
   const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
-  const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+  const { server, signInUrl } = await startConsoleProxy(typha, port);
+  let directory: string | undefined;
   try {
+    directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
     await io.err.write(`Serving the console of ${typha.url}. Press Ctrl-C to stop. Sign in at:\n`);
     await io.err.flush();
     await io.out.write(`${signInUrl}\n`);
@@ -54,7 +55,7 @@ async function runConsole(args: Arguments, io: CommandIo): Promise<number> {
     return 0;
   } finally {
     server.close().closeAllConnections();
-    await rm(directory, { recursive: true, force: true });
+    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
   }
 }
 

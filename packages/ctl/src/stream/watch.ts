@@ -88,8 +88,8 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
       const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
       done.reject(inputError(`Failed to sync with Typha within ${timeoutMs / 1000} s: ${reason}`));
     });
-  client.start();
   try {
+    client.start();
     await done.promise;
   } finally {
     cancel();
