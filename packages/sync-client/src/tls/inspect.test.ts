@@ -42,13 +42,13 @@ test("inspectFiles() reports the check and the file or date for each failure", a
       trustedCA.caFile,
       expired.certFile,
       expired.keyFile,
-      [/^server certificate is within its validity period: .*CN=old: expired at 20.*Z$/],
+      [/^client certificate is within its validity period: .*CN=old: expired at 20.*Z$/],
     ],
     [
       trustedCA.caFile,
       client.certFile,
       expired.keyFile,
-      [/^server key matches certificate: .*leaf-\d+\.key is not the key of /],
+      [/^client key matches certificate: .*leaf-\d+\.key is not the key of /],
     ],
     [
       trustedCA.caFile,
