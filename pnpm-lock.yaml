@@ -507,9 +507,6 @@ importers:
       protobufjs:
         specifier: 8.8.1
         version: 8.8.1
-      yaml:
-        specifier: 2.9.1
-        version: 2.9.1
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

@@ -29,7 +29,7 @@ export const apply: Command = {
   description: [
     "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
     "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
-    "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, an existing resource is updated in its current file and a new resource gets its own file.",
+    "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
     DATASTORE_HELP,
   ],
   options: [

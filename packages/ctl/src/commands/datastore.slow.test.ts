@@ -41,12 +41,12 @@ class Store {
   }
 }
 
-test("delete reports why it cannot edit a manifest file", async () => {
+test("delete names the file that a resource shares with others", async () => {
   const store = new Store({ "a.yaml": `${policy("x", "default")}\n...\n---\n${policy("y", "default")}\n` });
   assert.deepEqual(await store.run(["delete", "np", "x"]), {
     code: 1,
     out: "",
-    err: 'error: networkpolicies/default/x: Cannot edit "a.yaml" because it has YAML directives or end markers (% or ...); edit it manually\n',
+    err: 'error: networkpolicies/default/x: Cannot change NetworkPolicy default/x: "a.yaml" also contains other objects. Edit that file, or move the resource to a file of its own\n',
   });
 });
 
@@ -228,13 +228,13 @@ test("apply -o json prints one entry per resource, with an error code for failur
 test("delete removes by name and by manifest, policies before their tier", async () => {
   const inTier = JSON.parse(policy("web", "shop")) as { spec: object };
   const policyText = JSON.stringify({ ...inTier, spec: { ...inTier.spec, tier: "t" } });
-  const store = new Store({ "all.yaml": `${tier("t")}\n---\n${policyText}\n---\n${tier("other")}\n` });
+  const store = new Store({ "t.json": tier("t"), "web.json": policyText, "other.json": tier("other") });
   const rejected = await store.run(["delete", "tier", "t"]);
   assert.deepEqual([rejected.code, rejected.out], [1, ""]);
   assert.match(rejected.err, /tiers\/t: The tier still has 1 policy; --force/);
   const { code, out } = await store.run(["delete", "-f", "-"], `${tier("t")}\n---\n${policyText}`);
   assert.deepEqual([code, out], [0, "networkpolicies/shop/web deleted\ntiers/t deleted\n"]);
-  assert.equal(store.read("all.yaml"), `---\n${tier("other")}\n`);
+  assert.deepEqual(readdirSync(store.directory), ["other.json"]);
   const again = await store.run(["delete", "tier", "t", "other", "--ignore-not-found"]);
   assert.deepEqual([again.code, again.out], [0, "tiers/t absent\ntiers/other deleted\n"]);
   assert.deepEqual(readdirSync(store.directory), []);

@@ -115,7 +115,7 @@ function withNamespace(value: unknown, namespace: string): unknown {
 }
 
 /** Removes null fields from the top level and from `metadata`, because null is equivalent to absent. */
-export function withoutNulls(object: JsonObject): Resource {
+function withoutNulls(object: JsonObject): Resource {
   const omitNulls = (fields: JsonObject): JsonObject =>
     Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
   return omitNulls({ ...object, metadata: omitNulls(object["metadata"] as JsonObject) }) as unknown as Resource;

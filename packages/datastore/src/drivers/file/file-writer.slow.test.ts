@@ -24,7 +24,7 @@ import type { StoredResource } from "../../api/writer.ts";
 import { loadManifests } from "../../manifest/load.ts";
 import { FileWriter } from "./file-writer.ts";
 import { LOCK_NAME } from "./write/file-lock.ts";
-import { asWriteError } from "./write/pending-files.ts";
+import { asWriteError } from "./write/stored.ts";
 
 const root = tempDirectory();
 const clock = systemClock({ keepAlive: true });
@@ -56,7 +56,9 @@ const TIERS = ["a", "b", "c"].map((name) => `# ${name}\napiVersion: ${V3}\nkind:
 
 test("create() writes a new resource to its own file, which loadManifests() reads", async () => {
   const path = directory();
-  const stored = await createWriter(path).create(policy("web", 5), signal);
+  const writer = createWriter(path);
+  const stored = await writer.create(policy("web", 5), signal);
+  await writer.close();
   assert.equal(stored.source?.file, "networkpolicies/shop.web.yaml");
   const { resources, problems } = await loadManifests(path);
   assert.deepEqual(problems, []);
@@ -84,7 +86,7 @@ test("create() separates same-named kinds by API group and never overwrites an e
 });
 
 test("create(), update() and delete() report failed preconditions", async () => {
-  const path = directory({ "tiers.yaml": TIERS.join("---\n") });
+  const path = directory({ "tiers.yaml": TIERS[0] ?? "" });
   const writer = createWriter(path);
   const a = resourceIdOf(tier("a", 1));
   const { revision } = (await writer.get(a, signal)) as StoredResource;
@@ -98,23 +100,58 @@ test("create(), update() and delete() report failed preconditions", async () => 
     [writer.get({ ...a, kind: "Tear" }, signal), "DATASTORE_NOT_SUPPORTED", /does not support kind "Tear"/],
   ];
   for (const [promise, code, message] of rows) await assert.rejects(promise, { code, message });
-  assert.equal(readFileSync(join(path, "tiers.yaml"), "utf8"), TIERS.join("---\n"));
+  assert.equal(readFileSync(join(path, "tiers.yaml"), "utf8"), TIERS[0]);
 });
 
-test("update() and delete() keep a resource's file, and every other document byte for byte", async () => {
-  const path = directory({ "all/tiers.yaml": TIERS.join("---\n") });
+test("update() and delete() use the file that a resource has to itself, and keep the comment above it", async () => {
+  const path = directory({ "all/b.yaml": TIERS[1] ?? "" });
   const writer = createWriter(path);
-  const existing = (await writer.get(resourceIdOf(tier("b", 1)), signal)) as StoredResource;
-  const stored = await writer.update(tier("b", 7), existing.revision, signal);
-  assert.equal(stored.source?.file, "all/tiers.yaml");
-  assert.notEqual(stored.revision, existing.revision);
-  const text = (): string => readFileSync(join(path, "all/tiers.yaml"), "utf8");
-  assert.equal(text(), [TIERS[0], `${TIERS[1]}spec:\n  order: 7\n`, TIERS[2]].join("---\n"));
+  const { stored } = await applyResource(writer, tier("b", 7), signal);
+  assert.equal(stored.source?.file, "all/b.yaml");
+  assert.match(readFileSync(join(path, "all/b.yaml"), "utf8"), /^# b\n[^#]*order: 7\n$/);
   await writer.delete(resourceIdOf(tier("b", 1)), stored.revision, signal);
-  assert.equal(text(), [TIERS[0], TIERS[2]].join("---\n"));
-  await writer.delete(resourceIdOf(tier("a", 1)), undefined, signal);
-  await writer.delete(resourceIdOf(tier("c", 1)), undefined, signal);
   assert.deepEqual(readdirSync(join(path, "all")), []);
+});
+
+const list = (...items: readonly object[]): string => JSON.stringify({ apiVersion: "v1", kind: "List", items });
+
+const SHARED_FILES = {
+  "other resources": TIERS.join("---\n"),
+  "a kind that Bulrush ignores": `${TIERS[0]}---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: c}}\n`,
+  "an unreadable document": `${TIERS[0]}---\na: [\n`,
+  "other list items": list(tier("a", 1), tier("b", 1)),
+};
+for (const [others, text] of Object.entries(SHARED_FILES))
+  test(`update() and delete() refuse a resource that shares its file with ${others}`, async () => {
+    const path = directory({ "shared.yaml": text });
+    const writer = createWriter(path);
+    const refusal = { code: "DATASTORE_NOT_SUPPORTED", message: /Tier a: "shared\.yaml" also contains/ };
+    await assert.rejects(applyResource(writer, tier("a", 7), signal), refusal);
+    await assert.rejects(writer.delete(resourceIdOf(tier("a", 1)), undefined, signal), refusal);
+    await writer.close();
+    assert.deepEqual([readdirSync(path), readFileSync(join(path, "shared.yaml"), "utf8")], [["shared.yaml"], text]);
+  });
+
+test("update() replaces only a Node's own document or list item in a shared file", async () => {
+  const node = (name: string, spec = {}): Resource => ({ apiVersion: V3, kind: "Node", metadata: { name }, spec });
+  const [first, last] = [`${TIERS[0]}---\n# Rack 1\n`, `--- ${JSON.stringify(node("inline"))}\n---\n${TIERS[1]}`];
+  const path = directory({
+    "a.yaml": `${first}${JSON.stringify(node("yaml"))}\n${last}`,
+    "b.json": list(tier("c", 1), node("json")),
+    "c.yaml": `# A YAML list\n${list(node("item"), node("other"))}`,
+  });
+  const writer = createWriter(path);
+  const spec = { ipv4VXLANTunnelAddr: "10.0.0.1" };
+  await applyResource(writer, node("yaml", spec), signal);
+  const text = readFileSync(join(path, "a.yaml"), "utf8");
+  assert.ok(text.startsWith(first) && text.endsWith(last), text);
+  for (const name of ["inline", "json"]) await applyResource(writer, node(name, spec), signal);
+  await assert.rejects(applyResource(writer, node("item", spec), signal), { message: /"c\.yaml" also contains/ });
+  const { resources, problems } = await loadManifests(path);
+  const updated = resources.map(
+    ({ resource }) => `${resource.metadata.name}${/10\.0/.test(JSON.stringify(resource)) ? "*" : ""}`,
+  );
+  assert.deepEqual([updated, problems], [["a", "yaml*", "inline*", "b", "c", "json*", "item", "other"], []]);
 });
 
 test("update() preserves status, uid and creationTimestamp and drops server-managed fields", async () => {
@@ -166,24 +203,25 @@ test("list() filters by namespace and sorts by namespace and name", async () => 
   await Promise.all(
     [policy("b", 1), policy("a", 1, "z"), policy("a", 1)].map((resource) => writer.create(resource, signal)),
   );
-  const list = async (namespace?: string): Promise<string[]> => {
+  const namesIn = async (namespace?: string): Promise<string[]> => {
     const request = { apiVersion: V3, kind: "NetworkPolicy", ...(namespace !== undefined && { namespace }) };
     const names: string[] = [];
     for await (const page of writer.list(request, signal))
       names.push(...page.map(({ resource: { metadata } }) => `${metadata.namespace}/${metadata.name}`));
     return names;
   };
-  assert.deepEqual([await list(), await list("z")], [["shop/a", "shop/b", "z/a"], ["z/a"]]);
+  assert.deepEqual([await namesIn(), await namesIn("z")], [["shop/a", "shop/b", "z/a"], ["z/a"]]);
 });
 
 test("get() rejects a malformed resource, and delete() removes it", async () => {
   const bad = `apiVersion: v1\nkind: Namespace\nmetadata: {name: x, labels: {a: 1}}\n`;
-  const path = directory({ "a.yaml": `${TIERS[0]}---\n${bad}` });
+  const path = directory({ "a.yaml": bad });
   const writer = createWriter(path);
   const id = { apiVersion: "v1", kind: "Namespace", namespace: "", name: "x" };
-  await assert.rejects(writer.get(id, signal), { code: "DATASTORE_MALFORMED", message: /a\.yaml:8.*metadata\.labels/ });
+  await assert.rejects(writer.get(id, signal), { code: "DATASTORE_MALFORMED", message: /a\.yaml:3.*metadata\.labels/ });
   await writer.delete(id, undefined, signal);
-  assert.equal(readFileSync(join(path, "a.yaml"), "utf8"), TIERS[0]);
+  await writer.close();
+  assert.deepEqual(readdirSync(path), []);
 });
 
 test("a write follows a symlink and preserves the file mode", async () => {
@@ -196,15 +234,17 @@ test("a write follows a symlink and preserves the file mode", async () => {
   assert.equal(statSync(join(path, "tiers.yaml")).mode & 0o777, 0o640);
 });
 
-test("concurrent writes to one file are all applied", async () => {
+test("concurrent writes are all applied", async () => {
   const names = Array.from({ length: 40 }, (_, i) => `t${i}`);
-  const text = names.map((name) => `apiVersion: ${V3}\nkind: Tier\nmetadata: {name: ${name}}\n`).join("---\n");
-  const path = directory({ "tiers.yaml": text });
+  const path = directory(Object.fromEntries(names.map((name) => [`${name}.json`, JSON.stringify(tier(name, 99))])));
   const writer = createWriter(path);
   await Promise.all(names.map((name, i) => applyResource(writer, tier(name, i), signal)));
   const { resources } = await loadManifests(path);
   assert.deepEqual(
-    resources.map(({ resource }) => (resource.spec as { order: number }).order),
+    names.map(
+      (name) =>
+        (resources.find(({ source }) => source.file === `${name}.json`)?.resource.spec as { order: number }).order,
+    ),
     names.map((_, i) => i),
   );
 });
@@ -263,17 +303,19 @@ function runProcess(path: string, from: number, count: number): Promise<unknown>
   return promisify(execFile)(process.execPath, processArguments(path, from, count), { cwd: import.meta.dirname });
 }
 
-test("several processes write one file without losing a write", { timeout: 300_000 }, async () => {
+test("several processes write one directory without losing a write", { timeout: 300_000 }, async () => {
   const names = Array.from({ length: 30 }, (_, i) => `t${i}`);
-  const text = names.map((name) => `apiVersion: ${V3}\nkind: Tier\nmetadata: {name: ${name}}\n`).join("---\n");
-  const path = directory({ "tiers.yaml": text });
+  const path = directory(Object.fromEntries(names.map((name) => [`${name}.json`, JSON.stringify(tier(name, 99))])));
   await Promise.all([0, 10, 20].map((from) => runProcess(path, from, 10)));
   const { resources } = await loadManifests(path);
   assert.deepEqual(
-    resources.map(({ resource }) => (resource.spec as { order: number }).order),
+    names.map(
+      (name) =>
+        (resources.find(({ source }) => source.file === `${name}.json`)?.resource.spec as { order: number }).order,
+    ),
     names.map((_, i) => i % 10),
   );
-  assert.deepEqual(readdirSync(path), ["tiers.yaml"]);
+  assert.equal(readdirSync(path).length, names.length);
 });
 
 test("a killed writer leaves no partial manifests, and the next writer recovers", { timeout: 300_000 }, async () => {

@@ -19,45 +19,44 @@ export function isInternalFile(name: string): boolean {
   return name.startsWith(INTERNAL_PREFIX);
 }
 
-/** A temporary file that has been written and synced but not yet renamed to its target. */
-export interface PreparedFile {
-  /** Atomically renames the temporary file to its target. Call `syncDirectory` to make the rename durable. */
-  commit(): Promise<void>;
-  /** Removes the temporary file. Never rejects. */
-  discard(): Promise<void>;
-}
-
 /**
- * Writes `text` to a temporary file next to `path` and syncs it to disk. If `path` exists, copies its mode and, if
- * permitted, its owner.
+ * Replaces a file atomically and durably, or deletes it if `text` is undefined. Follows a symlink, and keeps the mode
+ * and, if permitted, the owner.
+ *
+ * @param beforeCommit Runs just before the file changes, and cancels the write by throwing.
  */
-export async function prepareFile(path: string, text: string): Promise<PreparedFile> {
-  const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${randomBytes(8).toString("hex")}${TEMPORARY_SUFFIX}`);
-  const discard = (): Promise<void> => fs.rm(temporary, { force: true }).catch(() => {});
+export async function writeAtomically(
+  path: string,
+  text: string | undefined,
+  beforeCommit: () => Promise<void>,
+): Promise<void> {
+  if (text === undefined) {
+    await beforeCommit();
+    await fs.rm(path);
+    return syncDirectory(dirname(path));
+  }
+  const target = (await fs.realpath(path).catch(ignoreMissing)) ?? path;
+  const createdDirectory = await fs.mkdir(dirname(target), { recursive: true });
+  if (createdDirectory !== undefined) await syncDirectory(dirname(createdDirectory));
+  const temporary = join(dirname(target), `${TEMPORARY_PREFIX}${randomBytes(8).toString("hex")}${TEMPORARY_SUFFIX}`);
+  const existing = await fs.stat(target).catch(ignoreMissing);
   try {
-    const existing = await fs.stat(path).catch(ignoreMissing);
-    const handle = await fs.open(temporary, "wx", 0o666);
-    try {
-      await handle.writeFile(text);
-      if (existing !== undefined) {
-        await handle.chmod(existing.mode & 0o7777);
-        const created = await handle.stat();
-        if (created.uid !== existing.uid || created.gid !== existing.gid)
-          await handle.chown(existing.uid, existing.gid).catch(() => {});
-      }
-      await handle.sync();
-    } finally {
-      await handle.close();
+    await fs.writeFile(temporary, text, { flag: "wx", flush: true, mode: existing?.mode ?? 0o666 });
+    if (existing !== undefined) {
+      await fs.chmod(temporary, existing.mode & 0o7777);
+      await fs.chown(temporary, existing.uid, existing.gid).catch(() => {});
     }
+    await beforeCommit();
+    await fs.rename(temporary, target);
   } catch (error) {
-    await discard();
+    await fs.rm(temporary, { force: true }).catch(() => {});
     throw error;
   }
-  return { commit: () => fs.rename(temporary, path), discard };
+  await syncDirectory(dirname(target));
 }
 
 /** Syncs a directory to make its renames and removals durable. */
-export async function syncDirectory(path: string): Promise<void> {
+async function syncDirectory(path: string): Promise<void> {
   const handle = await fs.open(path, "r");
   try {
     await handle.sync();

@@ -37,8 +37,8 @@ const MAX_CACHED_CHARS = 64 * 1024 * 1024;
  * `#pathsWithProblems` cover only parsed files.
  */
 export class DirectoryIndex {
-  readonly #directory: string;
-  readonly #limits: IndexLimits;
+  readonly directory: string;
+  readonly limits: IndexLimits;
   readonly #stamps = new Map<string, string | undefined>();
   readonly #unparsed = new Map<string, string>();
   readonly #parsed = new Map<string, ParsedManifest>();
@@ -48,8 +48,8 @@ export class DirectoryIndex {
   #searches = 0;
 
   constructor(directory: string, limits: IndexLimits) {
-    this.#directory = directory;
-    this.#limits = limits;
+    this.directory = directory;
+    this.limits = limits;
   }
 
   get fileCount(): number {
@@ -58,14 +58,14 @@ export class DirectoryIndex {
 
   /** Rescans the directory and reads the changed files. Rejects if the directory cannot be listed. */
   async refresh(): Promise<void> {
-    const { files } = await listManifestFiles(this.#directory, this.#limits.maxFiles);
+    const { files } = await listManifestFiles(this.directory, this.limits.maxFiles);
     const paths = new Set(files.map(({ path }) => path));
-    for (const path of this.#stamps.keys()) if (!paths.has(path)) this.invalidate(path);
+    for (const path of this.#stamps.keys()) if (!paths.has(path)) this.#invalidate(path);
     const changed = files.filter(({ path, stamp }) => this.#stamps.get(path) !== stamp);
     await pMap(changed, (file) => this.#read(file), { concurrency: FILE_CONCURRENCY });
   }
 
-  /** Returns the file's stat fingerprint from when it was read, or undefined if the file is not on disk yet. */
+  /** Returns the file's stat fingerprint from when it was read, or undefined if the file is not in the index. */
   stampOf(path: string): string | undefined {
     return this.#stamps.get(path);
   }
@@ -74,7 +74,7 @@ export class DirectoryIndex {
    * Records a file's contents, or its removal if `text` is undefined. `stamp` identifies the version currently on disk.
    */
   setText(path: string, text: string | undefined, stamp: string | undefined): void {
-    this.invalidate(path);
+    this.#invalidate(path);
     if (text === undefined) return;
     this.#stamps.set(path, stamp);
     if (this.#cachedChars + text.length <= MAX_CACHED_CHARS) {
@@ -83,13 +83,8 @@ export class DirectoryIndex {
     } else this.#setParsed(path, parseStored(text, path));
   }
 
-  /** Records a file's new stat fingerprint after its contents have been flushed. */
-  setStamp(path: string, stamp: string | undefined): void {
-    if (this.#stamps.has(path)) this.#stamps.set(path, stamp);
-  }
-
-  /** Removes a file from the index, so that the next refresh rereads it. */
-  invalidate(path: string): void {
+  /** Removes a file from the index. */
+  #invalidate(path: string): void {
     for (const { resource } of this.#parsed.get(path)?.resources ?? []) {
       const key = keyOf(resourceIdOf(resource));
       const paths = this.#pathsByResource.get(key);
@@ -151,8 +146,8 @@ export class DirectoryIndex {
 
   /** Reads a file into the index. If the file changes during the read, the next refresh detects its new fingerprint. */
   async #read({ path, absolute, bytes, stamp }: ManifestFile): Promise<void> {
-    const { maxFileBytes } = this.#limits;
-    this.invalidate(path);
+    const { maxFileBytes } = this.limits;
+    this.#invalidate(path);
     let failure: ParsedManifest;
     try {
       if (bytes <= maxFileBytes) {
@@ -211,7 +206,7 @@ function sortPaths(paths: Iterable<string>): readonly string[] {
 
 /**
  * Parses a manifest, leaving out malformed resources that were repaired in memory for enforcement. The repaired copies
- * differ from the file, so they must not be exported or edited.
+ * differ from the file, so they must not be exported or written back.
  */
 function parseStored(text: string, path: string): ParsedManifest {
   const { resources, problems } = parseManifest(text, path);

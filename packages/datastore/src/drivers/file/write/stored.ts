@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { messageOf } from "@bulrush/base";
 import type { ManifestResource, ResourceId, ResourceType } from "@bulrush/convert";
 import { type JsonObject, lookupKind, objectName, type Resource, type ResourceMetadata } from "@bulrush/model";
 import type { StoredResource } from "../../../api/writer.ts";
@@ -57,4 +58,23 @@ export function checkRevision(id: ResourceId, existing: StoredResource, revision
 
 export function errorFor(id: ResourceId, code: DatastoreErrorCode, message: string): DatastoreError {
   return new DatastoreError(message, { code, op: "Write manifests", data: { ...id } });
+}
+
+const CODES: Readonly<Record<string, DatastoreErrorCode>> = {
+  EACCES: "DATASTORE_UNAUTHORIZED",
+  EPERM: "DATASTORE_UNAUTHORIZED",
+  EROFS: "DATASTORE_UNAUTHORIZED",
+  ENOENT: "DATASTORE_NOT_FOUND",
+};
+
+/** Wraps a file system error in a DatastoreError whose code matches the errno. */
+export function asWriteError(path: string, cause: unknown): DatastoreError {
+  if (cause instanceof DatastoreError) return cause;
+  const errno = cause instanceof Error && "code" in cause ? String(cause.code) : "";
+  return new DatastoreError(`Cannot write "${path}": ${messageOf(cause)}`, {
+    code: CODES[errno] ?? "DATASTORE_FAILED",
+    op: "Write manifests",
+    cause,
+    data: { path },
+  });
 }

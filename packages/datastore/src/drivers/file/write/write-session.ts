@@ -1,35 +1,36 @@
-import { compareStrings } from "@bulrush/base";
+import { promises as fs } from "node:fs";
+import { join } from "node:path";
+import { assert, compareStrings } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
 import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import { objectName, type Resource } from "@bulrush/model";
 import type { StoredListRequest, StoredResource } from "../../../api/writer.ts";
+import { stampOf } from "../../../manifest/list-files.ts";
+import { ignoreMissing, writeAtomically } from "./atomic-write.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
-import { removeFromManifest, replaceInManifest } from "./edit-manifest.ts";
+import { hasOneObject, withDocumentReplaced } from "./file-contents.ts";
+import type { FileLock } from "./file-lock.ts";
 import { newFilePath } from "./new-file-path.ts";
-import { concurrentEditError, type PendingFiles } from "./pending-files.ts";
-import { builtInStored, checkKind, checkRevision, errorFor, storedOf, prepareForWrite } from "./stored.ts";
+import {
+  asWriteError,
+  builtInStored,
+  checkKind,
+  checkRevision,
+  errorFor,
+  storedOf,
+  prepareForWrite,
+} from "./stored.ts";
 
 const BUILT_IN_KINDS: ReadonlySet<string> = new Set(["Tier", "Profile", "ClusterInformation", "Namespace"]);
 
-export interface WriteSessionOptions {
-  readonly index: DirectoryIndex;
-  readonly pending: PendingFiles;
-  readonly maxFiles: number;
-}
-
-/**
- * Runs writer operations against an up-to-date directory index. A write updates the index and the pending files, and
- * returns the path of the affected file. It takes effect on disk when that file is flushed.
- */
+/** Runs writer operations, one at a time, against an up-to-date directory index. Writes need the directory's lock. */
 export class WriteSession {
   readonly #index: DirectoryIndex;
-  readonly #pending: PendingFiles;
-  readonly #maxFiles: number;
+  readonly #lock: FileLock | undefined;
 
-  constructor({ index, pending, maxFiles }: WriteSessionOptions) {
+  constructor(index: DirectoryIndex, lock: FileLock | undefined) {
     this.#index = index;
-    this.#pending = pending;
-    this.#maxFiles = maxFiles;
+    this.#lock = lock;
   }
 
   /** @throws DatastoreError DATASTORE_MALFORMED if the resource exists but cannot be parsed. */
@@ -58,33 +59,38 @@ export class WriteSession {
     return [...stored, ...this.#builtIn(request)].sort(compareStored);
   }
 
-  async create(resource: Resource): Promise<string> {
+  async create(resource: Resource): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     checkKind(id);
     const location = this.#index.find(id);
     if (location !== undefined)
       throw errorFor(id, "DATASTORE_ALREADY_EXISTS", `${objectName(id)} already exists in "${location.path}"`);
-    if (this.#index.fileCount >= this.#maxFiles)
-      throw errorFor(id, "DATASTORE_INVALID", `The directory is at its limit of ${this.#maxFiles} files`);
+    const { maxFiles } = this.#index.limits;
+    if (this.#index.fileCount >= maxFiles)
+      throw errorFor(id, "DATASTORE_INVALID", `The directory is at its limit of ${maxFiles} files`);
     for (let attempt = 1; ; attempt++) {
       const path = newFilePath(id, attempt);
-      if ((await this.#pending.read(path)) !== undefined) continue;
-      return this.#put(path, formatYaml(prepareForWrite(resource, undefined)));
+      if ((await this.#stampAt(path)) !== undefined) continue;
+      return this.#put(id, path, formatYaml(prepareForWrite(resource, undefined)));
     }
   }
 
-  async update(resource: Resource, revision: string): Promise<string> {
+  async update(resource: Resource, revision: string): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     const existing = this.get(id);
     if (existing === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", `${objectName(id)} does not exist`);
     checkRevision(id, existing, revision);
     if (existing.source === undefined) return this.create(resource);
     const { file } = existing.source;
-    const text = await this.#readText(file);
-    return this.#put(file, replaceInManifest(text, id, prepareForWrite(resource, existing.resource), file));
+    const before = await this.#read(file);
+    // Agents record tunnel addresses and WireGuard keys in their Node, wherever the user has defined it.
+    const mayReplace = id.kind === "Node" || hasOneObject(before);
+    const text = mayReplace ? withDocumentReplaced(before, prepareForWrite(resource, existing.resource)) : undefined;
+    if (text === undefined) throw sharedFileError(id, file);
+    return this.#put(id, file, text);
   }
 
-  async remove(id: ResourceId, revision: string | undefined): Promise<string> {
+  async remove(id: ResourceId, revision: string | undefined): Promise<void> {
     checkKind(id);
     const location = this.#index.find(id);
     if (location === undefined) {
@@ -95,24 +101,40 @@ export class WriteSession {
       const existing = this.get(id);
       if (existing !== undefined) checkRevision(id, existing, revision);
     }
-    const text = await this.#readText(location.path);
-    return this.#put(location.path, removeFromManifest(text, id, location.path));
+    if (!hasOneObject(await this.#read(location.path))) throw sharedFileError(id, location.path);
+    await this.#write(id, location.path, undefined);
   }
 
-  /**
-   * Returns a file's text. Fails with a conflict if the file changed after indexing, which would invalidate the
-   * revision check.
-   */
-  async #readText(path: string): Promise<string> {
-    const text = await this.#pending.read(path);
-    if (text !== undefined && this.#pending.stampOf(path) === this.#index.stampOf(path)) return text;
-    throw concurrentEditError(path);
+  #read(path: string): Promise<string> {
+    return fs.readFile(join(this.#index.directory, path), "utf8");
   }
 
-  async #put(path: string, text: string | undefined): Promise<string> {
-    await this.#pending.set(path, text);
-    this.#index.setText(path, text, this.#pending.stampOf(path));
-    return path;
+  async #stampAt(path: string): Promise<string | undefined> {
+    const stat = await fs.stat(join(this.#index.directory, path), { bigint: true }).catch(ignoreMissing);
+    return stat && stampOf(stat);
+  }
+
+  async #put(id: ResourceId, path: string, text: string): Promise<StoredResource> {
+    const { maxFileBytes } = this.#index.limits;
+    if (Buffer.byteLength(text) > maxFileBytes)
+      throw errorFor(id, "DATASTORE_INVALID", `Cannot write "${path}": the file would exceed ${maxFileBytes} bytes`);
+    await this.#write(id, path, text);
+    const stored = this.get(id);
+    assert(stored !== undefined, "A written resource must be in the index");
+    return stored;
+  }
+
+  /** Writes or deletes a file. Editors and git ignore the lock, so a file that changed since indexing is a conflict. */
+  async #write(id: ResourceId, path: string, text: string | undefined): Promise<void> {
+    await writeAtomically(join(this.#index.directory, path), text, async () => {
+      if (!(await this.#lock?.isHeld()))
+        throw errorFor(id, "DATASTORE_CONFLICT", "Lost the lock on the datastore directory to another writer");
+      if ((await this.#stampAt(path)) !== this.#index.stampOf(path))
+        throw errorFor(id, "DATASTORE_CONFLICT", `"${path}" was modified by another process; retry the operation`);
+    }).catch((error: unknown) => {
+      throw asWriteError(path, error);
+    });
+    this.#index.setText(path, text, await this.#stampAt(path));
   }
 
   #builtIn({ apiVersion, kind }: ResourceType): readonly StoredResource[] {
@@ -122,6 +144,11 @@ export class WriteSession {
       .filter((resource) => resource.apiVersion === apiVersion && resource.kind === kind)
       .map(builtInStored);
   }
+}
+
+function sharedFileError(id: ResourceId, file: string): Error {
+  const message = `Cannot change ${objectName(id)}: "${file}" also contains other objects. Edit that file, or move the resource to a file of its own`;
+  return errorFor(id, "DATASTORE_NOT_SUPPORTED", message);
 }
 
 function compareStored({ resource: a }: StoredResource, { resource: b }: StoredResource): number {
