@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DeniedFlowView, FleetView, LimitForecast } from "@bulrush/proto/admin";
+import type { DeniedFlowView, FleetClientsView, FleetView, LimitForecast } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { installPackedCtl } from "../harness/bundle.ts";
@@ -123,13 +123,15 @@ async function checkLimit(operator: Operator): Promise<void> {
     },
     CLUSTER_WAIT,
   );
-  const clients = JSON.parse(await operator.run("clients", "-o", "json")) as { hostname: string; typha: string }[];
+  const { clients } = JSON.parse(await operator.run("status", "--clients", "--wait", "-o", "json")) as Pick<
+    FleetClientsView,
+    "clients"
+  >;
   assert.deepEqual(
     clients.map(({ hostname }) => hostname),
     ["node-1", "node-2", "node-3"],
   );
   assert.equal(new Set(clients.map(({ typha }) => typha)).size, 2);
-  assert.match(await operator.run("lag"), /of 3 clients are behind/);
 }
 
 async function checkWaitAndFlows(operator: Operator): Promise<void> {
@@ -243,7 +245,7 @@ async function checkProblems(operator: Operator): Promise<void> {
     /1 rejected/,
   );
   const waited = await operator.try("wait", "-f", "first.json", "--timeout", "1");
-  assert.deepEqual([waited.code, /No agent is connected from node-2/.test(waited.err)], [1, true]);
+  assert.deepEqual([waited.code, /No agent is connected from node node-2/.test(waited.err)], [1, true]);
 
   progress(await operator.run("diagnostics", "bundle.tar.gz"));
   const read = (pattern: string): Promise<string> =>

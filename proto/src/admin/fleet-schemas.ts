@@ -58,6 +58,7 @@ export const fleet = v.object({
     connected: count,
     missing: count,
     lagging: count,
+    unexpected: v.exactOptional(doc(count, "Connected agents whose host is not one of the expected Nodes.")),
     unknown: v.exactOptional(doc(count, "Nodes whose agent may be connected to a replica that does not respond.")),
   }),
   pods: v.object({ running: count, unprotected: count }),
@@ -123,6 +124,21 @@ export const peerState = v.object({
   staleMs: doc(v.nullable(count), "Time since the last datastore response, if it exceeds StaleAfterSecs."),
 });
 export type PeerState = Infer<typeof peerState>;
+
+const replicaState = v.object({
+  name: v.string(),
+  address: v.nullable(v.string()),
+  value: v.optional(doc(peerState, "Absent if the replica does not respond.")),
+  error: v.exactOptional(doc(v.string(), "Why the replica has no value.")),
+  isTerminating: v.exactOptional(v.boolean()),
+});
+
+export const fleetState = v.object({
+  replicas: v.array(replicaState),
+  discoveryError: v.optional(doc(v.string(), "Why the list of replicas may be incomplete.")),
+  nodes: v.optional(doc(v.array(v.string()), "The Nodes that should run an agent. Absent until they have been read.")),
+});
+export type FleetState = Infer<typeof fleetState>;
 
 export const peerFlows = v.object({ instance, ...v.omit(flows, ["unreachable"]).entries });
 export type PeerFlows = Infer<typeof peerFlows>;

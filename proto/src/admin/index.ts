@@ -1,3 +1,4 @@
+export { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
 export { connectionLimit } from "./connection-limit.ts";
 export { type ForecastInputs, forecastLimit } from "./limit-forecast.ts";
 export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
@@ -14,7 +15,6 @@ export type {
   ConnectionLimit,
   Infer,
   LimitForecast,
-  NodesView,
   PropagationView,
   ServerLoad,
   StatusView,
@@ -25,6 +25,7 @@ export type {
   DeniedFlowView,
   FleetClientsView,
   FleetProblem,
+  FleetState,
   FleetView,
   FlowsView,
   PeerFlows,

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { fleet, fleetClients, flows, flowsQuery, peerFlows, peerState } from "./fleet-schemas.ts";
+import { fleet, fleetClients, fleetState, flows, flowsQuery, peerFlows, peerState } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -8,7 +8,6 @@ import {
   doc,
   forecast,
   forecastQuery,
-  nodes,
   serverLoad,
   status,
 } from "./schemas.ts";
@@ -35,15 +34,20 @@ export const ROUTES = {
     url: "/api/v1/caches",
     schema: { tags: ["admin"], summary: "List the cache of each syncer type", response: { 200: caches } },
   },
-  nodes: {
+  state: {
     method: "GET",
-    url: "/api/v1/nodes",
-    schema: { tags: ["admin"], summary: "List the Nodes that should run an agent", response: { 200: nodes } },
+    url: "/api/v1/state",
+    schema: { tags: ["admin"], summary: "Get the status and clients of this replica", response: { 200: peerState } },
   },
   fleet: {
     method: "GET",
     url: "/api/v1/fleet",
     schema: { tags: ["admin"], summary: "Get the health of all replicas and agents", response: { 200: fleet } },
+  },
+  fleetState: {
+    method: "GET",
+    url: "/api/v1/fleet/state",
+    schema: { tags: ["admin"], summary: "Get the facts from which health is assessed", response: { 200: fleetState } },
   },
   fleetClients: {
     method: "GET",

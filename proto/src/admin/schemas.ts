@@ -75,11 +75,6 @@ export type ClientView = Infer<typeof client>;
 export const clients = v.object({ clients: v.array(client) });
 export type ClientsView = Infer<typeof clients>;
 
-export const nodes = v.object({
-  nodes: doc(v.nullable(v.array(v.string())), "Sorted names. Null until the datastore is in sync."),
-});
-export type NodesView = Infer<typeof nodes>;
-
 const kind = v.object({
   kind: v.string(),
   status: syncStatus,

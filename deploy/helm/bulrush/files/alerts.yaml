@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: Update batches (breadcrumbs) on Typha {{ $labels.instance }} are near the default maximum of 100 keys.
           description: >-
-            The datastore is changing rapidly. Run "bulrushctl lag" to check that agents keep up.
+            The datastore is changing rapidly. Run "bulrushctl status --clients" to check that agents keep up.
             See docs/design/load-management.md#backpressure.
       - alert: PolicyPropagationSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(bulrush_typha_propagation_seconds_bucket{syncer="felix"}[10m]))) > 5
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: The p99 propagation latency from Typha to the nodes exceeds 5 seconds.
           description: >-
-            Run "bulrushctl lag" to find the lagging agents.
+            Run "bulrushctl status --clients" to find the lagging agents.
             See docs/how-to/troubleshooting.md#a-policy-change-is-not-applied.
       - alert: DuplicateNodeName
         expr: bulrush_typha_duplicate_clients > 0
@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: Multiple agents connected to Typha {{ $labels.instance }} use the same node name.
           description: >-
-            Run "bulrushctl clients" to find the agents.
+            Run "bulrushctl status --clients" to find the agents.
             See docs/how-to/troubleshooting.md#two-agents-use-the-same-node-name.
   - name: bulrush-agent
     rules:

@@ -33,8 +33,8 @@ export async function expectMinimalCapabilities(cluster: Cluster, network: Netwo
 export async function expectAuthentication(cluster: Cluster): Promise<void> {
   const exec = (workload: string, command: string): Promise<string> =>
     cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "sh", "-c", `${command} 2>&1 || true`);
-  assert.match(await exec("deployment/calico-typha", "bulrushctl clients"), /felix/);
-  assert.match(await exec("deployment/calico-typha", "bulrushctl clients --token-file /dev/null"), /HTTP 401/);
+  assert.match(await exec("deployment/calico-typha", "bulrushctl status --clients"), /felix/);
+  assert.match(await exec("deployment/calico-typha", "bulrushctl status --clients --token-file /dev/null"), /HTTP 401/);
   const typha = await cluster.kubectl(
     "get",
     "pods",

@@ -74,7 +74,7 @@ labTests(import.meta.filename, () => {
   test("a FORWARD drop policy is reported everywhere until its remedy is run", options, async () => {
     onHost("iptables-nft -P FORWARD DROP");
     const text = await readiness(503);
-    const problem = /ForwardingBlocked.*ip filter FORWARD.*`(iptables-nft -A FORWARD .*)`/;
+    const problem = /ForwardingBlocked.*ip filter FORWARD.*\n?.*`(iptables-nft -A FORWARD .*)`/;
     const { stderr } = await waitFails(/Node host-a: /);
     for (const output of [text, stderr, explain(), ctl("endpoints", ...SOCKET).stdout, log()])
       assert.match(output, problem);
@@ -97,7 +97,7 @@ labTests(import.meta.filename, () => {
     await session.cluster.typha.stop("SIGKILL");
     session.cluster.startTypha();
     await session.refresh();
-    assert.match(wait(0).stderr, /Node host-a: ForwardingBlocked/);
+    assert.match(wait(0).stderr, /ForwardingBlocked: Node host-a/);
     onHost("nft delete table ip other");
     await readiness(200);
   });
@@ -136,6 +136,6 @@ labTests(import.meta.filename, () => {
 
   test("bulrushctl wait reports a Node whose agent has stopped", options, async () => {
     await session.cluster.agent("host-a").stop();
-    await waitFails(/No agent is connected from host-a\./);
+    await waitFails(/No agent is connected from node host-a\n/);
   });
 });

@@ -158,7 +158,7 @@ labTests(import.meta.filename, () => {
   test("bulrushctl wait does not count a shadow agent", options, () => {
     const { status, stderr } = ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", "0");
     assert.equal(status, 1);
-    assert.match(stderr, /The agent on host-a is in shadow mode and enforces nothing/);
+    assert.match(stderr, /The agent on node host-a is in shadow mode and enforces nothing/);
   });
 
   test("bulrushctl shadow exits with 2 while the agent is not in sync", options, async () => {

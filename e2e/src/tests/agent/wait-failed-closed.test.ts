@@ -82,7 +82,7 @@ labTests(import.meta.filename, () => {
       test(`bulrushctl wait fails while ${name} exceeds ${limit}`, { timeout: 300_000 }, async () => {
         await apply(policy(excess));
         const { code, err } = await wait(POLICY);
-        assert.ok(err.includes(`  ${name} has failed closed on host-a: `), err);
+        assert.ok(err.includes(`error: PolicyFailedClosed: ${name} failed closed on node host-a`), err);
         assert.equal(code, 1);
         assert.partialDeepStrictEqual(await wait(WORLD), { code: 0, err: "" });
 

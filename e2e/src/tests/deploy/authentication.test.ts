@@ -145,9 +145,9 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   test("bulrushctl gets a token with a client certificate", async () => {
     const { caFile, certFile, keyFile } = kube.files.admin;
     const env = { K8S_API_ENDPOINT: kube.url, K8S_CA_FILE: caFile, K8S_CERT_FILE: certFile, K8S_KEY_FILE: keyFile };
-    const { code, err } = await runCli(["clients", "--admin", first.admin], "", env);
-    assert.equal(code, 0, err);
-    assert.match((await runCli(["clients", "--admin", first.admin])).err, /set --token-file/);
+    const { out, err } = await runCli(["status", "--admin", first.admin], "", env);
+    assert.match(out, /^TYPHA +STATE/m, err);
+    assert.match((await runCli(["status", "--admin", first.admin])).out, /set --token-file/);
   });
 
   test("the console asks for a token and then loads the snapshot", { skip: skipWithoutBrowser() }, async (t) => {

@@ -173,7 +173,8 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     await kubectl("rollout", "status", "deployment/calico-typha", "--timeout=120s");
     const unconfirmed = await runHook(kube, objects, "bulrush-test", ["--timeout=0"]);
     assert.equal(unconfirmed.code, 1);
-    assert.match(unconfirmed.output, /2 of 2 agents. Typha does not respond/);
+    assert.match(unconfirmed.output, /error: FleetUnknown/);
+    assert.doesNotMatch(unconfirmed.output, /AgentPodNotReady/);
     await kubectl("delete", "serviceaccount,role,rolebinding", "bulrush-test");
   });
 

@@ -39,7 +39,7 @@ interface Props {
 
 function Summary({ fleet }: Props): JSX.Element {
   const { healthy, typhas, agents, pods, rejectedObjects } = fleet;
-  const { unknown = 0 } = agents;
+  const { expected, connected, unknown = 0, unexpected = 0 } = agents;
   const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
   const problems = fleet.problems.length + fleet.omittedProblems;
   const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");
@@ -55,9 +55,11 @@ function Summary({ fleet }: Props): JSX.Element {
         { name: "Ready Typhas", value: `${ready} of ${typhas.length}`, tone: toneOf(typhas.length - ready, "warn") },
         {
           name: "Connected agents",
-          value: `${formatCount(agents.connected)}${agents.expected === null ? "" : ` of ${formatCount(agents.expected)}`}`,
+          value: expected
+            ? `${formatCount(connected - unexpected)} of ${formatCount(expected)}`
+            : formatCount(connected),
           note: `${formatCount(agents.missing)} missing, ${formatCount(agents.lagging)} lagging${unknown === 0 ? "" : `, ${formatCount(unknown)} unknown`}`,
-          tone: agents.missing > 0 ? "bad" : toneOf(agents.lagging + unknown, "warn"),
+          tone: agents.missing > 0 || connected === 0 ? "bad" : toneOf(agents.lagging + unknown, "warn"),
         },
         {
           name: "Unprotected pods",

@@ -23,16 +23,6 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("../fleet/wait.ts")).wait,
     },
     {
-      name: "clients",
-      summary: "List Typha's clients and their sync status",
-      load: async () => (await import("../fleet/clients.ts")).clients,
-    },
-    {
-      name: "lag",
-      summary: "Show propagation latency and lagging clients",
-      load: async () => (await import("../fleet/lag.ts")).lag,
-    },
-    {
       name: "limits",
       summary: "Check Typha's connection limit and recommend a sizing",
       load: async () => (await import("../limits/limits.ts")).limits,
@@ -136,13 +126,8 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("../preflight/preflight.ts")).preflight,
     },
     {
-      name: "check-install",
-      summary: "Check that Typha and the agent on every node are ready and connected",
-      load: async () => (await import("../install/check-install.ts")).checkInstall,
-    },
-    {
       name: "serve-probe",
-      summary: "Run a probe pod for check-install",
+      summary: "Run a probe pod for helm test",
       load: async () => (await import("../install/serve-probe.ts")).serveProbe,
     },
     {

@@ -12,7 +12,7 @@ import { AGENT_PODS, listPods } from "../cluster/installation.ts";
 import { checkNodeName, nodeOf } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS, findTyphas, type Typhas } from "../fleet/admin-client.ts";
-import { readStatus } from "../fleet/status.ts";
+import { observeFleet } from "../fleet/observe-fleet.ts";
 import { plainJson } from "../output/json.ts";
 import { VERSION } from "../version.ts";
 import { Redactor } from "./redactor.ts";
@@ -88,7 +88,7 @@ async function collect(
   io: CommandIo,
 ): Promise<readonly string[]> {
   const { admins, installation } = typhas;
-  const status = await readStatus(typhas, args, io);
+  const status = (await observeFleet(typhas, args, io)).view;
   const sources = [
     { path: "status.json", read: async () => status },
     settingsSource(io),

@@ -19,7 +19,7 @@ import { ForwardingAgent } from "./forwarding-agent.ts";
 
 export type { AdminClient };
 
-export const TOKEN_FILE_OPTION: OptionSpec = {
+const TOKEN_FILE_OPTION: OptionSpec = {
   name: "token-file",
   value: "FILE",
   doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
@@ -72,28 +72,6 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas
 }
 
 /**
- * Returns a client for each Typha, ready replicas first. A pod that is not ready, such as one that is draining or on a
- * failed node, is included only if it responds. Throws like {@link findTyphas}.
- */
-export async function adminClients(args: Arguments, io: CommandIo): Promise<readonly AdminClient[]> {
-  const typhas = await findTyphas(args, io);
-  const usable = await Promise.all(
-    typhas.admins.map(async (admin, index) => {
-      const pod = typhas.pods[index];
-      try {
-        if (pod !== undefined && !isReady(pod)) await admin.get("/api/v1/status");
-        return [admin];
-      } catch (error) {
-        await io.err.write(`warning: Skipping a Typha that is not ready. ${messageOf(error)}\n`);
-        return [];
-      }
-    }),
-  );
-  if (usable.flat().length === 0) throw noTyphaError(typhas);
-  return usable.flat();
-}
-
-/**
  * Returns a client for the routes that any replica serves for the whole fleet. It keeps using one replica. If that one
  * fails, it tries the others, and looks for new pods in the next request.
  */
@@ -120,7 +98,7 @@ export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminC
           errors.push(error);
         }
       }
-      throw errors.length === 0 ? noTyphaError(found) : inputError(errors.map(messageOf).join("\n"), errors[0]);
+      throw errors.length === 0 ? noTyphaError(found) : inputError(errors.map(messageOf).join("; "), errors[0]);
     } catch (error) {
       typhas = undefined;
       throw error;
@@ -164,11 +142,7 @@ function localTypha(url: string, tokenFile: string | undefined): Typhas {
 }
 
 async function typhasInCluster(args: Arguments, io: CommandIo): Promise<Typhas> {
-  return typhasOf(await findInstallation(args, io), args, io);
-}
-
-/** Finds the Typha pods of an installation without contacting them. @throws CtlError CTL_INPUT. */
-export async function typhasOf(installation: Installation, args: Arguments, io: CommandIo): Promise<Typhas> {
+  const installation = await findInstallation(args, io);
   const rank = (pod: V1Pod): number =>
     !isRunning(pod) ? 3 : !isReady(pod) ? 2 : pod.metadata?.deletionTimestamp === undefined ? 0 : 1;
   const pods = (await listPods(installation, TYPHA_PODS)).toSorted((a, b) => rank(a) - rank(b));

@@ -18,34 +18,18 @@ function runUntil(argv: readonly string[], isExpected: (result: CliResult) => bo
   });
 }
 
-test("clients and lag list the connected clients and their sync status", async (t) => {
+test("status --clients lists the connected clients and their sync status", async (t) => {
   const typha = await runTypha(t, { "a.json": policyManifest("first", 1) });
   typha.connectAgent("node-b");
   typha.connectAgent("node-a", true);
-  const { out } = await runUntil(["clients", "--admin", typha.admin, "-o", "json"], (result) => {
-    const list = JSON.parse(result.out) as { hostname: string; behind: number | null; sentSequence: number }[];
-    const [a, b] = list;
-    return list.length === 2 && b?.behind === 0 && b.sentSequence > 0 && a?.sentSequence === b.sentSequence;
-  });
-  const [a, b] = JSON.parse(out) as Record<string, unknown>[];
-  assert.deepEqual(
-    [a?.["hostname"], a?.["typha"], a?.["appliedSequence"], a?.["behind"]],
-    ["node-a", "typha-1", null, null],
-  );
-  assert.deepEqual([b?.["hostname"], b?.["info"], b?.["syncer"]], ["node-b", "agent/1", "felix"]);
-  const table = await runCli(["clients", "--admin", typha.admin, "--syncer", "felix"]);
-  const [title = "", first = "", second = ""] = table.out.split("\n");
-  assert.match(title, /^NODE +SYNCER +TYPHA +PROGRAM +CONNECTED +INITIAL SYNC +SENT +APPLIED +LAG +SENT BYTES$/);
-  assert.match(first, /^node-a +felix +typha-1 +agent\/1 +20\S+Z +snapshot +\d+ +- +0 ms +\d+$/);
-  assert.match(second, /^node-b .* \d+ +\d+ +0 ms/);
-  assert.equal((await runCli(["clients", "--admin", typha.admin, "--syncer", "bgp"])).out.split("\n").length, 2);
-
-  const lag = await runCli(["lag", "--admin", typha.admin, "--syncer", "felix", "--max-lag", "60000"]);
-  assert.equal(lag.code, 0);
-  assert.match(lag.out, /^TYPHA +SYNCER +P50 +P90 +P99 +MAX +SAMPLES\ntypha-1 +felix /);
-  await runUntil(["lag", "--admin", typha.admin], (result) => result.out.includes("0 of 2 clients are behind"));
-  const data = JSON.parse((await runCli(["lag", "--admin", typha.admin, "-o", "json"])).out) as Record<string, unknown>;
-  assert.equal(data["clients"], 2);
+  const argv = ["status", "--clients", "--admin", typha.admin];
+  const table = await runUntil(argv, ({ out }) => /^node-a .* snapshot .*\nnode-b .* (\d+) +\1 +0 ms$/m.test(out));
+  assert.match(table.out, /^NODE +SYNCER +TYPHA +PROGRAM +CONNECTED +INITIAL SYNC +SENT +APPLIED +LAG$/m);
+  assert.match(table.out, /^node-a +felix +typha-1 +agent\/1 +20\S+Z +snapshot +\d+ +- +0 ms$/m);
+  assert.partialDeepStrictEqual(JSON.parse((await runCli([...argv, "-o", "json"])).out).clients, [
+    { hostname: "node-a", typha: "typha-1", appliedSequence: null },
+    { hostname: "node-b", info: "agent/1", syncer: "felix" },
+  ]);
 });
 
 test("wait returns only after the agents have applied the manifests", async (t) => {
@@ -57,10 +41,10 @@ test("wait returns only after the agents have applied the manifests", async (t) 
     manifest,
   );
   typha.write("other.json", policyManifest("other", 2));
-  await runUntil(["clients", "--admin", typha.admin, "-o", "json"], ({ out }) => out.includes("node-a"));
+  await runUntil(["status", "--clients", "--admin", typha.admin], ({ out }) => out.includes("node-a"));
   const isDone = await Promise.race([
     waiting.then(() => true),
-    runCli(["lag", "--admin", typha.admin]).then(() => false),
+    runCli(["status", "--admin", typha.admin]).then(() => false),
   ]);
   assert.equal(isDone, false, "wait must not return before the policy exists");
   typha.write("a.json", manifest);
@@ -76,13 +60,13 @@ test("wait reports missing keys, missing agents and lagging nodes on timeout", a
   const missing = await wait("--nodes", "node-x,node-y");
   assert.equal(missing.code, 1);
   assert.match(missing.err, /does not have .*\/calico\/v1\/policy\/GlobalNetworkPolicy\/\/first/);
-  assert.match(missing.err, /No agent is connected from node-x, node-y/);
+  assert.match(missing.err, /No agent is connected from node node-x\n.*from node node-y\n/);
   typha.write("a.json", policyManifest("first", 1));
   typha.connectAgent("node-stalled", true);
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
   const stalled = await runUntil(argv, ({ err }) => err.includes("node-stalled"));
   assert.equal(stalled.code, 1);
-  assert.match(stalled.err, /Timed out after 0 s:\n {2}Not yet applied on node-stalled\n$/);
+  assert.match(stalled.err, /Not yet applied on node-stalled/);
 });
 
 test("wait compares unconverted resources only on the fields in the manifest", async (t) => {
@@ -120,7 +104,7 @@ test("wait requires every non-Windows Node to have an agent on some Typha", { ti
   assert.match((await runCli([...argv, "--admin", typhaB.admin])).out, /applied on 2 nodes/);
   const { code, err } = await runCli([...argv, "--timeout", "0"]);
   assert.equal(code, 1);
-  assert.match(err, /No agent is connected from node-b\. /);
+  assert.match(err, /No agent is connected from node node-b\n/);
   assert.equal((await runCli([...argv, "--timeout", "0", "--nodes", "node-a"])).code, 0);
 });
 
@@ -135,7 +119,7 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
     (result) => result.code === 0 || result.err.includes("shop/db"),
   );
   assert.equal(code, 1);
-  assert.match(err, /Node node-a: UnprotectedPod: Pod shop\/db is open\\u001b\. Fix it\.\n.* 2 more/);
+  assert.match(err, /UnprotectedPod: Node node-a: Pod shop\/db is open\\u001b\n {2}Remedy: Fix it\n.*2 more/s);
   agent.reportProtection({ workloads: 3, problems: [], omitted: 0 });
   assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
 });
@@ -156,10 +140,10 @@ test("wait fails if a node has failed one of its policies closed, and ignores ot
   typha.write("b.json", policyManifest("second", 2));
   const { code, err } = await runUntil([...argv, "--timeout", "0"], ({ err }) => !/does not have|Not yet/.test(err));
   assert.equal(code, 1);
-  assert.match(err, /GlobalNetworkPolicy second has failed closed on node-a: Too many rules\n$/);
+  assert.match(err, /GlobalNetworkPolicy second failed closed on node node-a: Too many rules\n/);
 
   report("NetworkPolicy guest/first", 3);
-  assert.match((await runCli(argv)).err, /warning: Too many policies have failed closed on node-a/);
+  assert.match((await runCli(argv)).err, /warning: PoliciesUnlisted: Too many policies have failed closed on node-a/);
 });
 
 test("a token for the cluster is not sent to the default local port", async (t) => {
@@ -174,48 +158,85 @@ test("a token for the cluster is not sent to the default local port", async (t) 
   writeFileSync(token, "secret");
   writeFileSync(kubeconfig, "{}");
   const env = { KUBECONFIG: kubeconfig, TYPHA_ADMINPORT: String((server.address() as AddressInfo).port) };
-  const { code, err } = await runCli(["clients", "--token-file", token], "", env);
+  const { code, out, err } = await runCli(["status", "--token-file", token], "", env);
   assert.notEqual(code, 0);
-  assert.match(err, /instead of the cluster.*To send one, set --admin/s);
+  assert.match(err + out, /instead of the cluster.*To send one, set --admin/s);
 
   // Another datastore selects the local port directly. Its challenge must not make bulrushctl request a token.
   const fileEnv = { ...env, BULRUSH_DATASTORE_DIR: tempDirectory() };
-  assert.match((await runCli(["clients"], "", fileEnv)).err, /To send one, set --admin/);
+  assert.match((await runCli(["status"], "", fileEnv)).out, /To send one, set --admin/);
   assert.deepEqual(new Set(received), new Set([undefined]));
 
   // In a Typha pod, there is no kubeconfig, and the configured token is meant for the local port.
-  await runCli(["clients"], "", { TYPHA_ADMINPORT: env.TYPHA_ADMINPORT, BULRUSH_ADMIN_TOKEN_FILE: token });
+  await runCli(["status"], "", { TYPHA_ADMINPORT: env.TYPHA_ADMINPORT, BULRUSH_ADMIN_TOKEN_FILE: token });
   assert.equal(received.at(-1), "Bearer secret");
 });
 
-test("on a Typha's host, clients, lag and wait do not mistake that replica for the fleet", async (t) => {
+test("on a Typha's host, status and wait do not mistake that replica for the fleet", async (t) => {
   const other = await runTypha(t, CLUSTER, {}, "other");
   const own = await runTypha(t, CLUSTER, { TYPHA_PEERS: `${other.addr},127.0.0.1:1` });
   other.connectAgent("node-b");
-  await runUntil(["clients", "--admin", other.admin], ({ out }) => out.includes("node-b"));
+  await runUntil(["status", "--clients", "--admin", other.admin], ({ out }) => out.includes("node-b"));
   const run = (...argv: string[]) =>
     runCli(argv, "", {
       DATASTORE_TYPE: "etcdv3",
       ETCD_ENDPOINTS: "http://127.0.0.1:1",
       TYPHA_ADMINPORT: new URL(own.admin).port,
     });
-  const { out, err } = await run("clients");
-  assert.match(out, /node-b/, err);
-  assert.match(err, /no response from 127\.0\.0\.1:1\n/);
-  assert.equal((await run("lag", "--max-lag", "600000")).code, 1);
-  assert.match((await run("wait", "-f", own.directory, "--timeout", "0")).err, /is one of 3 Typhas/);
+  const { code, out, err } = await run("status", "--clients");
+  assert.match(out, /^node-b +felix/m, err);
+  assert.match(out, /TyphaUnreachable: Typha 127\.0\.0\.1:1 /);
+  assert.equal(code, 1);
+  const waited = await run("wait", "-f", own.directory, "--nodes", "node-b", "--timeout", "0");
+  assert.match(waited.err, /TyphaUnreachable.*TyphaNotQueried: Cannot check the agents of node-b/s);
+  assert.equal(waited.code, 1);
+});
+
+test("wait fails for a policy that is not enforced as written, but not for another policy", async (t) => {
+  const policy = (name: string, spec: object): string => {
+    const manifest = JSON.parse(policyManifest(name, 1));
+    return JSON.stringify({ ...manifest, spec: { ...manifest.spec, ...spec } });
+  };
+  const [good, mine, invalid] = [policy("good", {}), policy("mine", {}), policy("mine", { selector: "all(" })];
+  const tiered = policy("security.tiered", { tier: "security" });
+  const typha = await runTypha(t, { "good.json": good, "mine.json": mine, "tiered.json": tiered });
+  typha.connectAgent("node-a");
+  const wait = (input: string, timeout: string) =>
+    runCli(["wait", "-f", "-", "--admin", typha.admin, "--timeout", timeout], input);
+  const fails = (input: string, reason: RegExp) =>
+    waitFor(`${reason}`, async () => {
+      const { code, out, err } = await wait(input, "0");
+      assert.deepEqual([code, out], [1, ""]);
+      assert.match(err, reason);
+    });
+  assert.equal((await wait(mine, "120")).code, 0);
+  await fails(`${good}\n---\n{kind: NetworkPolicy, spec: [}`, /Cannot read this document/);
+  await fails(tiered, /does not have Tier security\n/);
+
+  // Typha keeps the last good version, which still matches `mine`.
+  typha.write("mine.json", invalid);
+  await fails(mine, /ObjectRejected: .*GlobalNetworkPolicy mine/);
+  await fails(invalid, /Cannot parse selector/);
+  assert.partialDeepStrictEqual(await wait(good, "120"), { code: 0, err: "" });
+
+  typha.write(
+    "tier.json",
+    JSON.stringify({
+      apiVersion: "projectcalico.org/v3",
+      kind: "Tier",
+      metadata: { name: "security" },
+      spec: { order: 1 },
+    }),
+  );
+  assert.equal((await wait(tiered, "120")).code, 0);
+  const hostPod =
+    "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {hostNetwork: true, nodeName: node-a, containers: [{name: c}]}}";
+  assert.equal((await wait(hostPod, "0")).code, 2);
 });
 
 const invalidCases: readonly [argv: readonly string[], code: number, message: RegExp][] = [
-  [["clients", "--admin", "localhost:9097"], 2, /--admin localhost:9097 is not an http\(s\) URL/],
-  [["clients", "--admin", "https://x"], 2, /https:\/\/x needs --ca-file/],
-  [
-    ["clients", "--admin", "http://127.0.0.1:1"],
-    1,
-    /GET http:\/\/127\.0\.0\.1:1\/api\/v1\/(status|clients): .*ECONNREFUSED.*not listening/,
-  ],
-  [["clients", "--syncer", "x"], 2, /--syncer x is not one of felix, bgp/],
-  [["lag", "--max-lag", "-1"], 2, /--max-lag -1 is not a number/],
+  [["status", "--admin", "localhost:9097"], 2, /--admin localhost:9097 is not an http\(s\) URL/],
+  [["status", "--admin", "https://x"], 2, /https:\/\/x needs --ca-file/],
   [["wait", "--timeout", "x"], 2, /--timeout x is not a number of seconds/],
 ];
 for (const [argv, code, message] of invalidCases) {

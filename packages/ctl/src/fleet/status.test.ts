@@ -33,6 +33,18 @@ test("status shows a few problems of each kind, and all of them in the other for
   assert.equal((JSON.parse(await status("-ojson")) as FleetView).agents.missing, names.length);
 });
 
+test("status needs an agent, and does not count one with another name as a node's", async (t) => {
+  const typha = await runTypha(t);
+  const status = (...args: string[]) => runCli(["status", "--admin", typha.admin, ...args]);
+  await waitFor("no agents", async () => assert.match((await status()).out, /unhealthy.*error: NoAgents/s));
+  const waiting = status("--wait");
+  typha.connectAgent("node-a.example.com");
+  assert.equal((await waiting).code, 0);
+  typha.write("node.json", manifest("Node", "node-a"));
+  const misnamed = /0 of 1 connected, 1 missing, 0 lagging, 1 on other hosts\n.*connected as node-a\.example\.com/s;
+  await waitFor("the Node", async () => assert.match((await status()).out, misnamed));
+});
+
 test("status is unhealthy if no Typha responds, and uses a later replica that does", async (t) => {
   const dead = ["status", "--admin", "http://127.0.0.1:1", "-o", "json"];
   const { code, out } = await runCli(dead);

@@ -1,20 +1,15 @@
-import { pushAll, sleep, systemClock } from "@bulrush/base";
-import { isPendingEndpoint, objectName, plainValue, type Update } from "@bulrush/model";
+import { isDeepStrictEqual } from "node:util";
+import { pluralize, pushAll } from "@bulrush/base";
+import { formatKey, isPendingEndpoint, objectName, plainValue, type Policy, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type {
-  ClientsView,
-  CompareResponse,
-  ComparedKV,
-  CompareRequest,
-  FleetView,
-  NodesView,
-} from "@bulrush/proto/admin";
+import type { CompareResponse, ComparedKV, CompareRequest } from "@bulrush/proto/admin";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { inputError, usageError } from "../errors.ts";
-import { CONTEXT_NAMESPACE_OPTION, FILE_OPTION, readManifests } from "../input/manifests.ts";
-import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
-import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
+import { usageError } from "../errors.ts";
+import { CONTEXT_NAMESPACE_OPTION, convertManifests, FILE_OPTION, readManifests } from "../input/manifests.ts";
+import { timeoutMsOf } from "../install/kubernetes.ts";
+import { ADMIN_OPTIONS } from "./admin-client.ts";
+import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
 
 /**
  * Maximum numbers of keys and characters in one request to the compare endpoint of Typha's admin API. The limits keep
@@ -22,11 +17,10 @@ import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
  */
 const MAX_COMPARED = 10_000;
 const MAX_REQUEST_CHARACTERS = 4_000_000;
-const POLL_MS = 250;
 const DEFAULT_TIMEOUT_SECS = 300;
-const PROGRESS_MS = 10_000;
-/** How long `bulrushctl wait` tolerates an unreachable Typha, for example while a replica is replaced. */
-const UNREACHABLE_MS = 10_000;
+const MAX_SHOWN_PER_KIND = 20;
+/** The warnings that qualify a successful rollout. `status` shows the others. */
+const SHOWN_WARNINGS: ReadonlySet<string> = new Set(["AgentInShadowMode", "PoliciesUnlisted"]);
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */
 const STORED_RESOURCES = "/calico/resources/";
 /** Server-managed metadata fields, which are ignored when comparing a manifest with Typha's copy. */
@@ -44,7 +38,8 @@ const STORE_METADATA: ReadonlySet<string> = new Set([
 export const wait: Command = {
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
   description: [
-    "Wait until every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. A policy in the manifests does not count as applied where it has failed closed. On timeout, exits with 1 and names the nodes, problems and remedies.",
+    "Wait until every agent has applied the manifests and the fleet is healthy, as `bulrushctl status` defines it. The problems of objects outside the manifests do not count. On timeout, exits with 1 and names the problems and remedies.",
+    "A policy does not count as applied if Typha or a node has rejected it, or if its tier does not exist. An unreadable or invalid document makes the command exit with 1 at once.",
     "Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must match the manifests exactly. Resources that agents receive unconverted (nodes, Services and profile resources) must contain every manifest field except `status`, and may contain additional fields.",
   ],
@@ -69,62 +64,42 @@ export const wait: Command = {
 };
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
-  const timeoutMs = 1000 * parseSeconds(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
-  const { updates } = await readManifests(args, io, "wait for");
+  const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECS);
+  const { updates, resources } = await readManifests(args, io, "wait for");
+  // Conversion adds the built-in resources, so `updates` is never empty.
+  if (isDeepStrictEqual(updates, convertManifests({ resources: [], problems: [] }, io).updates))
+    throw usageError("The manifests contain no resources that are sent to agents");
   // A Pod manifest has no address, so its endpoint stops matching as soon as the pod starts.
   const kvs = updates.filter((update) => !isPendingEndpoint(update)).map(toCompared);
-  const policies = new Set(updates.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])));
-  const nodes = args
-    .all("nodes")
-    .flatMap((text) => text.split(","))
-    .filter((name) => name !== "");
-  let admins = await adminClients(args, io);
-  if (!args.has("admin") && nodes.length === 0) await refuseHiddenReplicas(admins);
-  const clock = systemClock({ keepAlive: true });
-  const matchedSequences: MatchedSequences = new Map();
-  const startMs = clock.monotonicMs();
-  let [reachedMs, progressMs] = [startMs, startMs];
-  for (; ; await sleep(clock, POLL_MS)) {
-    const typhas = await Promise.all(admins.map((admin) => fetchTyphaState(admin, kvs, matchedSequences))).catch(
-      (error: unknown) => {
-        if (clock.monotonicMs() >= Math.min(startMs + timeoutMs, reachedMs + UNREACHABLE_MS)) throw error;
-        return undefined;
-      },
-    );
-    if (typhas === undefined) {
-      admins = await adminClients(args, io).catch(() => admins);
-      continue;
-    }
-    reachedMs = clock.monotonicMs();
-    const { blockers, summary, warnings } = rolloutStatus(typhas, nodes, policies);
-    if (blockers.length === 0) {
-      for (const warning of warnings) await io.err.write(`warning: ${warning}\n`);
-      await io.out.write(`${kvs.length} keys are applied on ${summary}\n`);
-      return 0;
-    }
-    if (reachedMs >= startMs + timeoutMs) {
-      const lines = blockers.map((line) => `  ${line}\n`).join("");
-      await io.err.write(`${io.err.style("red", "error:")} Timed out after ${timeoutMs / 1000} s:\n${lines}`);
-      return 1;
-    }
-    if (reachedMs < progressMs + PROGRESS_MS) continue;
-    progressMs = reachedMs;
-    await io.err.write(`Waiting: ${blockers[0]}\n`);
-    await io.err.flush();
-    // The missing agents may be connected to a replica that has started since.
-    admins = await adminClients(args, io).catch(() => admins);
-  }
-}
-
-/** Throws CTL_INPUT if only this host's Typha was found and it has other replicas, whose caches it cannot compare. */
-async function refuseHiddenReplicas([admin]: readonly AdminClient[]): Promise<void> {
-  if (admin === undefined || !URL.canParse(admin.url)) return;
-  // The caller retries a Typha that is starting, and the agents of other replicas still count as missing.
-  const fleet = await admin.get<FleetView>("/api/v1/fleet").catch(() => undefined);
-  if (fleet !== undefined && fleet.typhas.length > 1)
-    throw inputError(
-      `${admin.url} is one of ${fleet.typhas.length} Typhas, and wait must query all of them. Run it with a kubeconfig, or set --admin for each replica.`,
-    );
+  const policies = updates.flatMap(({ key, value }) =>
+    key.type === "Policy" ? { ...key, tier: (value as Policy).tier } : [],
+  );
+  const tiers = new Map(policies.map(({ tier }) => [formatKey({ type: "Tier", name: tier }), `Tier ${tier}`]));
+  const manifests = {
+    objects: new Set([
+      ...resources.map(({ resource: { kind, metadata } }) => objectName({ ...metadata, kind })),
+      ...tiers.values(),
+    ]),
+    policies: new Set(policies.map(objectName)),
+  };
+  const nodes = args.all("nodes").flatMap((text) => text.split(",").filter((name) => name !== ""));
+  const { view } = await awaitHealthy(args, io, timeoutMs, {
+    scope: { manifests, nodes: nodes.length > 0 ? nodes : undefined },
+    // Any value includes the empty object, so these entries check only that the tiers exist.
+    compare: comparer([...kvs, ...tiers.keys().map((path) => ({ path, includes: {} }))], tiers),
+  });
+  if (!view.healthy)
+    await io.err.write(`${io.err.style("red", "error:")} The manifests were not seen in effect on every node\n`);
+  const problems = view.problems.filter(({ severity, kind }) => severity === "error" || SHOWN_WARNINGS.has(kind));
+  await printProblems(
+    { problems, omittedProblems: view.healthy ? 0 : view.omittedProblems },
+    MAX_SHOWN_PER_KIND,
+    io.err,
+  );
+  if (!view.healthy) return 1;
+  const [applied, pods] = [pluralize(view.agents.connected, "node"), pluralize(view.pods.running, "pod")];
+  await io.out.write(`${kvs.length} keys are applied on ${applied}; ${pods} protected\n`);
+  return 0;
 }
 
 function toCompared({ path, value }: Update): ComparedKV {
@@ -155,39 +130,23 @@ function* batchCompareRequests(kvs: readonly ComparedKV[]): Generator<CompareReq
   if (batch.length > 0) yield { syncer: "felix", kvs: batch };
 }
 
-/**
- * The first sequence number at which each Typha's cache matched the manifests, by URL. Agents must reach this number
- * rather than the latest one, which they may never reach in a busy cluster.
- */
-type MatchedSequences = Map<string, { readonly epoch: string; readonly sequence: number }>;
-
-async function fetchTyphaState(
-  admin: AdminClient,
-  kvs: readonly ComparedKV[],
-  matchedSequences: MatchedSequences,
-): Promise<TyphaState> {
-  const differing: string[] = [];
-  let [epoch, sequence] = ["", 0];
-  for (const request of batchCompareRequests(kvs)) {
-    const response = await admin.post<CompareResponse>("/api/v1/compare", request);
-    pushAll(differing, response.differing);
-    ({ epoch, sequence } = response);
-  }
-  const before = matchedSequences.get(admin.url);
-  if (differing.length > 0) matchedSequences.delete(admin.url);
-  else if (before?.epoch === epoch) ({ sequence } = before);
-  else matchedSequences.set(admin.url, { epoch, sequence });
-  // List Typha's clients after comparing its cache with the manifests. An agent has the compared values once it has
-  // applied the sequence number at which the comparison ran.
-  const { clients } = await admin.get<ClientsView>("/api/v1/clients");
-  const agents = clients.filter(({ syncer }) => syncer === "felix");
-  const { nodes } = await admin.get<NodesView>("/api/v1/nodes");
-  return { url: admin.url, differing, sequence, agents, nodes };
-}
-
-function parseSeconds(text: string): number {
-  const seconds = Number(text);
-  if (text.trim() === "" || !(seconds >= 0) || seconds > 86_400)
-    throw usageError(`--timeout ${text} is not a number of seconds between 0 and 86400`);
-  return seconds;
+/** Returns a function that compares a Typha's cache with `kvs`. `names` replaces some key paths in the result. */
+function comparer(kvs: readonly ComparedKV[], names: ReadonlyMap<string, string>): Compare {
+  // The first sequence number at which each Typha matched, by URL. Agents must reach this number rather than the latest
+  // one, which they may never reach in a busy cluster.
+  const matched = new Map<string, { readonly epoch: string; readonly sequence: number }>();
+  return async (admin) => {
+    const differing: string[] = [];
+    let [epoch, sequence] = ["", 0];
+    for (const request of batchCompareRequests(kvs)) {
+      const response = await admin.post<CompareResponse>("/api/v1/compare", request);
+      pushAll(differing, response.differing);
+      ({ epoch, sequence } = response);
+    }
+    const before = matched.get(admin.url);
+    if (differing.length > 0) matched.delete(admin.url);
+    else if (before?.epoch === epoch) ({ sequence } = before);
+    else matched.set(admin.url, { epoch, sequence });
+    return { lacking: [...new Set(differing)].map((path) => names.get(path) ?? path), sequence };
+  };
 }

@@ -1,6 +1,6 @@
 import type { KubeClient } from "@bulrush/kube/client";
 import { AppsV1Api, CoreV1Api } from "@kubernetes/client-node";
-import { isReady, nodeOf, unreadyReason } from "../cluster/pods.ts";
+import { isReady, nodeOf, podName, unreadyReason } from "../cluster/pods.ts";
 import { request } from "../cluster/connection.ts";
 
 /** A DaemonSet's rollout, by node. */
@@ -8,17 +8,22 @@ export interface DaemonSetState {
   /** Number of nodes that should run a pod. */
   readonly desired: number;
   readonly ready: number;
-  readonly unready: readonly { readonly node: string; readonly reason: string }[];
+  readonly unready: readonly { readonly node: string; readonly pod: string; readonly reason: string }[];
   /** False while the DaemonSet controller has pods left to create or replace. */
   readonly rolledOut: boolean;
 }
 
-/** Reads a DaemonSet and its pods. @throws CtlError if a request fails. */
+/** Reads a DaemonSet, and its pods unless all are ready. @throws CtlError if a request fails. */
 export async function readDaemonSetState(kube: KubeClient, namespace: string, name: string): Promise<DaemonSetState> {
   const { metadata, spec, status } = await request(
     `get DaemonSet ${namespace}/${name}`,
     kube.makeApiClient(AppsV1Api).readNamespacedDaemonSet({ namespace, name }),
   );
+  const { desiredNumberScheduled: desired = 0, updatedNumberScheduled = 0, numberReady = 0 } = status ?? {};
+  const isObserved = status?.observedGeneration === metadata?.generation;
+  // Listing the pods of a large cluster is expensive.
+  if (isObserved && Math.min(updatedNumberScheduled, numberReady) >= desired)
+    return { desired, ready: desired, unready: [], rolledOut: true };
   const labels = Object.entries(spec?.selector.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
   const { items } = await request(
     `list the pods of DaemonSet ${namespace}/${name}`,
@@ -26,9 +31,9 @@ export async function readDaemonSetState(kube: KubeClient, namespace: string, na
   );
   // Pods of an earlier DaemonSet with this name may still be terminating.
   const pods = items.filter((pod) => pod.metadata?.ownerReferences?.some(({ uid }) => uid === metadata?.uid));
-  const unready = pods.filter((pod) => !isReady(pod)).map((pod) => ({ node: nodeOf(pod), reason: unreadyReason(pod) }));
-  const desired = status?.desiredNumberScheduled ?? 0;
-  const updated = Math.min(pods.length, status?.updatedNumberScheduled ?? 0);
-  const rolledOut = status?.observedGeneration === metadata?.generation && updated >= desired;
+  const unready = pods
+    .filter((pod) => !isReady(pod))
+    .map((pod) => ({ node: nodeOf(pod), pod: podName(pod), reason: unreadyReason(pod) }));
+  const rolledOut = isObserved && Math.min(pods.length, updatedNumberScheduled) >= desired;
   return { desired, ready: pods.length - unready.length, unready, rolledOut };
 }

@@ -15,7 +15,7 @@ export type ProbeResult = Readonly<Record<"allowed" | "denied", string>>;
 export const serveProbe: Command = {
   usage: ["serve-probe"],
   description: [
-    `Accept connections on TCP ports ${PROBE_PORTS.allowed} and ${PROBE_PORTS.denied}, and connect to these ports of another pod when check-install requests it through a port forward. Runs until it is stopped. The probe pods of \`helm test\` run this command.`,
+    `Accept connections on TCP ports ${PROBE_PORTS.allowed} and ${PROBE_PORTS.denied}, and connect to these ports of another pod when \`status --probe\` requests it through a port forward. Runs until it is stopped. The probe pods of \`helm test\` run this command.`,
   ],
   options: [],
   examples: [{ description: "Run in a probe pod", command: "bulrushctl serve-probe" }],

@@ -9,7 +9,7 @@ import {
   type CompareRequest,
   type CompareResponse,
   forecastLimit,
-  type NodesView,
+  type PeerState,
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
@@ -25,13 +25,13 @@ export interface AdminViews {
   readonly status: () => StatusView;
   readonly clients: () => ClientsView;
   readonly caches: () => CachesView;
-  readonly nodes: () => NodesView;
   readonly compare: (request: CompareRequest) => CompareResponse | undefined;
   readonly snapshot: (syncer: string) => SnapshotView | undefined;
 }
 
 export interface AdminApiOptions extends AdminViews {
-  readonly fleet: Pick<Fleet, "view" | "clients" | "flows">;
+  readonly state: () => PeerState;
+  readonly fleet: Pick<Fleet, "state" | "view" | "clients" | "flows">;
   readonly host: string;
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
@@ -124,7 +124,8 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.status, handler: views.status });
   app.route({ ...ROUTES.clients, handler: views.clients });
   app.route({ ...ROUTES.caches, handler: views.caches });
-  app.route({ ...ROUTES.nodes, handler: views.nodes });
+  app.route({ ...ROUTES.state, handler: views.state });
+  app.route({ ...ROUTES.fleetState, handler: () => views.fleet.state() });
   app.route({ ...ROUTES.fleet, handler: () => views.fleet.view() });
   app.route({ ...ROUTES.fleetClients, handler: () => views.fleet.clients() });
   app.route({ ...ROUTES.flows, handler: ({ query }) => views.fleet.flows(query.cursor) });

@@ -30,7 +30,7 @@ export interface Components {
 
 /** Builds admin API responses from the current state of the components. */
 export function adminViews(components: Components): AdminViews {
-  const { clock, pipelines, server, nodes } = components;
+  const { clock, pipelines, server } = components;
   const startedAt = new Date(clock.nowMs()).toISOString();
   const findPipeline = (syncer: string) => pipelines.find(({ type }) => type === syncer);
   return {
@@ -39,7 +39,6 @@ export function adminViews(components: Components): AdminViews {
     caches: () => ({
       caches: pipelines.map((pipeline) => cacheView(pipeline, server.propagation(pipeline.type).view())),
     }),
-    nodes: () => ({ nodes: nodes.agentNodes() ?? null }),
     compare(request) {
       const pipeline = findPipeline(request.syncer);
       return pipeline && compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path));

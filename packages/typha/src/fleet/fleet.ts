@@ -1,6 +1,8 @@
 import { type Clock, compareStrings, messageOf, withTimeout } from "@bulrush/base";
 import {
+  assessFleet,
   type FleetClientsView,
+  type FleetState,
   type FleetView,
   type FlowsView,
   type PeerFlows,
@@ -10,8 +12,13 @@ import {
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import { assessFleet, type ReplicaResult } from "./assess-fleet.ts";
 import { FlowTable } from "./flow-table.ts";
+
+/** A replica's response, or the reason why there is none. */
+type ReplicaResult<T> = { readonly name: string; readonly address: string | null } & (
+  | { readonly value: T }
+  | { readonly value?: undefined; readonly error: string; readonly isTerminating: boolean }
+);
 
 export interface FleetOptions {
   readonly clock: Clock;
@@ -39,7 +46,7 @@ const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
  * Combines the local state of all replicas into the fleet views. It sends requests only while a view is being read.
  *
  * ```
- *  Service or Peers --> replicas --/v1/state--> assessFleet --> view(), clients()
+ *  Service or Peers --> replicas --/v1/state--> state(), clients() --assessFleet--> view()
  *                               \--/v1/flows?cursor--> FlowTable --> flows(cursor)
  * ```
  */
@@ -59,6 +66,12 @@ export class Fleet {
   constructor(options: FleetOptions) {
     this.#options = options;
     this.#flows = new FlowTable(`fleet-${options.instance}`);
+  }
+
+  /** Returns the states of all replicas, which may have been read up to {@link STATE_TTL_MS} ago. */
+  async state(): Promise<FleetState> {
+    const { replicas, discoveryError } = await this.#states();
+    return { replicas, discoveryError, nodes: this.#options.nodes() };
   }
 
   /** Returns the health of the fleet. A replica that does not respond is reported as a problem, not thrown. */
@@ -96,7 +109,7 @@ export class Fleet {
       })
       .sort((a, b) => compareStrings(a.name, b.name));
     const view = assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() });
-    return { replicas, view, unreachable: unreachableNames(replicas, discoveryError) };
+    return { replicas, discoveryError, view, unreachable: unreachableNames(replicas, discoveryError) };
   }
 
   async #pullFlows(): Promise<Omit<FlowsView, "flows" | "cursor">> {

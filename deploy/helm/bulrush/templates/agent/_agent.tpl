@@ -192,7 +192,7 @@ resources:
 {{- end }}
 
 {{/*
-The nodes that should run an agent, in Calico's selector syntax, for "bulrushctl wait". matchFields, Gt and Lt have no
+The nodes that should run an agent, in Calico's selector syntax, for the fleet's health. matchFields, Gt and Lt have no
 equivalent and are ignored, so the result can include too many nodes but never too few.
 */}}
 {{- define "bulrush.agent.nodeSelector" -}}

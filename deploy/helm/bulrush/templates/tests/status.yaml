@@ -1,7 +1,7 @@
 {{- define "bulrush.test.rules" -}}
 - apiGroups: [apps]
-  resources: [daemonsets, deployments, replicasets]
-  resourceNames: [bulrush-agent, calico-typha, bulrush-probe]
+  resources: [daemonsets, replicasets]
+  resourceNames: [bulrush-agent, bulrush-probe]
   verbs: [get]
 - apiGroups: [""]
   resources: [pods, events]
@@ -117,5 +117,5 @@ metadata:
     # The test pod is kept for "helm test --logs". The cleanup hook deletes it.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
-  {{- $args := list "check-install" "--namespace" .Release.Namespace "--probe" "--timeout" (toString .Values.testTimeoutSeconds) }}
+  {{- $args := list "status" "--namespace" .Release.Namespace "--probe" "--output" "wide" "--timeout" (toString .Values.testTimeoutSeconds) }}
   {{- include "bulrush.hookPod" (dict "root" . "name" "bulrush-test" "args" $args) | nindent 2 }}

@@ -1,0 +1,152 @@
+/** Collects the facts about a fleet for `status` and `wait`. `assessFleet` alone decides what they mean. */
+import { messageOf, printable, sleep, systemClock } from "@bulrush/base";
+import { KubeClient } from "@bulrush/kube/client";
+import {
+  assessFleet,
+  type ClusterFacts,
+  type FleetFacts,
+  type FleetState,
+  type FleetView,
+  type HealthScope,
+  type PeerState,
+} from "@bulrush/proto/admin";
+import type { V1Pod } from "@kubernetes/client-node";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo, Output } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
+import type { Installation } from "../cluster/installation.ts";
+import { isReady, podName, unreadyReason } from "../cluster/pods.ts";
+import { readDaemonSetState } from "../install/daemon-set-state.ts";
+import { type AdminClient, anyTypha, findTyphas, type Typhas } from "./admin-client.ts";
+
+/** The poll interval grows from the first to the second value, because a large fleet's state is large. */
+const MIN_POLL_MS = 250;
+const MAX_POLL_MS = 3000;
+/** How often a wait prints its progress and looks for new Typha pods. */
+const PROGRESS_MS = 10_000;
+/** How long a rollout is awaited while no Typha responds. It includes one search for a replacement. */
+const UNREACHABLE_MS = 15_000;
+
+type Replica = FleetFacts["replicas"][number];
+
+/** Compares one Typha's cache with the manifests. Throws CTL_INPUT if Typha does not respond. */
+export type Compare = (admin: AdminClient) => Promise<NonNullable<Replica["compared"]>>;
+
+interface Question {
+  readonly scope?: HealthScope;
+  /** Required if the scope has manifests. */
+  readonly compare?: Compare;
+}
+
+interface Observation {
+  readonly facts: FleetFacts;
+  readonly view: FleetView;
+}
+
+/** Observes and assesses the fleet once. Whatever cannot be reached is reported as a problem, not thrown. */
+export async function observeFleet(
+  typhas: Typhas,
+  args: Arguments,
+  io: CommandIo,
+  { scope, compare }: Question = {},
+): Promise<Observation> {
+  const { admins, installation, pods } = typhas;
+  // One Typha reports on the replicas that it knows, but it cannot compare their caches or know every --admin URL.
+  const queried = compare !== undefined || args.all("admin").length > 1 ? admins : [];
+  const [known, direct, cluster] = await Promise.all([
+    anyTypha(args, io, typhas)
+      .get<FleetState>("/api/v1/fleet/state")
+      .catch((error: unknown): FleetState => ({ replicas: [], discoveryError: messageOf(error) })),
+    Promise.all(queried.map((admin, index) => readReplica(admin, pods[index], compare))),
+    installation && readCluster(installation, pods),
+  ]);
+  const isSame = (a: Replica, b: Replica): boolean => a.value !== undefined && a.value.instance === b.value?.instance;
+  const replicas = [
+    ...direct.map((own) => {
+      const { name, address } = known.replicas.find((other) => isSame(own, other)) ?? own;
+      return { ...own, name, address };
+    }),
+    ...known.replicas.filter((other) => !direct.some((own) => isSame(own, other))),
+  ];
+  const facts = { ...known, replicas: known.replicas.length > 0 ? replicas : [], cluster, nowMs: Date.now() };
+  return { facts, view: assessFleet(facts, scope) };
+}
+
+/**
+ * Observes the fleet until it is healthy or `timeoutMs` has passed, at least once, and returns the last observation.
+ * Prints its progress to standard error. Throws like {@link findTyphas}.
+ */
+export async function awaitHealthy(
+  args: Arguments,
+  io: CommandIo,
+  timeoutMs: number,
+  question: Question,
+): Promise<Observation> {
+  const clock = systemClock({ keepAlive: true });
+  let typhas = await withProgress(io.err, clock, () => "Looking for Typha", findTyphas(args, io));
+  const startMs = clock.monotonicMs();
+  let [reachedMs, progressMs] = [startMs, startMs];
+  for (;;) {
+    const last = await withProgress(io.err, clock, () => "Waiting for Typha", observeFleet(typhas, args, io, question));
+    const nowMs = clock.monotonicMs();
+    if (question.compare === undefined || last.view.typhas.length > 0) reachedMs = nowMs;
+    if (last.view.healthy || nowMs >= Math.min(startMs + timeoutMs, reachedMs + UNREACHABLE_MS)) return last;
+    if (nowMs >= progressMs + PROGRESS_MS) {
+      progressMs = nowMs;
+      await io.err.write(`Waiting: ${last.view.problems[0]?.message}\n`);
+      await io.err.flush();
+      typhas = await findTyphas(args, io).catch(() => typhas);
+    }
+    await sleep(clock, Math.min(MAX_POLL_MS, MIN_POLL_MS + (nowMs - startMs) / 20));
+  }
+}
+
+async function readReplica(admin: AdminClient, pod: V1Pod | undefined, compare: Compare | undefined): Promise<Replica> {
+  try {
+    // Compare first. An agent has the compared values once it has applied the sequence number of the comparison.
+    const compared = await compare?.(admin);
+    const value = await admin.get<PeerState>("/api/v1/state");
+    return { name: value.report.status.name, address: null, value, ...(compared && { compared }) };
+  } catch (error) {
+    const isTerminating = pod?.metadata?.deletionTimestamp !== undefined;
+    return { name: admin.url, address: null, error: messageOf(error), isTerminating };
+  }
+}
+
+async function readCluster({ transport, namespace }: Installation, typhas: readonly V1Pod[]): Promise<ClusterFacts> {
+  const unreadyTyphas = typhas
+    .filter((pod) => !isReady(pod) && pod.metadata?.deletionTimestamp === undefined)
+    .map((pod) => ({
+      pod: podName(pod),
+      reason: unreadyReason(pod),
+      hasCrashed: pod.status?.containerStatuses?.some(({ restartCount }) => restartCount > 0) === true,
+    }));
+  try {
+    const { unready, rolledOut } = await readDaemonSetState(new KubeClient(transport), namespace, "bulrush-agent");
+    const pendingRollout = rolledOut ? undefined : "DaemonSet bulrush-agent has not finished its rollout";
+    return { namespace, unreadyTyphas, unreadyAgents: unready, pendingRollout };
+  } catch (error) {
+    return { namespace, unreadyTyphas, unreadyAgents: [], pendingRollout: messageOf(error) };
+  }
+}
+
+/** Prints up to `perKind` problems of each kind, with their remedies. */
+export async function printProblems(
+  { problems, omittedProblems }: Pick<FleetView, "problems" | "omittedProblems">,
+  perKind: number,
+  out: Output,
+): Promise<void> {
+  for (const group of Map.groupBy(problems, ({ severity, kind }) => `${severity} ${kind}`).values()) {
+    const shown = group.slice(0, perKind);
+    for (const [index, { severity, kind, subject, message, remedy }] of shown.entries()) {
+      const label = out.style(severity === "error" ? "red" : "yellow", `${severity}:`);
+      await out.write(
+        `${label} ${printable(`${kind}: ${message.includes(subject) ? "" : `${subject}: `}${message}`)}\n`,
+      );
+      if (remedy !== shown[index + 1]?.remedy) await out.write(`  Remedy: ${printable(remedy)}\n`);
+    }
+    if (group.length > perKind)
+      await out.write(`  ... and ${group.length - perKind} more (status -o wide lists them)\n`);
+  }
+  if (omittedProblems > 0) await out.write(`${omittedProblems} more problems are not listed.\n`);
+}

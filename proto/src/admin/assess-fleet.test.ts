@@ -1,0 +1,298 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SHADOW_AGENT_INFO } from "../sync/message.ts";
+import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
+import type { PeerState, ReplicaReport } from "./fleet-schemas.ts";
+import type { ClientView } from "./schemas.ts";
+
+type Replica = FleetFacts["replicas"][number];
+
+const NOW = "2030-01-01T00:00:00.000Z";
+
+function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientView {
+  return {
+    connectionId: "c",
+    hostname,
+    syncer: "felix",
+    info: "bulrush-agent",
+    clientId: hostname,
+    peer: "p",
+    connectedAt: NOW,
+    startedWith: "snapshot",
+    inSnapshot: false,
+    serverSequence: 1,
+    sentSequence: 1,
+    appliedSequence: 1,
+    protection: { workloads: 2, problems: [], omitted: 0 },
+    lagMs: 0,
+    bytesSent: 0,
+    duplicate: false,
+    ...overrides,
+  };
+}
+
+function replica(state: Partial<PeerState>, report: Partial<ReplicaReport> = {}, ready = true): Replica {
+  const status = {
+    name: "t",
+    version: "1",
+    startedAt: NOW,
+    state: "running",
+    ready,
+    live: true,
+    health: "",
+    connections: { open: 0, streaming: 0, limit: 100 },
+    balance: null,
+    problems: [],
+  } as const;
+  const propagation = { samples: 0, p50Ms: null, p90Ms: null, p99Ms: null, maxMs: null };
+  const base = { status, streams: 1, limit: 10, propagation, certificates: [], history: [], events: [] };
+  return {
+    name: "t",
+    address: "t:1",
+    value: { instance: "i", clients: [], objects: [], staleMs: null, report: { ...base, ...report }, ...state },
+  };
+}
+
+const serving = (...clients: ClientView[]) => replica({ clients });
+const expiring = (notAfter: string) => replica({}, { certificates: [{ role: "ca", subject: "CN=ca", notAfter }] });
+const assess = (replicas: FleetFacts["replicas"], facts: Partial<FleetFacts> = {}, scope?: HealthScope) =>
+  assessFleet({ replicas, discoveryError: undefined, nodes: ["a"], nowMs: Date.parse(NOW), ...facts }, scope);
+
+const OK = serving(agent("a"));
+const DOWN = { name: "u", address: "u:1", error: "refused", isTerminating: false };
+const REJECTED = replica({ objects: [{ subject: "NetworkPolicy x/p", message: "bad", isRejected: true }] });
+const FAILED_CLOSED = {
+  flowLogs: false,
+  unprotectedPods: 9,
+  rejected: [{ policy: "NetworkPolicy x/p", reason: "r" }],
+  omitted: 0,
+};
+const UNPROTECTED = {
+  workloads: 9,
+  problems: [{ kind: "UnprotectedPod", subject: "x/p", message: "m", remedy: "r" }],
+  omitted: 8,
+};
+const SHADOW = { info: SHADOW_AGENT_INFO };
+const UNREADY = { pod: "agent-1", reason: "pod agent-1 is not ready" };
+const inCluster = (facts: Partial<ClusterFacts>) => ({
+  cluster: { namespace: "n", unreadyTyphas: [], unreadyAgents: [], ...facts },
+});
+
+const INSTALLATION = { isInstallation: true };
+const rollout = (name: string) => ({ manifests: { objects: new Set([name]), policies: new Set([name]) } });
+const [OWN, OTHER] = [rollout("NetworkPolicy x/p"), rollout("NetworkPolicy y/p")];
+const matching = (replica: Replica, sequence = 1): Replica => ({ ...replica, compared: { lacking: [], sequence } });
+const failedClosed = (policies: readonly string[], omitted = 0) => {
+  const rejected = policies.map((policy) => ({ policy: `NetworkPolicy ${policy}`, reason: "r" }));
+  return matching(serving(agent("a", { nodeReport: { flowLogs: false, unprotectedPods: 0, rejected, omitted } })));
+};
+
+const cases: readonly [
+  title: string,
+  replicas: FleetFacts["replicas"],
+  kinds: string,
+  healthy: boolean,
+  facts?: Partial<FleetFacts>,
+  scope?: HealthScope,
+][] = [
+  ["an agent that is moving between replicas", [OK, serving(agent("a", { appliedSequence: null }))], "", true],
+  [
+    "a node with only a tool or another stream",
+    [serving(agent("a", { info: "bulrushctl watch" }), agent("a", { syncer: "bgp" }))],
+    "AgentMissing",
+    false,
+  ],
+  ["a node with only a shadow agent", [serving(agent("a", { info: SHADOW_AGENT_INFO }))], "AgentInShadowMode", false],
+  ["a silent replica that may have the agent", [serving(), DOWN], "TyphaUnreachable AgentsUnknown", false],
+  ["a terminating replica whose agents have moved", [OK, { ...DOWN, isTerminating: true }], "TyphaTerminating", true],
+  ["an unknown list of replicas", [serving()], "DiscoveryFailed AgentsUnknown", false, { discoveryError: "403" }],
+  ["an unknown list of nodes", [OK], "NodesUnknown", false, { nodes: undefined }],
+  ["a lagging agent", [serving(agent("a", { unappliedMs: 10_001 }))], "AgentLagging", false],
+  [
+    "two agents of one node on different replicas",
+    [OK, serving(agent("a", { clientId: "other" }))],
+    "AgentDuplicate",
+    true,
+  ],
+  ["an unprotected pod", [serving(agent("a", { protection: UNPROTECTED }))], "UnprotectedPod", false],
+  ["an object that two replicas reject", [OK, REJECTED, REJECTED], "ObjectRejected", false],
+  [
+    "a policy that failed closed",
+    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, unprotectedPods: 0 } }))],
+    "PolicyFailedClosed",
+    false,
+  ],
+  [
+    "unprotected pods that no ack names yet",
+    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, rejected: [] } }))],
+    "UnprotectedPod",
+    false,
+  ],
+  ["an agent that has applied nothing yet", [serving(agent("a", { appliedSequence: null }))], "AgentStarting", false],
+  ["a stale replica", [OK, replica({ staleMs: 200_000 }, {}, false)], "TyphaStale", false],
+  ["a replica that is not ready", [OK, replica({}, {}, false)], "TyphaNotReady", false],
+  [
+    "replicas over each limit",
+    [OK, replica({}, { streams: 11 }), replica({}, { streams: 100 })],
+    "TyphaFull TyphaOverLimit",
+    false,
+  ],
+  [
+    "certificates with 13 and 15 days left",
+    [OK, expiring("2030-01-14T00:00:00Z"), expiring("2030-01-16T00:00:00Z")],
+    "CertificateExpiring",
+    true,
+  ],
+  ["an expired certificate", [OK, expiring(NOW)], "CertificateExpired", false],
+  ["no replica", [], "FleetUnknown", false, { discoveryError: "refused", nodes: undefined }],
+  ["no nodes and no agents", [serving()], "NoAgents", false, { nodes: [] }],
+  [
+    "no nodes and only a shadow agent",
+    [serving(agent("a", SHADOW))],
+    "NoAgents AgentInShadowMode",
+    false,
+    { nodes: [] },
+  ],
+  ["a host without a Node", [OK], "", true, { nodes: [] }],
+  ["a node that has not been migrated yet", [OK, serving(agent("b", SHADOW))], "AgentInShadowMode", true],
+  ["a shadow agent beside an enforcing one", [OK, serving(agent("a", SHADOW))], "", true],
+  ["an agent whose name is not its node's", [serving(agent("a.example.com"))], "AgentMissing", false],
+  [
+    "an unprotected host whose name another host uses",
+    [serving(agent("a", { clientId: "other", protection: UNPROTECTED })), OK],
+    "UnprotectedPod AgentDuplicate",
+    false,
+  ],
+  [
+    "a connected agent whose pod is not ready",
+    [OK],
+    "AgentPodNotReady",
+    false,
+    inCluster({ unreadyAgents: [{ ...UNREADY, node: "a" }] }),
+  ],
+  [
+    "a missing agent whose pod is not ready",
+    [serving()],
+    "AgentMissing",
+    false,
+    inCluster({ unreadyAgents: [{ ...UNREADY, node: "a" }] }),
+  ],
+  [
+    "a starting Typha pod",
+    [OK],
+    "TyphaPodNotReady",
+    true,
+    inCluster({ unreadyTyphas: [{ ...UNREADY, hasCrashed: false }] }),
+  ],
+  [
+    "a crashed Typha pod",
+    [OK],
+    "TyphaPodNotReady",
+    false,
+    inCluster({ unreadyTyphas: [{ ...UNREADY, hasCrashed: true }] }),
+  ],
+  ["outdated agents", [OK], "AgentRollout", true, inCluster({ pendingRollout: "old" })],
+
+  [
+    "an installation with outdated agents",
+    [OK],
+    "AgentRollout",
+    false,
+    inCluster({ pendingRollout: "old" }),
+    INSTALLATION,
+  ],
+  ["an installation with a tenant's invalid object", [OK, REJECTED], "ObjectRejected", true, {}, INSTALLATION],
+  ["an installation without agents", [serving()], "NoAgents", false, { nodes: [] }, INSTALLATION],
+
+  ["a complete rollout", [matching(OK)], "", true, {}, OWN],
+  ["a rollout to no agent", [matching(serving())], "NoAgents", false, { nodes: [] }, OWN],
+  ["a rollout with a silent replica", [matching(OK), DOWN], "TyphaUnreachable", false, {}, OWN],
+  ["a rollout through a replica that was not queried", [matching(serving()), OK], "TyphaNotQueried", false, {}, OWN],
+  [
+    "a rollout that a replica lacks",
+    [{ ...OK, compared: { lacking: ["k"], sequence: 1 } }],
+    "ManifestsNotStored",
+    false,
+    {},
+    OWN,
+  ],
+  ["a rollout that an agent has not applied", [matching(OK, 2)], "ManifestsNotApplied", false, {}, OWN],
+  ["a rollout of a rejected object", [matching(OK), REJECTED], "ObjectRejected", false, {}, OWN],
+  ["a rollout beside a rejected object", [matching(OK), REJECTED], "ObjectRejected", true, {}, OTHER],
+  ["a rollout of a policy that failed closed", [failedClosed(["x/p"])], "PolicyFailedClosed", false, {}, OWN],
+  ["a rollout beside a policy that failed closed", [failedClosed(["x/p"])], "PolicyFailedClosed", true, {}, OTHER],
+  [
+    "a rollout to a namespace with unlisted failures",
+    [failedClosed(["x/q"], 1)],
+    "PoliciesUnlisted PolicyFailedClosed",
+    false,
+    {},
+    OWN,
+  ],
+  [
+    "a rollout beside unlisted failures",
+    [failedClosed(["x/q"], 1)],
+    "PolicyFailedClosed PoliciesUnlisted",
+    true,
+    {},
+    OTHER,
+  ],
+  [
+    "a rollout while not every namespace with failures is listed",
+    [
+      failedClosed(
+        [..."0123456789"].map((namespace) => `${namespace}/p`),
+        1,
+      ),
+    ],
+    `PoliciesUnlisted${" PolicyFailedClosed".repeat(10)}`,
+    false,
+    {},
+    OWN,
+  ],
+  [
+    "a rollout to selected nodes while others are broken",
+    [matching(serving(agent("a"), agent("b", { protection: UNPROTECTED, appliedSequence: 0 })))],
+    "",
+    true,
+    { nodes: ["a", "b", "c"], ...inCluster({ unreadyAgents: [{ ...UNREADY, node: "c" }] }) },
+    { ...OWN, nodes: ["a"] },
+  ],
+];
+for (const [title, replicas, kinds, healthy, facts, scope] of cases)
+  test(`assessFleet() reports ${[...new Set(kinds.split(" "))].join(" ") || "no problem"} for ${title}`, () => {
+    const view = assess(replicas, facts, scope);
+    assert.deepEqual([view.problems.map(({ kind }) => kind).join(" "), view.healthy], [kinds, healthy]);
+  });
+
+test("assessFleet() counts each node once, including the pods that its report omits", () => {
+  const affected = serving(agent("a", { protection: UNPROTECTED, nodeReport: FAILED_CLOSED }));
+  const { agents, pods, rejectedObjects } = assess([affected, affected, REJECTED], { nodes: ["a", "b"] });
+  assert.deepEqual(agents, { expected: 2, connected: 1, missing: 1, unknown: 0, lagging: 0 });
+  assert.deepEqual([pods, rejectedObjects], [{ running: 9, unprotected: 9 }, 1]);
+});
+
+test("assessFleet() keeps the error of a rollout's object among many warnings about other objects", () => {
+  const others = Array.from({ length: 600 }, (_, i) => ({
+    subject: `NetworkPolicy y/${i}`,
+    message: "bad",
+    isRejected: true,
+  }));
+  const { problems } = assess([matching(OK), replica({ objects: others }), REJECTED], {}, OWN);
+  assert.partialDeepStrictEqual(problems[0], { severity: "error", subject: "NetworkPolicy x/p" });
+});
+
+test("assessFleet() bounds and escapes the problems of 5,000 hostile agents without hiding a missing one", () => {
+  const clients = Array.from({ length: 5000 }, (_, i) =>
+    agent(`n${i}`, {
+      protection: {
+        workloads: 1,
+        problems: [{ kind: `k${i}`, subject: "", message: "\u001b[2J", remedy: "" }],
+        omitted: 0,
+      },
+    }),
+  );
+  const { problems, omittedProblems } = assess([replica({ clients })]);
+  assert.deepEqual([problems.length, omittedProblems, problems[0]?.kind], [500, 4501, "AgentMissing"]);
+  assert.ok(problems.every(({ message }) => !message.includes("\u001b")));
+});

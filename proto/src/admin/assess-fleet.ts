@@ -1,0 +1,501 @@
+/** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
+import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
+import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
+import { NODE_REPORT_LIMITS } from "../sync/reports.ts";
+import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } from "./fleet-schemas.ts";
+import type { ClientView } from "./schemas.ts";
+
+type Replica = FleetState["replicas"][number] & {
+  /** What the replica lacks of the scope's manifests, and the sequence number at which it first had all of them. */
+  readonly compared?: { readonly lacking: readonly string[]; readonly sequence: number };
+};
+
+/** What has been observed. `replicas` is empty, and `discoveryError` gives the reason, if no Typha responds. */
+export interface FleetFacts extends FleetState {
+  readonly replicas: readonly Replica[];
+  readonly cluster?: ClusterFacts | undefined;
+  /** Unix time in milliseconds, against which certificate expiry is checked. */
+  readonly nowMs: number;
+}
+
+/** What Kubernetes reports about the installation. Each `reason` has the form "pod NAME is not ready: CAUSE". */
+export interface ClusterFacts {
+  readonly namespace: string;
+  readonly unreadyTyphas: readonly { readonly pod: string; readonly reason: string; readonly hasCrashed: boolean }[];
+  readonly unreadyAgents: readonly { readonly pod: string; readonly reason: string; readonly node: string }[];
+  /** Why some agents may not be up to date. */
+  readonly pendingRollout?: string | undefined;
+}
+
+/** What the caller wants to know. By default, the question is whether all nodes and all objects are healthy. */
+export interface HealthScope {
+  /** Replaces the expected Nodes. The agents of other nodes are ignored. */
+  readonly nodes?: readonly string[] | undefined;
+  /** Also requires these manifests on every node. The problems of other objects become warnings. */
+  readonly manifests?: {
+    /** The `objectName` of each resource as written, and of each tier that a policy names. */
+    readonly objects: ReadonlySet<string>;
+    /** The `objectName` of each policy as agents know it. */
+    readonly policies: ReadonlySet<string>;
+  };
+  /** Also requires up-to-date agents. The problems of single objects, which any tenant can cause, become warnings. */
+  readonly isInstallation?: boolean;
+}
+
+/** An agent lags if it has not applied a change of this age. */
+const MAX_UNAPPLIED_MS = 10_000;
+const DAY_MS = 86_400_000;
+/** Shorter than the time at which cert-manager renews a 90-day certificate, 30 days before expiry. */
+const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
+/** Limit per kind, so that one tenant's invalid objects cannot hide a missing agent. */
+const MAX_PROBLEMS_PER_KIND = 50;
+const MAX_PROBLEMS = 500;
+const MAX_NAMES = 20;
+const NO_CLUSTER: ClusterFacts = { namespace: "", unreadyTyphas: [], unreadyAgents: [] };
+
+/**
+ * Computes the fleet's totals and problems. Healthy means protected and observed: every replica responds and is in sync,
+ * at least one agent is connected, and every expected node has an agent that keeps up and reports no problem. Takes time
+ * linear in the number of clients and nodes.
+ */
+export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetView {
+  const { replicas, nowMs } = facts;
+  const nodes = scope.nodes ?? facts.nodes;
+  const expected = new Set(nodes);
+  const isSelected = (node: string): boolean => scope.nodes === undefined || expected.has(node);
+  const isAgent = (client: ClientView): boolean =>
+    client.syncer === "felix" && !isToolClient(client) && isSelected(client.hostname);
+  const isEnforcing = (client: ClientView): boolean => isAgent(client) && client.info !== SHADOW_AGENT_INFO;
+  const states = replicas.flatMap(({ value }) => value ?? []);
+  const clients = states.flatMap((state) => state.clients).filter(isAgent);
+  const connections = clients.filter(isEnforcing);
+  const byNode = Map.groupBy(connections, ({ hostname }) => hostname);
+  // An agent that is moving between replicas has two connections. Only the one with the latest report counts.
+  const latestOf = (groups: ReadonlyMap<string, ClientView[]>) =>
+    [...groups.values()].map((all) => all.reduce(latestReport));
+  const agents = latestOf(byNode);
+  // If two hosts use one node name, the report of one must not hide the problems of the other.
+  const processes = latestOf(Map.groupBy(connections, ({ hostname, clientId }) => `${hostname} ${clientId}`));
+  const shadows = new Set(clients.flatMap(({ hostname }) => (byNode.has(hostname) ? [] : hostname)));
+  const absent = [...expected].filter((node) => !byNode.has(node));
+  const unexpected = nodes === undefined ? [] : [...byNode.keys()].filter((node) => !expected.has(node));
+  const isComplete = facts.discoveryError === undefined && states.length === replicas.length;
+  const lagging = agents.filter(({ unappliedMs = 0 }) => unappliedMs > MAX_UNAPPLIED_MS);
+  const objects = objectProblems(states, processes);
+  const { cluster = NO_CLUSTER } = facts;
+  const missing = new Set(isComplete ? absent : []);
+  const all = [
+    ...discoveryProblems(facts),
+    ...replicas.flatMap(replicaProblems),
+    ...certificateProblems(states, nowMs),
+    ...(nodes?.length === 0 && agents.length === 0 ? [noAgents(shadows.size > 0)] : []),
+    ...(isComplete
+      ? missingAgents(
+          absent.filter((node) => !shadows.has(node)),
+          unexpected,
+          cluster,
+        )
+      : unknownAgents(absent)),
+    ...[...shadows].map((node) => shadowAgent(node, missing.has(node))),
+    ...lagging.map(laggingAgent),
+    ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
+    ...processes.flatMap(agentProblems),
+    ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
+    ...[...processes.flatMap(noticeProblems), ...objects].map((problem) => withinScope(problem, scope)),
+    ...(scope.manifests === undefined
+      ? []
+      : [
+          ...unlistedPolicies(processes, scope.manifests.policies),
+          ...replicas.flatMap((replica) => rolloutProblems(replica, isEnforcing)),
+        ]),
+  ];
+  const problems = selectProblems(all);
+  return {
+    healthy: all.every(({ severity }) => severity !== "error"),
+    typhas: replicas.map(({ name, address, value }) => ({ name, address, report: value?.report ?? null })),
+    agents: {
+      expected: nodes === undefined ? null : expected.size,
+      connected: agents.length,
+      missing: missing.size,
+      unknown: absent.length - missing.size,
+      lagging: lagging.length,
+      ...(unexpected.length > 0 && { unexpected: unexpected.length }),
+    },
+    pods: {
+      running: sum(agents, ({ protection }) => protection?.workloads ?? 0),
+      unprotected: sum(agents, unprotectedPods),
+    },
+    rejectedObjects: new Set(objects.flatMap(({ severity, subject }) => (severity === "error" ? subject : []))).size,
+    problems,
+    omittedProblems:
+      all.length -
+      problems.length +
+      sum(
+        agents,
+        ({ protection, nodeReport }) => Math.min(1e6, protection?.omitted ?? 0) + (nodeReport?.omitted ?? 0),
+      ) +
+      sum(agents, ({ nodeReport }) => nodeReport?.notices?.omitted ?? 0),
+  };
+}
+
+function latestReport(a: ClientView, b: ClientView): ClientView {
+  if ((a.appliedSequence === null) !== (b.appliedSequence === null)) return a.appliedSequence === null ? b : a;
+  return a.connectedAt > b.connectedAt ? a : b;
+}
+
+function unprotectedPods({ nodeReport, protection }: ClientView): number {
+  return Math.max(
+    nodeReport?.unprotectedPods ?? 0,
+    protection?.problems.filter(({ kind }) => kind === "UnprotectedPod").length ?? 0,
+  );
+}
+
+function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): FleetProblem[] {
+  if (replicas.length === 0) {
+    const remedy = "Check that Typha is running and that you may reach it: see docs/reference/rbac.md#bulrushctl";
+    return [error("FleetUnknown", "Typha", discoveryError ?? "No Typha responds", remedy)];
+  }
+  const problems: FleetProblem[] = [];
+  if (discoveryError !== undefined)
+    problems.push(
+      error(
+        "DiscoveryFailed",
+        "Typha",
+        `Cannot list the Typha replicas: ${discoveryError}`,
+        "Check that Typha can list EndpointSlices in its namespace, or set TYPHA_PEERS",
+      ),
+    );
+  if (nodes === undefined)
+    problems.push(
+      error(
+        "NodesUnknown",
+        "Typha",
+        "Cannot check for missing agents: this Typha has not read the Nodes yet",
+        "Check Typha's access to the datastore",
+      ),
+    );
+  return problems;
+}
+
+function replicaProblems(replica: Replica): FleetProblem[] {
+  const { name, address } = replica;
+  const terminating = warning(
+    "TyphaTerminating",
+    name,
+    `Typha ${name} is shutting down`,
+    "Wait for its clients to move to other replicas",
+  );
+  if (replica.value === undefined)
+    return replica.isTerminating
+      ? [terminating]
+      : [
+          error(
+            "TyphaUnreachable",
+            name,
+            `Typha ${name} does not respond${address === null || name === address ? "" : ` at ${address}`}: ${replica.error}`,
+            "Check that the replica is running, and that the other replicas can reach its sync port",
+          ),
+        ];
+  const { report, staleMs } = replica.value;
+  if (report.status.state === "draining") return [terminating];
+  const problems = limitProblems(name, report);
+  if (staleMs !== null)
+    problems.unshift(
+      error(
+        "TyphaStale",
+        name,
+        `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`,
+        "Check the datastore, and the network between it and this replica",
+      ),
+    );
+  else if (!report.status.ready)
+    problems.unshift(
+      error(
+        "TyphaNotReady",
+        name,
+        `Typha ${name} is not ready`,
+        "Read the replica's log, or the table that its /readiness returns",
+      ),
+    );
+  return problems;
+}
+
+function limitProblems(name: string, { streams, limit, status }: ReplicaReport): FleetProblem[] {
+  if (streams >= status.connections.limit)
+    return [
+      error(
+        "TyphaFull",
+        name,
+        `Typha ${name} has reached its upper limit of ${status.connections.limit} connections and rejects new clients`,
+        "Add replicas, or raise the limit. Run bulrushctl limits for the recommended replicas and bounds",
+      ),
+    ];
+  const remedy = "If this persists, check that the other replicas have capacity and that the clients can reach them";
+  return streams > limit
+    ? [warning("TyphaOverLimit", name, `Typha ${name} has ${streams} connections, above its limit of ${limit}`, remedy)]
+    : [];
+}
+
+function certificateProblems(states: readonly PeerState[], nowMs: number): FleetProblem[] {
+  const certificates = new Map(
+    states.flatMap(({ report }) => report.certificates).map((each) => [JSON.stringify(each), each]),
+  );
+  return [...certificates.values()].flatMap(({ role, subject, notAfter }) => {
+    const leftMs = Date.parse(notAfter) - nowMs;
+    const name = `The ${role === "ca" ? "CA" : role} certificate (${subject})`;
+    const remedy = "Renew the certificate; Typha and the agents load it without a restart";
+    if (leftMs <= 0) return error("CertificateExpired", subject, `${name} expired at ${notAfter}`, remedy);
+    return leftMs < CERTIFICATE_WARNING_MS
+      ? warning("CertificateExpiring", subject, `${name} expires at ${notAfter}`, remedy)
+      : [];
+  });
+}
+
+function noAgents(hasShadows: boolean): FleetProblem {
+  return error(
+    "NoAgents",
+    "agents",
+    hasShadows
+      ? "Only agents in shadow mode are connected"
+      : "No agent is connected, and no Node is expected to run one",
+    "Start an enforcing agent. In Kubernetes, check that the agent's node selector and affinity match a node",
+  );
+}
+
+function missingAgents(nodes: readonly string[], unexpected: readonly string[], cluster: ClusterFacts): FleetProblem[] {
+  const pods = new Map(cluster.unreadyAgents.map((each) => [each.node, each]));
+  const remedy =
+    unexpected.length > 0
+      ? `Check the agent on the node, and that FELIX_FELIXHOSTNAME is the Node's name: agents are connected as ${formatList(unexpected)}`
+      : "Check the agent's pod and log on the node. If the node should run no agent, change TYPHA_AGENTNODESELECTOR";
+  return nodes.map((node) => {
+    const [message, unready] = [`No agent is connected from node ${node}`, pods.get(node)];
+    return unready === undefined
+      ? error("AgentMissing", node, message, remedy)
+      : error("AgentMissing", node, `${message}: ${unready.reason}`, inspectPod(unready.pod, cluster));
+  });
+}
+
+/** During a migration, Calico protects the nodes that are not yet expected to run an agent. */
+function shadowAgent(node: string, isExpected: boolean): FleetProblem {
+  const message = `The agent on node ${node} is in shadow mode and enforces nothing`;
+  return (isExpected ? error : warning)("AgentInShadowMode", node, message, "Finish migrating the node");
+}
+
+function unknownAgents(nodes: readonly string[]): FleetProblem[] {
+  if (nodes.length === 0) return [];
+  const names = formatList(nodes);
+  return [
+    error(
+      "AgentsUnknown",
+      "Typha",
+      `Cannot check the agents of ${names}: they may be connected to a replica that does not respond`,
+      "Restore the replica, or wait for the agents to move",
+    ),
+  ];
+}
+
+function laggingAgent({ hostname, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem {
+  const delay =
+    appliedSequence === null
+      ? `has applied nothing since it connected ${seconds(unappliedMs)} ago`
+      : `has not applied a change from ${seconds(unappliedMs)} ago`;
+  return error(
+    "AgentLagging",
+    hostname,
+    `The agent on node ${hostname} ${delay}`,
+    "Check the agent's log and CPU usage",
+  );
+}
+
+function duplicateAgent(node: string, connections: readonly ClientView[]): FleetProblem[] {
+  if (connections.every(({ clientId }) => clientId === connections[0]?.clientId)) return [];
+  const peers = connections
+    .slice(0, 5)
+    .map(({ peer }) => peer)
+    .join(", ");
+  return [
+    warning(
+      "AgentDuplicate",
+      node,
+      `Several agents use the node name ${node}: ${peers}`,
+      "Stop the extra agent, or give each host its own FELIX_FELIXHOSTNAME",
+    ),
+  ];
+}
+
+function agentProblems(agent: ClientView): FleetProblem[] {
+  const { hostname, protection, appliedSequence, unappliedMs = 0 } = agent;
+  // This is an error because an agent that crashes before each first report never starts to lag.
+  if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS)
+    return [
+      error(
+        "AgentStarting",
+        hostname,
+        `The agent on node ${hostname} has not reported its status yet`,
+        "Check again in a few seconds",
+      ),
+    ];
+  const problems = protection?.problems ?? [];
+  const count = unprotectedPods(agent);
+  // The count and the problems arrive in separate messages.
+  if (problems.length === 0 && count > 0)
+    return [
+      error(
+        "UnprotectedPod",
+        hostname,
+        `Node ${hostname} has ${pluralize(count, "unprotected pod")}`,
+        `Run bulrushctl endpoints --node ${hostname}`,
+      ),
+    ];
+  return problems.map(({ kind, subject, message, remedy }) =>
+    error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
+  );
+}
+
+function inspectPod(pod: string, { namespace }: ClusterFacts): string {
+  return `Run kubectl -n ${namespace} describe pod ${pod}, and read its log`;
+}
+
+/** Reports the pods that are not ready. `missingAgents` names the pods of the nodes that `isReported` rejects. */
+function clusterProblems(
+  cluster: ClusterFacts,
+  scope: HealthScope,
+  isReported: (node: string) => boolean,
+): FleetProblem[] {
+  const { unreadyTyphas, unreadyAgents, pendingRollout } = cluster;
+  const remedy = `Run kubectl -n ${cluster.namespace} rollout status daemonset/bulrush-agent`;
+  return [
+    // A pending or starting replica is only a warning, because the others serve its clients.
+    ...unreadyTyphas.map(({ pod, reason, hasCrashed }) =>
+      (hasCrashed ? error : warning)("TyphaPodNotReady", pod, `Typha ${reason}`, inspectPod(pod, cluster)),
+    ),
+    ...unreadyAgents
+      .filter(({ node }) => isReported(node))
+      .map(({ node, pod, reason }) =>
+        error("AgentPodNotReady", node, `On node ${node}: ${reason}`, inspectPod(pod, cluster)),
+      ),
+    ...(pendingRollout === undefined
+      ? []
+      : [(scope.isInstallation ? error : warning)("AgentRollout", "bulrush-agent", pendingRollout, remedy)]),
+  ];
+}
+
+/** Turns the problem of an object outside the scope into a warning. Otherwise one tenant could block every pipeline. */
+function withinScope(problem: FleetProblem, { manifests, isInstallation }: HealthScope): FleetProblem {
+  if (manifests === undefined && !isInstallation) return problem;
+  const own = problem.kind === "PolicyFailedClosed" ? manifests?.policies : manifests?.objects;
+  return own?.has(problem.subject) ? problem : { ...problem, severity: "warning" };
+}
+
+/** Reports the nodes that could not list all policies that failed closed. It is an error if `policies` may be among those. */
+function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<string>): FleetProblem[] {
+  const namespaceOf = (policy: string): string => /^\S+ (.*)\//.exec(policy)?.[1] ?? "";
+  const own = new Set([...policies].map(namespaceOf));
+  return agents.flatMap(({ hostname, nodeReport }) => {
+    if (own.size === 0 || !nodeReport?.omitted) return [];
+    // A report names one policy of every affected namespace before a second one of any.
+    const listed = new Set(nodeReport.rejected.map(({ policy }) => namespaceOf(policy)));
+    const mayBeOwn = listed.size >= NODE_REPORT_LIMITS.rejected || [...listed].some((name) => own.has(name));
+    const message = `Too many policies have failed closed on ${hostname} to check them all`;
+    return (mayBeOwn ? error : warning)(
+      "PoliciesUnlisted",
+      hostname,
+      message,
+      "Read the agent's log, and correct them",
+    );
+  });
+}
+
+/** Reports what keeps the manifests from being in effect on a replica's agents. */
+function rolloutProblems({ name, value, compared }: Replica, isAgent: (client: ClientView) => boolean): FleetProblem[] {
+  const agents = value?.clients.filter(isAgent) ?? [];
+  const names = (list: readonly ClientView[]): string =>
+    formatList(
+      list.map(({ hostname }) => hostname),
+      MAX_NAMES,
+    );
+  if (compared === undefined) {
+    const message = `Cannot check the agents of ${names(agents)}: Typha ${name} serves them and was not queried`;
+    const remedy = "Use a kubeconfig, or set --admin for each replica";
+    return agents.length === 0 ? [] : [error("TyphaNotQueried", name, message, remedy)];
+  }
+  if (compared.lacking.length > 0) {
+    const message = `Typha ${name} does not have ${formatList(compared.lacking, MAX_NAMES)}`;
+    return [error("ManifestsNotStored", name, message, "Check that these versions were applied to this cluster")];
+  }
+  const late = agents.filter(({ appliedSequence }) => (appliedSequence ?? -1) < compared.sequence);
+  const message = `Not yet applied on ${names(late)}, served by Typha ${name}`;
+  return late.length === 0 ? [] : [error("ManifestsNotApplied", name, message, "Check the agent's log and CPU usage")];
+}
+
+/** A kind that only newer agents know is a warning. */
+function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
+  return (nodeReport?.notices?.listed ?? []).map(({ kind, subject, message, remedy }) =>
+    kind === "BlockedPod"
+      ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)
+      : warning(kind, hostname, `Node ${hostname}: ${message}`, remedy),
+  );
+}
+
+function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {
+  const stored = new Map(
+    states.flatMap(({ objects }) => objects).map((object) => [`${object.isRejected} ${object.subject}`, object]),
+  );
+  const remedy = "Correct or delete the object; bulrushctl validate checks a manifest before it is applied";
+  const failures = agents.flatMap(
+    ({ hostname, nodeReport }) => nodeReport?.rejected.map((each) => ({ hostname, ...each })) ?? [],
+  );
+  return [
+    ...[...stored.values()].map(({ subject, message, isRejected }) =>
+      isRejected
+        ? error("ObjectRejected", subject, message, remedy)
+        : warning("ObjectWarning", subject, message, remedy),
+    ),
+    ...[...Map.groupBy(failures, ({ policy }) => policy)].map(([policy, [first, ...others]]) => {
+      const where = `node ${first?.hostname}${others.length > 0 ? ` and ${others.length} more` : ""}`;
+      return error(
+        "PolicyFailedClosed",
+        policy,
+        `${policy} failed closed on ${where}: ${first?.reason}`,
+        "Simplify or correct the policy; it is not enforced as written until then",
+      );
+    }),
+  ];
+}
+
+/**
+ * Bounds the list, errors first, and escapes the text that agents and tenants control. The cut is by rank within each
+ * kind, so that every kind keeps its first problems.
+ */
+function selectProblems(all: readonly FleetProblem[]): FleetProblem[] {
+  return [...Map.groupBy(all, ({ severity, kind }) => `${severity} ${kind}`).values()]
+    .flatMap((group) => group.slice(0, MAX_PROBLEMS_PER_KIND).map((problem, rank) => ({ problem, rank })))
+    .map((entry, position) => ({ ...entry, position }))
+    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.rank - b.rank)
+    .slice(0, MAX_PROBLEMS)
+    .sort((a, b) => compareStrings(a.problem.severity, b.problem.severity) || a.position - b.position)
+    .map(({ problem: { severity, kind, subject, message, remedy } }) => ({
+      severity,
+      kind: printable(kind),
+      subject: printable(subject),
+      message: printable(message),
+      remedy: printable(remedy),
+    }));
+}
+
+function error(kind: string, subject: string, message: string, remedy: string): FleetProblem {
+  return { severity: "error", kind, subject, message, remedy };
+}
+
+function warning(kind: string, subject: string, message: string, remedy: string): FleetProblem {
+  return { severity: "warning", kind, subject, message, remedy };
+}
+
+function seconds(ms: number): string {
+  return `${Math.round(ms / 1000)} s`;
+}
+
+function sum<T>(items: readonly T[], count: (item: T) => number): number {
+  return items.reduce((total, item) => total + count(item), 0);
+}
