@@ -81,7 +81,7 @@ test("sends an update to the dataplane and acknowledges it to the source", async
   assert.deepEqual(rig.acks, [5]);
 });
 
-test("logs an invalid update and keeps the last good value", async () => {
+test("logs an invalid update, keeps the last good value and lists the policy as rejected", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);
   await rig.clock.advance(100);
@@ -95,6 +95,9 @@ test("logs an invalid update and keeps the last good value", async () => {
     ["/calico/v1/policy/GlobalNetworkPolicy//p", "kept-last-good"],
   );
   assert.match(await rig.metrics.text(), /^bulrush_agent_invalid_updates 1$/m);
+  assert.partialDeepStrictEqual(rig.agent.rejected.list(), [{ kind: "GlobalNetworkPolicy", name: "p" }]);
+  await rig.source.onUpdates([policy("app == "), policy("app == 'db'")]);
+  assert.deepEqual(rig.agent.rejected.list(), []);
 });
 
 test("names a policy that failed closed in the log and a metric until it is deleted", async () => {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
-import { probeGraphConfig, probeSettings } from "@bulrush/calc";
+import { probeGraphConfig, probeSettings, type Rejection } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
 import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
@@ -128,6 +128,8 @@ export class Agent {
   readonly #protectionLog: ProtectionLog;
   /** The local pods that have no address yet, by path. The dataplane's state omits them. */
   readonly #pendingPods = new Map<string, Update>();
+  /** The policies whose latest update was invalid, by path. A newer Typha can accept what this agent cannot. */
+  readonly #invalidPolicies = new Map<string, Rejection>();
   readonly #reloads = new SerialQueue();
   #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
   /**
@@ -163,11 +165,15 @@ export class Agent {
       logDropped: () => log?.dropped ?? 0,
     });
     this.rejected = new RejectedPolicies(logger, options.metrics);
-    const validate = createWireValidator(this.#onInvalid);
+    const validate = createWireValidator(this.#onInvalid, ({ path }) => this.#invalidPolicies.delete(path));
     this.#driver = new CalcDriver({
       hostname,
       clock,
-      validate: (updates) => this.#trackPendingPods(this.#trackCluster(validate(updates)), hostname),
+      validate: (updates) => {
+        const valid = validate(updates);
+        if (this.rejected.update("validation", [...this.#invalidPolicies.values()])) this.#reportNode();
+        return this.#trackPendingPods(this.#trackCluster(valid), hostname);
+      },
       store: options.state,
       begin: (contents) => this.#begin(contents),
       events: this.#graphEvents(),
@@ -431,7 +437,11 @@ export class Agent {
     return { ...update, value: undefined };
   }
 
-  readonly #onInvalid = ({ path }: Update, issues: readonly Issue[], outcome: string): void => {
+  readonly #onInvalid = ({ key, path }: Update, issues: readonly Issue[], outcome: string): void => {
+    if (key.type === "Policy") {
+      const { kind, namespace, name } = key;
+      this.#invalidPolicies.set(path, { kind, namespace, name, reason: `${issues.map(formatIssue)[0]} (${outcome})` });
+    }
     this.#metrics.onInvalid();
     this.#options.logger.warn("Invalid update", { path, issues: issues.map(formatIssue), outcome });
   };

@@ -8,7 +8,7 @@ import type { Logger, Metrics } from "@bulrush/service";
  */
 const MAX_NAMED_PER_NAMESPACE = 100;
 
-type Stage = "graph" | "dataplane";
+type Stage = "validation" | "graph" | "dataplane";
 
 /**
  * Uses the log, a metric and the admin API to report the policies that failed closed on this node. Such policies do not
@@ -16,7 +16,7 @@ type Stage = "graph" | "dataplane";
  */
 export class RejectedPolicies {
   readonly #logger: Logger;
-  readonly #current: Record<Stage, readonly Rejection[]> = { graph: [], dataplane: [] };
+  readonly #current: Record<Stage, readonly Rejection[]> = { validation: [], graph: [], dataplane: [] };
 
   constructor(logger: Logger, metrics: Metrics) {
     this.#logger = logger;
@@ -31,7 +31,7 @@ export class RejectedPolicies {
   }
 
   list(): Rejection[] {
-    return [...this.#current.graph, ...this.#current.dataplane];
+    return Object.values(this.#current).flat();
   }
 
   /**

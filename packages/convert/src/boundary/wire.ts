@@ -30,9 +30,13 @@ const MAX_VALUE_DEPTH = 8;
 /**
  * Creates a validator for untrusted v1 updates, which come from Typha or from the agent's saved state. The validator
  * takes a batch and returns valid updates in the same order. An invalid update is dropped, replaced or turned into a
- * deletion, as {@link RECOVERY} specifies. Pass every update of a stream through the same validator.
+ * deletion, as {@link RECOVERY} specifies. Pass every update of a stream through the same validator. `onValid` is
+ * called for each deletion and valid update.
  */
-export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Update[]) => Update[] {
+export function createWireValidator(
+  onInvalid: OnInvalid,
+  onValid?: (update: Update) => void,
+): (updates: readonly Update[]) => Update[] {
   // The validity of the last forwarded value, by key path. Only tracks kinds that keep their last good version.
   const forwarded = new Map<string, Validity>();
 
@@ -40,6 +44,7 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
     const { key, path, value } = update;
     if (value === undefined) {
       forwarded.delete(path);
+      onValid?.(update);
       return update;
     }
     const kind = kindOf(key);
@@ -50,6 +55,7 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
       const hasRules = key.type === "Policy" || key.type === "ProfileRules";
       const namesService = hasRules && servicesNamedBy(value as ProfileRules).length > 0;
       if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, namesService ? "unusable" : "valid");
+      onValid?.(update);
       return update;
     }
     const fallback = fallbackOf(key, value);
