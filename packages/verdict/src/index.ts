@@ -1,4 +1,5 @@
 export { FlowError } from "./errors.ts";
+export { decidedBy } from "./flow/decided-by.ts";
 export { explainFlow } from "./flow/explain-flow.ts";
 export { type KnownEnds, knownEnds } from "./flow/known-ends.ts";
 export { type FlowText, parseFlow } from "./flow/parse-flow.ts";
@@ -25,4 +26,5 @@ export { isDomainName } from "./flow/known-ends.ts";
 export { type MatchContext } from "./flow/match-rule.ts";
 export { sourceToRemotePod } from "./flow/node-source.ts";
 export { type Packet, endAddresses, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
+export { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
