@@ -1,4 +1,6 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { REPOSITORY } from "./paths.ts";
@@ -11,16 +13,15 @@ export async function buildBundle(): Promise<string> {
 }
 
 /**
- * Packs bulrushctl and installs the tarball in an empty directory, without its optional native addon. Returns the path
- * of the executable.
+ * Packs bulrushctl and runs the install command of the documentation, with an empty directory as npm's global prefix
+ * and without the optional native addon. Returns the path of the executable.
  */
 export async function installPackedCtl(): Promise<string> {
   const directory = tempDirectory();
-  const { stdout: tarball } = await execa(process.execPath, [
-    join(REPOSITORY, "scripts/bundle.ts"),
-    "--pack-ctl",
-    directory,
-  ]);
-  await execa("npm", ["install", "--prefix", directory, "--omit=optional", "--no-audit", "--no-fund", tarball]);
-  return join(directory, "node_modules/.bin/bulrushctl");
+  await execa(process.execPath, [join(REPOSITORY, "scripts/bundle.ts"), "--pack-ctl", join(directory, "dist")]);
+  const guide = readFileSync(join(REPOSITORY, "docs/how-to/check-the-fleet.md"), "utf8");
+  const command = must(/^ *npm (install --global .*)/m.exec(guide)?.[1], "the documented install command");
+  const flags = ["--prefix", directory, "--omit=optional", "--no-audit", "--no-fund"];
+  await execa("npm", [...command.split(" "), ...flags], { cwd: directory });
+  return join(directory, "bin/bulrushctl");
 }

@@ -6,6 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { runCli } from "@bulrush/ctl/testing";
 import { FELIX_TABLE } from "@bulrush/config";
 import { DATASTORE_ERROR_CODES } from "@bulrush/datastore/testing";
 import { TYPHA_TABLE } from "@bulrush/typha/testing";
@@ -216,10 +217,11 @@ test("documented error and disconnect codes exist", () => {
   }
 });
 
-test("documented subcommands, npm scripts and scenarios exist", () => {
-  const help = execFileSync(join(REPOSITORY, "node_modules", ".bin", "bulrushctl"), ["--help"], { encoding: "utf8" });
-  for (const [page, command] of findMatches(/\bbulrushctl ([a-z][a-z-]+)\b/g))
-    assert.match(help, new RegExp(`^ +${command}\\b`, "m"), `${page}: bulrushctl ${command}`);
+test("documented subcommands, npm scripts and scenarios exist", async () => {
+  for (const [page, command] of findMatches(/\bbulrushctl ((?:debug )?[a-z][a-z-]+)\b/g)) {
+    const { out } = await runCli(["help", ...command.split(" ")]);
+    assert.match(out, new RegExp(`^Usage: bulrushctl (debug )?${command} `), `${page}: bulrushctl ${command}`);
+  }
   const { scripts } = JSON.parse(readText("package.json")) as { scripts: Readonly<Record<string, string>> };
   for (const [page, name] of findMatches(/\bnpm run ([a-z][a-z0-9:]*)/g))
     assert.ok(name in scripts, `${page}: npm run ${name}`);

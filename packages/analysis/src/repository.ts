@@ -4,3 +4,4 @@ export { withAssumedBackends, withUpdatedBackends } from "./repository/backends.
 export { readRepository } from "./repository/read.ts";
 export type { Repository, RepositoryResource } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";
+export { buildKustomization, KUSTOMIZATION_NAMES } from "./repository/kustomize.ts";

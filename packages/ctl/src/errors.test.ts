@@ -14,9 +14,9 @@ test("the README lists exactly the error codes", () => {
 
 test("the README lists exactly the commands", () => {
   const [, section = ""] = /^## Commands$(.*?)^## /ms.exec(README) ?? [];
-  const listed = [...section.matchAll(/^\| `([a-z-]+)/gm)].map((match) => match[1]);
+  const listed = [...section.matchAll(/^\| `((?:debug )?[a-z-]+)/gm)].map((match) => match[1]);
   assert.deepEqual(
     listed,
-    COMMANDS.map(({ name }) => name),
+    COMMANDS.map(({ name, menu }) => (menu === "debug" ? `debug ${name}` : name)),
   );
 });

@@ -1,7 +1,8 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import { withKubeconfigOptions } from "./cli/cluster-options.ts";
 import type { CommandIo, ProcessIo } from "./cli/io.ts";
-import { commandFirst, parseCommandLine, PROGRAM } from "./cli/program.ts";
+import { parseCommandLine, PROGRAM } from "./cli/program.ts";
+import { splitCommand } from "./cli/split-command.ts";
 import { COMMANDS } from "./commands/table.ts";
 import { inputError, isOperational } from "./errors.ts";
 
@@ -39,12 +40,13 @@ export async function main(argv: readonly string[], io: ProcessIo): Promise<numb
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
     await io.err.write(`${io.err.style("red", "error:")} ${messageOf(error)}\n`);
-    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(commandFirst(argv)[0])}\n`);
+    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(argv)}\n`);
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;
   }
 }
 
-function helpHint(name: string | undefined): string {
-  return COMMANDS.some((command) => command.name === name) ? `${PROGRAM} ${name} --help` : `${PROGRAM} --help`;
+function helpHint(argv: readonly string[]): string {
+  const isKnown = (word: string): boolean => word === "debug" || COMMANDS.some(({ name }) => name === word);
+  return [PROGRAM, ...splitCommand(argv).path.filter(isKnown), "--help"].join(" ");
 }

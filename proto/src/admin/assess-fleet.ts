@@ -345,7 +345,7 @@ function agentProblems(agent: ClientView): FleetProblem[] {
         "UnprotectedPod",
         hostname,
         `Node ${hostname} has ${pluralize(count, "unprotected pod")}`,
-        `Run bulrushctl endpoints --node ${hostname}`,
+        `Run bulrushctl debug endpoints --node ${hostname}`,
       ),
     ];
   return problems.map(({ kind, subject, message, remedy }) =>

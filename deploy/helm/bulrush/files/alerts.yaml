@@ -104,7 +104,7 @@ groups:
         annotations:
           summary: Typha {{ $labels.instance }} is rejecting client certificates.
           description: >-
-            Typha's log names the client and the failed check. Run "bulrushctl tls-check" in that agent's pod.
+            Typha's log names the client and the failed check. Run "bulrushctl debug tls-check" in that agent's pod.
             See docs/how-to/rotate-certificates.md#verify.
       - alert: TyphaDiscoveryFailed
         expr: bulrush_typha_ready_servers < 0 or bulrush_typha_nodes < 0
@@ -265,7 +265,7 @@ groups:
         annotations:
           summary: The agent on {{ $labels.instance }} repaired kernel state that another process changed ({{ $labels.kind }}).
           description: >-
-            Run "bulrushctl drift" in the agent's pod to list the repairs.
+            Run "bulrushctl debug drift" in the agent's pod to list the repairs.
             See docs/how-to/troubleshooting.md#the-agent-repeatedly-repairs-drift.
       - alert: AgentInvalidUpdates
         expr: increase(bulrush_agent_invalid_updates[30m]) > 0

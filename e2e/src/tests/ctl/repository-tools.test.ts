@@ -30,6 +30,18 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     env.PATH = [...tools, join(REPOSITORY, "node_modules/.bin"), process.env["PATH"]].join(delimiter);
   });
 
+  test("-k builds a directory for every kind of command, and fails if it cannot", async () => {
+    const root = withOverlays({ prod: "namespace: prod\nresources: [../base]\n", broken: "resources: [absent]\n" });
+    const store = { ...env, BULRUSH_DATASTORE_DIR: tempDirectory() };
+    for (const command of ["rules", "convert", "apply", "delete"]) {
+      const { code, out, err } = await runCli([command, "-k", join(root, "prod")], "", store);
+      assert.equal(code, 0, err);
+      assert.match(out, /\/prod\//);
+      assert.equal((await runCli([command, "-k", join(root, "broken")], "", store)).code, 1, command);
+      assert.equal((await runCli([command, "-k", join(root, "prod")], "", { ...store, PATH: "" })).code, 1, command);
+    }
+  });
+
   /** Returns `kind namespace/name file` of each resource that validates. */
   async function validated(path: string): Promise<string[]> {
     const { code, out, err } = await runCli(["validate", "-f", path, "-o", "json"], "", env);

@@ -65,6 +65,7 @@ const completions: readonly [typed: string, completed: string][] = [
   ["--bulrush-namespace x statu", "--bulrush-namespace x status"],
   ["diagn", "diagnostics"],
   ["--context prod drift --no", "--context prod drift --node"],
+  ["debug cou", "debug counters"],
   ["status -o ya", "status -o yaml"],
   ["validate -f shop/pol", "validate -f shop/policy.yaml"],
 ];

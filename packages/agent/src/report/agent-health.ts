@@ -111,6 +111,6 @@ export class AgentHealth {
 function readinessText({ reason, protection }: DataplaneStatus): string {
   const { problems, omitted } = protectionReport(protection);
   if (problems.length === 0) return reason;
-  const more = omitted === 0 ? "" : ` Run bulrushctl endpoints to see ${omitted} more.`;
+  const more = omitted === 0 ? "" : ` Run bulrushctl debug endpoints to see ${omitted} more.`;
   return `${reason}. ${problems.map(problemText).join(" ")}${more}`;
 }

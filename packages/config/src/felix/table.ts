@@ -64,7 +64,7 @@ const STARTUP = settings(
     AdminSocketPath: {
       type: text("path"),
       default: "/var/run/calico/bulrush-agent.sock",
-      doc: "Unix socket for `bulrushctl drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
+      doc: "Unix socket for `bulrushctl debug drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
     },
     NamespaceMaxIPSets: {
       type: felix.positive(1_000_000_000),

@@ -16,8 +16,11 @@ export const drift: Command = {
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
   examples: [
-    { description: "Check whether another process is changing the agent's rules", command: "bulrushctl drift" },
-    { description: "Print the report of a cluster's node as JSON", command: "bulrushctl drift --node node-1 -o json" },
+    { description: "Check whether another process is changing the agent's rules", command: "bulrushctl debug drift" },
+    {
+      description: "Print the report of a cluster's node as JSON",
+      command: "bulrushctl debug drift --node node-1 -o json",
+    },
   ],
   nodeArguments: [],
   run: runDrift,

@@ -28,10 +28,10 @@ export const endpoints: Command = {
     outputOption(FORMATS, "text"),
   ],
   examples: [
-    { description: "Show the policies that apply to a pod", command: "bulrushctl endpoints shop/web" },
+    { description: "Show the policies that apply to a pod", command: "bulrushctl debug endpoints shop/web" },
     {
       description: "List the endpoints that are not up",
-      command: "bulrushctl endpoints -o json | jq '.endpoints[] | select(.status != \"up\")'",
+      command: "bulrushctl debug endpoints -o json | jq '.endpoints[] | select(.status != \"up\")'",
     },
   ],
   nodeArguments: [],

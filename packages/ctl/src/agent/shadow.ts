@@ -15,7 +15,7 @@ export const shadow: Command = {
     "Exits with 0 if no connection would be denied, and with 1 if any would be. Exits with 2 on an error, if the agent is not in sync, or if it found no denied connection but could not evaluate all of them.",
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
-  examples: [{ description: "Check a node before it is migrated from Calico", command: "bulrushctl shadow" }],
+  examples: [{ description: "Check a node before it is migrated from Calico", command: "bulrushctl debug shadow" }],
   failureCode: 2,
   nodeArguments: [],
   run: runShadow,

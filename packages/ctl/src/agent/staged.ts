@@ -19,7 +19,9 @@ export const staged: Command = {
     "Only current and recent connections are covered. A policy that a staged policy would delete, or would stop applying to a pod, is evaluated as it is today. Use `diff --enforce-staged` to cover those cases and all possible connections.",
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
-  examples: [{ description: "List the connections that the staged policies would deny", command: "bulrushctl staged" }],
+  examples: [
+    { description: "List the connections that the staged policies would deny", command: "bulrushctl debug staged" },
+  ],
   nodeArguments: [],
   run: runStaged,
 };

@@ -1,4 +1,4 @@
-/** The options that select a cluster, a Bulrush installation and a node. */
+/** The options that commands share: those that select a cluster, an installation and a node, and kubectl's aliases. */
 import type { Arguments, Command, OptionSpec } from "./command.ts";
 import type { CommandIo } from "./io.ts";
 
@@ -28,11 +28,29 @@ const NODE_OPTION: OptionSpec = {
   doc: "Run in the agent pod of this node, instead of on the local host.",
 };
 
+/** kubectl's other ways to name manifests, for every command with `-f PATH`. The parser adds their values to -f. */
+const FILE_ALIASES: readonly OptionSpec[] = [
+  {
+    name: "kustomize",
+    short: "k",
+    value: "DIR",
+    doc: "A Kustomize directory to build. Requires kustomize or kubectl.",
+  },
+  { name: "filename", value: "PATH", doc: "Same as -f.", isHidden: true },
+  { name: "recursive", short: "R", doc: "Directories are always read recursively.", isHidden: true },
+];
+
+/** For the commands without an -A of their own, which cover all namespaces anyway. */
+const ALL_NAMESPACES: OptionSpec = { name: "all-namespaces", short: "A", doc: "Has no effect.", isHidden: true };
+
 /** Returns a command's own options, followed by those that this module adds. */
 export function optionsOf({ options, nodeArguments }: Command): readonly OptionSpec[] {
   const all = [...options, ...(nodeArguments === undefined ? [] : [NODE_OPTION, INSTALLATION_OPTION])];
-  const hasAlias = all.includes(INSTALLATION_OPTION) && !all.some(({ name }) => name === "namespace");
-  return [...new Set([...all, ...(hasAlias ? [INSTALLATION_ALIAS] : []), ...KUBECONFIG_OPTIONS])];
+  const lacks = (option: OptionSpec): boolean => !all.some(({ name }) => name === option.name);
+  if (all.includes(INSTALLATION_OPTION) && lacks(INSTALLATION_ALIAS)) all.push(INSTALLATION_ALIAS);
+  if (all.some(({ name, value }) => name === "file" && value === "PATH")) all.push(...FILE_ALIASES);
+  if (lacks(ALL_NAMESPACES)) all.push(ALL_NAMESPACES);
+  return [...new Set([...all, ...KUBECONFIG_OPTIONS])];
 }
 
 /** Returns the namespace that the command line names as the installation's, if any. */

@@ -9,6 +9,11 @@ export interface CommandEntry {
   readonly summary: string;
   /** The heading under which the help lists the command. */
   readonly group: string;
+  /**
+   * The help that lists the command: that of `bulrushctl`, that of `bulrushctl debug`, or none. Every command also
+   * runs as `bulrushctl NAME`.
+   */
+  readonly menu: "main" | "debug" | "hidden";
   load(): Promise<Command>;
 }
 
@@ -44,6 +49,8 @@ export interface OptionSpec {
   readonly doc: string;
   /** The values that shell completion offers. */
   readonly choices?: readonly string[];
+  /** Set for an option that is accepted only because kubectl has it. The help and completion omit it. */
+  readonly isHidden?: boolean;
 }
 
 /** The parsed arguments of a subcommand. Options are looked up by their long name. */

@@ -1,5 +1,6 @@
+import { parseDurationNs } from "@bulrush/base";
 import { usageError } from "../errors.ts";
-import type { Arguments } from "./command.ts";
+import type { Arguments, OptionSpec } from "./command.ts";
 
 /** Returns the value of a numeric option, or `fallback`. Throws CTL_USAGE unless it is a positive integer. */
 export function positiveInteger(args: Arguments, name: string, fallback: number): number {
@@ -14,4 +15,21 @@ export function positiveInteger(args: Arguments, name: string, fallback: number)
 export function parsePortOption(text: string): number {
   if (!/^\d+$/.test(text) || Number(text) > 65_535) throw usageError(`--port ${text} is not a port number`);
   return Number(text);
+}
+
+const MAX_TIMEOUT_MS = 86_400_000;
+
+/** Returns the `--timeout` option. `purpose` is a phrase such as "Time to wait". */
+export function timeoutOption(purpose: string, defaultSeconds: number): OptionSpec {
+  const doc = `${purpose}, such as 30s or 5m. A bare number is in seconds. Default: ${defaultSeconds}s.`;
+  return { name: "timeout", value: "DURATION", doc };
+}
+
+/** Returns `--timeout` in milliseconds. Throws CTL_USAGE unless it is a duration or a number of seconds, up to a day. */
+export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
+  const text = args.get("timeout") ?? String(defaultSeconds);
+  const ms = (parseDurationNs(/^[\d.]+$/.test(text) ? `${text}s` : text) ?? -1) / 1e6;
+  if (ms < 0 || ms > MAX_TIMEOUT_MS)
+    throw usageError(`--timeout ${text} is not a number of seconds or a duration, such as 5m, between 0 and 24h`);
+  return ms;
 }

@@ -13,7 +13,7 @@ async function parse(argv: readonly string[]): Promise<Arguments> {
   const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
   const result = await parseCommandLine(
     ["run", ...argv],
-    [{ name: "run", group: "", summary: "", load: async () => command }],
+    [{ name: "run", group: "", menu: "main" as const, summary: "", load: async () => command }],
   );
   assert.ok("args" in result);
   return result.args;
@@ -76,7 +76,7 @@ test("names a missing required option", async () => {
 for (const line of ["--context run -f x run", "--context=run -fx run", "-f x run --context run"])
   test(`accepts options before the command: ${line}`, async () => {
     const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
-    const entries = [{ name: "run", group: "", summary: "", load: async () => command }];
+    const entries = [{ name: "run", group: "", menu: "main" as const, summary: "", load: async () => command }];
     const result = await parseCommandLine(line.split(" "), entries);
     assert.ok("args" in result);
     assert.deepEqual([result.args.get("context"), result.args.get("file"), result.args.positionals], ["run", "x", []]);

@@ -1,10 +1,12 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { CommanderError, Option, Command as Parser } from "commander";
 import { usageError } from "../errors.ts";
 import { VERSION } from "../version.ts";
 import { KUBECONFIG_OPTIONS, optionsOf } from "./cluster-options.ts";
 import type { Arguments, Command, CommandEntry, OptionSpec } from "./command.ts";
-import { commandIndex } from "./command-index.ts";
-import { suggest } from "./suggest.ts";
+import { splitCommand } from "./split-command.ts";
+import { DEBUG_SUMMARY, suggest } from "./suggest.ts";
 
 export const PROGRAM = "bulrushctl";
 
@@ -19,12 +21,6 @@ type Invocation =
   | { readonly name: string; readonly command: Command; readonly args: Arguments }
   | { readonly help: string };
 
-/** Moves the command name in front of the options that precede it, which kubectl allows: `--context prod status`. */
-export function commandFirst(argv: readonly string[]): readonly string[] {
-  const index = commandIndex(argv);
-  return [...argv.slice(index, index + 1), ...argv.toSpliced(index, 1)];
-}
-
 /** Parses a command line without the program name. Throws CTL_USAGE for an unknown command or an invalid option. */
 export async function parseCommandLine(
   words: readonly string[],
@@ -32,9 +28,14 @@ export async function parseCommandLine(
 ): Promise<Invocation> {
   // The completion scripts call `bulrushctl complete -- WORD...`.
   if (words[0] === "complete" && words[1] === "--") return { help: await suggest(words.slice(2), entries) };
-  const argv = commandFirst(words);
+  const { path, rest } = splitCommand(words);
+  const isDebug = path.includes("debug");
+  const names = path.filter((name) => name !== "help");
+  const wantsHelp = path.includes("help") || words.every((word) => word === "debug");
+  const isKnown = names.every((name) => name === "debug" || entries.some((entry) => entry.name === name));
+  const argv = isKnown ? [...names, ...(wantsHelp ? ["--help"] : rest)] : names;
   let help = "";
-  let invocation: Invocation | undefined;
+  let selected: { readonly name: string; readonly command: Command; readonly parser: Parser } | undefined;
   const program = new Parser(PROGRAM)
     .usage("COMMAND [OPTIONS]")
     .description("Validate, explain and manage Calico and Kubernetes network policy, and inspect a Bulrush fleet.")
@@ -47,51 +48,62 @@ export async function parseCommandLine(
     .configureOutput({ writeOut: (text) => (help += text), writeErr: () => {} })
     .exitOverride();
   for (const spec of KUBECONFIG_OPTIONS) program.addOption(toOption(spec));
-  const selected = argv[0] === "help" ? argv[1] : argv[0];
-  for (const entry of entries) {
-    const parser = program.command(entry.name).summary(entry.summary).helpGroup(`${entry.group}:`);
-    if (entry.name !== selected) continue;
-    const command = await entry.load();
-    describe(parser, command).action(() => {
-      invocation = { name: entry.name, command, args: parsedArguments(parser, optionsOf(command)) };
+  const debug = new Parser("debug").copyInheritedSettings(program).usage("COMMAND [OPTIONS]").helpCommand(false);
+  for (const { name, summary, group, menu, load } of entries) {
+    const parent = menu === "debug" && isDebug ? debug : program;
+    const hidden = parent === program && menu !== "main";
+    const parser = parent.command(name, { hidden }).summary(summary).helpGroup(`${group}:`);
+    if (name !== names.at(-1)) continue;
+    const command = await load();
+    describe(parser, command, menu === "debug" ? `${PROGRAM} debug` : PROGRAM).action(() => {
+      selected = { name, command, parser };
     });
   }
+  program.addCommand(debug.description(DEBUG_SUMMARY).helpGroup("Other:"));
   try {
-    program.parse(argv.length === 0 ? ["--help"] : argv, { from: "user" });
+    program.parse(argv.map(withoutDryRunMode), { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) return { help };
     if (error.code !== "commander.help") throw usageError(error.message.replace(/^error: /, ""));
   }
-  if (invocation === undefined)
-    throw usageError(selected?.startsWith("-") ? "Specify a command" : `unknown command '${selected}'`);
-  return invocation;
+  if (selected === undefined) throw usageError("Specify a command");
+  const { name, command, parser } = selected;
+  return { name, command, args: await parsedArguments(parser, optionsOf(command)) };
 }
 
-function toOption({ name, short, value, doc }: OptionSpec): Option {
+/** Bulrush has one kind of dry run, which stands for both of kubectl's. */
+function withoutDryRunMode(word: string): string {
+  return word.replace(/^--dry-run=(?:client|server)$/, "--dry-run");
+}
+
+function toOption({ name, short, value, doc, isHidden = false }: OptionSpec): Option {
   const flags = short === undefined ? `--${name}` : `-${short}, --${name}`;
-  if (value === undefined) return new Option(flags, doc);
+  if (value === undefined) return new Option(flags, doc).hideHelp(isHidden);
   // kubectl accepts `-o=yaml`, for which commander keeps the equals sign in the value.
   const normalize = (text: string): string => (short === undefined ? text : text.replace(/^=/, ""));
   const append = (text: string, previous: string[] = []): string[] => [...previous, normalize(text)];
-  return new Option(`${flags} <${value}>`, doc).argParser<string[]>(append);
+  return new Option(`${flags} <${value}>`, doc).hideHelp(isHidden).argParser<string[]>(append);
 }
 
-function describe(parser: Parser, command: Command): Parser {
+function describe(parser: Parser, command: Command, prefix: string): Parser {
   for (const spec of optionsOf(command)) parser.addOption(toOption(spec));
   if (command.sample !== undefined) parser.addHelpText("after", `\nSample file:\n  ${command.sample.join("\n  ")}`);
   const examples = command.examples.map(({ description, command: line }) => `  # ${description}\n  ${line}`);
   return parser
     .allowExcessArguments()
     .description(command.description.join("\n\n"))
-    .configureHelp({ commandUsage: () => command.usage.map((line) => `${PROGRAM} ${line}`).join("\n       ") })
+    .configureHelp({ commandUsage: () => command.usage.map((line) => `${prefix} ${line}`).join("\n       ") })
     .addHelpText("after", `\nExamples:\n${examples.join("\n")}`);
 }
 
-function parsedArguments(parser: Parser, specs: readonly OptionSpec[]): Arguments {
+async function parsedArguments(parser: Parser, specs: readonly OptionSpec[]): Promise<Arguments> {
   const option = (name: string): Option | undefined => parser.options.find(({ long }) => long === `--${name}`);
   const key = (name: string): string => option(name)?.attributeName() ?? name;
   const all = (name: string): string[] => parser.getOptionValue(key(name)) ?? [];
+  const kustomizations = await Promise.all(all("kustomize").map(kustomizationIn));
+  const files = [...all("file"), ...all("filename"), ...kustomizations];
+  if (files.length > 0) parser.setOptionValueWithSource("file", files, "cli");
   return {
     positionals: parser.args,
     accepts: (spec) => specs.includes(spec),
@@ -104,4 +116,12 @@ function parsedArguments(parser: Parser, specs: readonly OptionSpec[]): Argument
       return value;
     },
   };
+}
+
+/** Returns the kustomization file of a -k directory. The loaders build a directory when -f names that file. */
+async function kustomizationIn(directory: string): Promise<string> {
+  const { KUSTOMIZATION_NAMES } = await import("@bulrush/analysis/repository");
+  const file = KUSTOMIZATION_NAMES.map((name) => join(directory, name)).find((path) => existsSync(path));
+  if (file === undefined) throw usageError(`-k ${directory} is not a directory with a kustomization.yaml`);
+  return file;
 }

@@ -28,11 +28,11 @@ export const calc: Command = {
   examples: [
     {
       description: "List the policies that are active on a host",
-      command: `bulrushctl calc -f cluster/ --hostname node-1 | jq 'select(.msg == "ActivePolicyUpdate")'`,
+      command: `bulrushctl debug calc -f cluster/ --hostname node-1 | jq 'select(.msg == "ActivePolicyUpdate")'`,
     },
     {
       description: "Show how a stream of updates affects a host",
-      command: `bulrushctl calc -f cluster/ --stream --hostname node-1 < changes.ndjson`,
+      command: `bulrushctl debug calc -f cluster/ --stream --hostname node-1 < changes.ndjson`,
     },
   ],
   run: runCalc,

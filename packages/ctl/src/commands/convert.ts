@@ -14,10 +14,10 @@ export const convert: Command = {
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "ndjson")],
   examples: [
-    { description: "Show the internal form of a policy", command: "bulrushctl convert -f policy.yaml -o yaml" },
+    { description: "Show the internal form of a policy", command: "bulrushctl debug convert -f policy.yaml -o yaml" },
     {
       description: "Pipe the result into the calculation graph",
-      command: "bulrushctl convert -f cluster/ | bulrushctl calc --stream --hostname node-1",
+      command: "bulrushctl debug convert -f cluster/ | bulrushctl debug calc --stream --hostname node-1",
     },
   ],
   run: runConvert,

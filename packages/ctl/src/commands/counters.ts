@@ -18,7 +18,9 @@ export const counters: Command = {
     outputOption(FORMATS, "table"),
     { name: "json", doc: "Same as -o ndjson." },
   ],
-  examples: [{ description: "List the rules that have matched packets on this node", command: "bulrushctl counters" }],
+  examples: [
+    { description: "List the rules that have matched packets on this node", command: "bulrushctl debug counters" },
+  ],
   nodeArguments: [],
   run: runCounters,
 };

@@ -10,7 +10,7 @@ import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
-import { parseTypes } from "../store/resource-types.ts";
+import { kindAndNames, parseTypes } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
@@ -59,7 +59,8 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
 
 /** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
 async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {
-  const [text, ...names] = args.positionals;
+  if (args.has("all-namespaces")) throw usageError("delete does not accept -A: name the namespace with -n");
+  const [text, ...names] = kindAndNames(args.positionals);
   if (args.has("file")) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
     const resources = await readDeletions(args, io);

@@ -14,7 +14,7 @@ export const dns: Command = {
     "List the addresses that this node's pods have resolved for domainNames rules, and the seconds until each one expires. Reads the kernel. Requires CAP_NET_ADMIN in the host network namespace, but no agent or datastore.",
   ],
   options: [outputOption(FORMATS, "table"), { name: "json", doc: "Same as -o ndjson." }],
-  examples: [{ description: "List the addresses learned from DNS on this node", command: "bulrushctl dns" }],
+  examples: [{ description: "List the addresses learned from DNS on this node", command: "bulrushctl debug dns" }],
   nodeArguments: [],
   run: runDns,
 };

@@ -6,21 +6,21 @@ import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
 import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { listResources } from "../store/list-resources.ts";
 import { printResourceTable } from "../store/print-table.ts";
-import { hasCategory, parseTypes, typeName } from "../store/resource-types.ts";
+import { hasCategory, kindAndNames, parseTypes, typeName } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
-const FORMATS = ["table", "json", "yaml", "name"] as const;
+const FORMATS = ["table", "json", "ndjson", "yaml", "name"] as const;
 
 export const get: Command = {
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
-    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, or `all`. `networkpolicies` refers to Calico policies and `networkpolicies.networking.k8s.io` to Kubernetes policies.",
+    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, netpol, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, or `all`. `networkpolicies` refers to Calico policies and `netpol` or `networkpolicies.networking.k8s.io` to Kubernetes policies.",
     "In JSON and YAML, multiple resources are printed as a List that apply accepts. Exits with 1 if a named resource does not exist or if stored data is malformed. Malformed data is reported on standard error, and the other resources are still printed.",
     DATASTORE_HELP,
   ],
@@ -46,7 +46,7 @@ export const get: Command = {
 
 async function runGet(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "table");
-  const [kinds, ...names] = args.positionals;
+  const [kinds, ...names] = kindAndNames(args.positionals);
   if (kinds === undefined) throw usageError("Specify a kind: bulrushctl get networkpolicies");
   const types = parseTypes(kinds);
   if (names.length > 0 && types.length > 1) throw usageError("Resource names can be used with only one kind");
@@ -64,7 +64,8 @@ async function runGet(args: Arguments, io: CommandIo): Promise<number> {
   if (format === "table" || format === "name") {
     await print(resources, format, args.has("all-namespaces"), io);
     if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));
-  } else {
+  } else if (format === "ndjson") await printItems(io.out, format, resources);
+  else {
     const isSingle = names.length === 1 && resources.length === 1;
     await printValue(io.out, format, isSingle ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
   }

@@ -24,10 +24,11 @@ export const render: Command = {
     },
   ],
   examples: [
-    { description: "Show the ruleset of node-1", command: "bulrushctl render -f cluster/ --hostname node-1" },
+    { description: "Show the ruleset of node-1", command: "bulrushctl debug render -f cluster/ --hostname node-1" },
     {
       description: "Show how a change affects the ruleset",
-      command: "diff <(bulrushctl render -f old/ --hostname node-1) <(bulrushctl render -f new/ --hostname node-1)",
+      command:
+        "diff <(bulrushctl debug render -f old/ --hostname node-1) <(bulrushctl debug render -f new/ --hostname node-1)",
     },
   ],
   run: runRender,

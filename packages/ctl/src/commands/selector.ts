@@ -24,15 +24,15 @@ export const selector: Command = {
   examples: [
     {
       description: "Check whether a selector matches a set of labels",
-      command: `bulrushctl selector match "app == 'web' && !has(legacy)" --labels app=web,tier=front`,
+      command: `bulrushctl debug selector match "app == 'web' && !has(legacy)" --labels app=web,tier=front`,
     },
     {
       description: "Print the canonical form of a selector",
-      command: `bulrushctl selector format "app=='web'&&(has(x))"`,
+      command: `bulrushctl debug selector format "app=='web'&&(has(x))"`,
     },
     {
       description: "Find a selector's IP set in the ruleset",
-      command: `bulrushctl selector id "role in { 'db', 'cache' }"`,
+      command: `bulrushctl debug selector id "role in { 'db', 'cache' }"`,
     },
   ],
   run: runSelector,

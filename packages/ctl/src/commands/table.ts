@@ -1,6 +1,8 @@
 import type { CommandEntry } from "../cli/command.ts";
 
-const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> = {
+type Groups = Readonly<Record<string, readonly Omit<CommandEntry, "group" | "menu">[]>>;
+
+const MAIN: Groups = {
   Fleet: [
     {
       name: "status",
@@ -31,6 +33,11 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       name: "diagnostics",
       summary: "Write a support bundle without secrets",
       load: async () => (await import("../diagnostics/diagnostics.ts")).diagnostics,
+    },
+    {
+      name: "preflight",
+      summary: "Check whether a cluster or node is ready to migrate from Calico",
+      load: async () => (await import("../preflight/preflight.ts")).preflight,
     },
   ],
   Policy: [
@@ -64,11 +71,6 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       summary: "Map rule numbers to their source in manifests",
       load: async () => (await import("./rules.ts")).rules,
     },
-    {
-      name: "selector",
-      summary: "Match, format or identify a label selector",
-      load: async () => (await import("./selector.ts")).selector,
-    },
   ],
   Resources: [
     {
@@ -87,6 +89,21 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("./delete.ts")).deleteCommand,
     },
   ],
+  Other: [
+    {
+      name: "version",
+      summary: "Show the version of bulrushctl",
+      load: async () => (await import("./version.ts")).version,
+    },
+    {
+      name: "completion",
+      summary: "Print a shell completion script",
+      load: async () => (await import("../cli/completion.ts")).completion,
+    },
+  ],
+};
+
+const DEBUG: Groups = {
   "Node (this host, or --node NAME)": [
     {
       name: "endpoints",
@@ -118,40 +135,18 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       summary: "Show connections on this node that an agent in shadow mode would deny",
       load: async () => (await import("../agent/shadow.ts")).shadow,
     },
-  ],
-  "Installation and migration": [
-    {
-      name: "preflight",
-      summary: "Check whether a cluster or node is ready to migrate from Calico",
-      load: async () => (await import("../preflight/preflight.ts")).preflight,
-    },
-    {
-      name: "serve-probe",
-      summary: "Run a probe pod for helm test",
-      load: async () => (await import("../install/serve-probe.ts")).serveProbe,
-    },
-    {
-      name: "initialize",
-      summary: "Create the ClusterInformation and built-in tiers in a datastore",
-      load: async () => (await import("./initialize.ts")).initialize,
-    },
-    {
-      name: "tunnel-addresses",
-      summary: "Assign a node's tunnel addresses from the IP pools",
-      load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
-    },
-    {
-      name: "cleanup-nodes",
-      summary: "Run bulrush-agent cleanup on every node after an uninstall",
-      load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
-    },
     {
       name: "tls-check",
       summary: "Check the TLS certificates of agents and Typha",
       load: async () => (await import("../tls/tls-check.ts")).tlsCheck,
     },
   ],
-  Internals: [
+  "Policy internals": [
+    {
+      name: "selector",
+      summary: "Match, format or identify a label selector",
+      load: async () => (await import("./selector.ts")).selector,
+    },
     {
       name: "convert",
       summary: "Convert manifests to internal key-value pairs",
@@ -173,16 +168,40 @@ const GROUPS: Readonly<Record<string, readonly Omit<CommandEntry, "group">[]>> =
       load: async () => (await import("../stream/watch.ts")).watch,
     },
   ],
-  Other: [
+};
+
+const HIDDEN: Groups = {
+  Hooks: [
     {
-      name: "completion",
-      summary: "Print a shell completion script",
-      load: async () => (await import("../cli/completion.ts")).completion,
+      name: "initialize",
+      summary: "Create the ClusterInformation and built-in tiers in a datastore",
+      load: async () => (await import("./initialize.ts")).initialize,
+    },
+    {
+      name: "tunnel-addresses",
+      summary: "Assign a node's tunnel addresses from the IP pools",
+      load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
+    },
+    {
+      name: "cleanup-nodes",
+      summary: "Run bulrush-agent cleanup on every node after an uninstall",
+      load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
+    },
+    {
+      name: "serve-probe",
+      summary: "Run a probe pod for helm test",
+      load: async () => (await import("../install/serve-probe.ts")).serveProbe,
     },
   ],
 };
 
+function entriesOf(groups: Groups, menu: CommandEntry["menu"]): readonly CommandEntry[] {
+  return Object.entries(groups).flatMap(([group, entries]) => entries.map((entry) => ({ ...entry, group, menu })));
+}
+
 /** All subcommands, in the order that the help lists them. */
-export const COMMANDS: readonly CommandEntry[] = Object.entries(GROUPS).flatMap(([group, entries]) =>
-  entries.map((entry) => ({ ...entry, group })),
-);
+export const COMMANDS: readonly CommandEntry[] = [
+  ...entriesOf(MAIN, "main"),
+  ...entriesOf(DEBUG, "debug"),
+  ...entriesOf(HIDDEN, "hidden"),
+];

@@ -4,7 +4,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { findInstallation, type Installation } from "../cluster/installation.ts";
 import { usageError } from "../errors.ts";
-import { timeoutMsOf } from "../install/kubernetes.ts";
+import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { probePolicy, readProbePods } from "../install/probe-policy.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -20,7 +20,7 @@ const MAX_PROBE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
 export const status: Command = {
-  usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout SECS] [-o FORMAT]"],
+  usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
     "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects and certificate expiry. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code.",
@@ -32,7 +32,7 @@ export const status: Command = {
       doc: "Also list the clients of all Typhas, with their sequence numbers and the age of the oldest change that each has not applied.",
     },
     { name: "wait", doc: "Wait until the fleet is healthy." },
-    { name: "timeout", value: "SECS", doc: `Time to wait. Implies --wait. Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
+    timeoutOption("Implies --wait. Time to wait", DEFAULT_TIMEOUT_SECONDS),
     {
       name: "probe",
       doc: `Like --wait, but test the installation: require up-to-date agents, treat the problems of single objects as warnings, and wait up to ${MAX_PROBE_MS / 1000} more seconds to see one connection allowed and one denied. Needs the pods and policies that helm test creates.`,

@@ -7,7 +7,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { CONTEXT_NAMESPACE_OPTION, convertManifests, FILE_OPTION, readManifests } from "../input/manifests.ts";
-import { timeoutMsOf } from "../install/kubernetes.ts";
+import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
 
@@ -36,7 +36,7 @@ const STORE_METADATA: ReadonlySet<string> = new Set([
 ]);
 
 export const wait: Command = {
-  usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
+  usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout DURATION]"],
   description: [
     "Wait until every agent has applied the manifests and the fleet is healthy, as `bulrushctl status` defines it. The problems of objects outside the manifests do not count. On timeout, exits with 1 and names the problems and remedies.",
     "A policy does not count as applied if Typha or a node has rejected it, or if its tier does not exist. An unreadable or invalid document makes the command exit with 1 at once.",
@@ -52,7 +52,7 @@ export const wait: Command = {
       value: "N1,N2",
       doc: "Wait for these nodes only. Default: every Node that should run an agent, and every connected agent.",
     },
-    { name: "timeout", value: "SECS", doc: `Seconds to wait. Default: ${DEFAULT_TIMEOUT_SECS}.` },
+    timeoutOption("Time to wait", DEFAULT_TIMEOUT_SECS),
   ],
   examples: [
     {

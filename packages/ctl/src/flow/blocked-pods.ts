@@ -42,7 +42,7 @@ export async function readBlockedPods(
     const unlisted = pluralize(omitted, "blocked pod");
     return [
       printable(
-        `${pod} may be blocked: its node did not list ${unlisted}. Run bulrushctl endpoints --node ${hostname}`,
+        `${pod} may be blocked: its node did not list ${unlisted}. Run bulrushctl debug endpoints --node ${hostname}`,
       ),
     ];
   };

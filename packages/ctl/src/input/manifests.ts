@@ -2,6 +2,9 @@
  * The one loader of manifests. It decides whether an input is usable, so that no command succeeds on an input that it
  * could not use in full.
  */
+import { basename, dirname, resolve } from "node:path";
+import { Readable } from "node:stream";
+import { buildKustomization, KUSTOMIZATION_NAMES } from "@bulrush/analysis/repository";
 import { pluralize } from "@bulrush/base";
 import { budgetsFromEnvironment } from "@bulrush/datastore";
 import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
@@ -77,15 +80,23 @@ export function convertManifests(
 /** What a command does with its input, as in "Nothing to apply". */
 type Purpose = "apply" | "delete" | "wait for" | "check";
 
+/** Loads a path, or the output of Kustomize if the path is a kustomization file. */
+async function loadPath(path: string, { stdin, env }: CommandIo, namespace?: string): Promise<LoadedManifests> {
+  if (!KUSTOMIZATION_NAMES.includes(basename(path))) return loadManifests(path, { stdin, namespace });
+  const built = (await buildKustomization(resolve(dirname(path)), env)) ?? { error: "install kustomize or kubectl" };
+  if ("error" in built) throw inputError(`Cannot build "${path}": ${built.error}`);
+  return loadManifests("-", { stdin: Readable.from([Buffer.from(built.output)]), namespace });
+}
+
 /** Loads paths as a file datastore does. Throws if a path cannot be accessed or there are no resources. */
 async function loadPaths(
   paths: readonly string[],
   purpose: Purpose,
-  { stdin }: CommandIo,
+  io: CommandIo,
   namespace?: string,
 ): Promise<LoadedManifests> {
   const loaded = [];
-  for (const path of paths) loaded.push(await loadManifests(path, { stdin, namespace }));
+  for (const path of paths) loaded.push(await loadPath(path, io, namespace));
   const resources = loaded.flatMap((result) => result.resources);
   const problems = loaded.flatMap((result) => result.problems);
   if (resources.length > 0 || summarizeInvalid(problems) !== undefined) return { resources, problems };

@@ -13,18 +13,19 @@ import {
 } from "@kubernetes/client-node";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { podName } from "../cluster/pods.ts";
-import { connect, type Progress, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
+import { connect, type Progress, requestIfFound, waitFor } from "./kubernetes.ts";
 import { CONTROL_POLICY, PROBE } from "./probe-policy.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
 const MAX_PROBE_EXIT_MS = 20_000;
 
 export const cleanupNodes: Command = {
-  usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout SECS]"],
+  usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout DURATION]"],
   description: [
     "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. `helm uninstall` runs this command.",
   ],
@@ -35,10 +36,10 @@ export const cleanupNodes: Command = {
       value: "NAME",
       doc: "Job that owns the DaemonSet, so that it is garbage collected if this command is killed.",
     },
-    { name: "timeout", value: "SECS", doc: `Seconds to wait. Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
+    timeoutOption("Time to wait", DEFAULT_TIMEOUT_SECONDS),
   ],
   examples: [
-    { description: "Wait up to ten minutes", command: "bulrushctl cleanup-nodes -f daemonset.yaml --timeout 600" },
+    { description: "Wait up to ten minutes", command: "bulrushctl cleanup-nodes -f daemonset.yaml --timeout 10m" },
   ],
   run,
 };

@@ -2,10 +2,9 @@ import { sleep, systemClock } from "@bulrush/base";
 import type { KubernetesDatastoreConfig } from "@bulrush/datastore";
 import { KubeError } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
-import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { openKube, request } from "../cluster/connection.ts";
-import { CtlError, usageError } from "../errors.ts";
+import { CtlError } from "../errors.ts";
 
 const POLL_INTERVAL_MS = 1000;
 
@@ -60,11 +59,4 @@ export async function waitFor(
     if (pending.length === 0 || final === true || clock.monotonicMs() >= deadlineMs) return pending;
     await sleep(clock, POLL_INTERVAL_MS);
   }
-}
-
-/** Returns `--timeout SECS` in milliseconds. @throws CtlError if the value is not a whole number. */
-export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
-  const text = args.get("timeout") ?? String(defaultSeconds);
-  if (!/^\d+$/.test(text)) throw usageError(`--timeout ${text} is not a number of seconds`);
-  return 1000 * Number(text);
 }

@@ -6,25 +6,28 @@ import { formatJson, plainJson } from "./json.ts";
 
 export type StructuredFormat = "json" | "ndjson" | "yaml";
 
+/** The names of the format for people. Every command accepts all of them, and its help shows `text`. */
+const HUMAN_FORMATS: readonly string[] = ["text", "table", "wide"];
+
+const shownName = (format: string): string => (format === "table" ? "text" : format);
+
 /** Returns the `-o, --output` option for a command that supports the given formats. */
 export function outputOption(formats: readonly string[], defaultFormat: string): OptionSpec {
-  return {
-    name: "output",
-    short: "o",
-    value: "FORMAT",
-    doc: `Output format: ${formats.join(", ")}. Default: ${defaultFormat}.`,
-    choices: formats,
-  };
+  const choices = formats.map(shownName);
+  const doc = `Output format: ${choices.join(", ")}. Default: ${shownName(defaultFormat)}.`;
+  return { name: "output", short: "o", value: "FORMAT", doc, choices };
 }
 
-/** Returns the format selected by `--output`. Throws CTL_USAGE if the command does not support it. */
+/**
+ * Returns the format selected by `--output`. A name of the human format that is not in `formats` selects the default.
+ * Throws CTL_USAGE for any other unsupported name.
+ */
 export function outputFormat<F extends string>(args: Arguments, formats: readonly F[], defaultFormat: F): F {
   const text = args.get("output");
   if (text === undefined) return defaultFormat;
   const format = formats.find((candidate) => candidate === text.toLowerCase());
-  if (format === undefined)
-    throw usageError(`Unknown output format "${text}"; supported formats: ${formats.join(", ")}`);
-  return format;
+  if (format !== undefined || HUMAN_FORMATS.includes(text.toLowerCase())) return format ?? defaultFormat;
+  throw usageError(`Unknown output format "${text}"; supported formats: ${formats.map(shownName).join(", ")}`);
 }
 
 /** Streams a list as a JSON array, NDJSON or YAML, holding only the current item in memory. */

@@ -67,7 +67,8 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
 };
 
 /** Returns the table columns of a kind, other than namespace and name. */
-export function columnsOf({ kind }: { readonly kind: string }): readonly Column[] {
+export function columnsOf({ apiVersion, kind }: Resource): readonly Column[] {
+  if (apiVersion === "networking.k8s.io/v1") return [spec("TYPES", "policyTypes"), spec("POD-SELECTOR", "podSelector")];
   return COLUMNS[kind] ?? [];
 }
 

@@ -47,6 +47,15 @@ export function parseTypes(text: string): readonly KindInfo[] {
   return [...new Set(text.split(",").flatMap((name) => CATEGORIES.get(name) ?? parseType(name)))];
 }
 
+/** Rewrites kubectl's `KIND/NAME...` as `KIND NAME...`. Throws CTL_USAGE if the kinds differ. */
+export function kindAndNames(words: readonly string[]): readonly string[] {
+  const kind = /^([^/]+)\//.exec(words[0] ?? "")?.[1];
+  if (kind === undefined) return words;
+  if (!words.every((word) => /^([^/]+)\/[^/]+$/.exec(word)?.[1] === kind))
+    throw usageError("Every argument must be KIND/NAME with the same kind. Use -n for the namespace");
+  return [kind, ...words.map((word) => word.slice(kind.length + 1))];
+}
+
 function parseType(text: string): KindInfo {
   const normalized = text.toLowerCase();
   const abbreviated = SHORT_NAMES.get(normalized);

@@ -4,15 +4,17 @@ import { SYNC_PORT, SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { addressServers, createSyncClient, type SyncClientState, tlsFromParameters } from "@bulrush/sync-client";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
 const FORMATS = ["ndjson"] as const;
+const DEFAULT_TIMEOUT_SECONDS = 60;
 
 export const watch: Command = {
-  usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout SECS]"],
+  usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout DURATION]"],
   description: [
     'Connect to Typha as a client and print one JSON line per update, {"type":"new|updated|deleted","key","value","revision"}, and per sync status change, {"type":"status","status"}. Each update is printed once, even after a reconnect or a switch to another Typha.',
     "Connection errors are reported on standard error and retried.",
@@ -32,14 +34,14 @@ export const watch: Command = {
       doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl, or NODE/bulrushctl with a token.",
     },
     { name: "once", doc: "Print the current state and exit when the stream is in sync." },
-    { name: "timeout", value: "SECS", doc: "Seconds to wait for in-sync with --once. Default: 60." },
+    timeoutOption("With --once, time to wait for in-sync", DEFAULT_TIMEOUT_SECONDS),
     outputOption(FORMATS, "ndjson"),
   ],
   examples: [
-    { description: "Watch the updates that agents receive", command: "bulrushctl watch --syncer felix" },
+    { description: "Watch the updates that agents receive", command: "bulrushctl debug watch --syncer felix" },
     {
       description: "List the IP pools in the BGP stream",
-      command: "bulrushctl watch --syncer bgp --once | grep ippools",
+      command: "bulrushctl debug watch --syncer bgp --once | grep ippools",
     },
   ],
   run: runWatch,
@@ -51,7 +53,7 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   const tokenFile = nodeTokenFile(args, io);
   const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
   const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
-  const timeoutMs = timeoutOf(args);
+  const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
   const clock = systemClock({ keepAlive: true });
   const done = Promise.withResolvers<void>();
   let cancel: CancelTimer = () => {};
@@ -119,12 +121,4 @@ function syncerOf(args: Arguments): SyncerType {
   const syncer = SYNCER_TYPES.find((type) => type === text);
   if (syncer === undefined) throw usageError(`--syncer ${text} is not one of ${SYNCER_TYPES.join(", ")}`);
   return syncer;
-}
-
-function timeoutOf(args: Arguments): number {
-  const text = args.get("timeout") ?? "60";
-  const seconds = Number(text);
-  if (text.trim() === "" || !(seconds > 0) || seconds > 86_400)
-    throw usageError(`--timeout ${text} is not a number of seconds between 0 and 86400`);
-  return seconds * 1000;
 }

@@ -33,7 +33,7 @@ export const tlsCheck: Command = {
   examples: [
     {
       description: "Check that an agent can connect to Typha, using its settings from the environment",
-      command: "bulrushctl tls-check --addr 10.0.0.7:5473",
+      command: "bulrushctl debug tls-check --addr 10.0.0.7:5473",
     },
   ],
   nodeArguments: [],

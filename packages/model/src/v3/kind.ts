@@ -393,7 +393,7 @@ const DECLARATIONS = declare({
   KubernetesNetworkPolicy: {
     plural: "networkpolicies",
     apiVersion: "networking.k8s.io/v1",
-    aliases: ["knp"],
+    aliases: ["knp", "netpol"],
     namespaced: true,
     strict: true,
     spec: kubernetesNetworkPolicySpec,

@@ -7,7 +7,7 @@ import { zeroCounters } from "../../api/status.ts";
  * `onApplied`, so the agent acknowledges nothing to Typha.
  */
 export function createShadowDataplane({ onStatus }: DataplaneEvents): DataplaneHandle {
-  const reason = "Shadow mode: this agent enforces nothing. Run bulrushctl shadow to see what it would deny";
+  const reason = "Shadow mode: this agent enforces nothing. Run bulrushctl debug shadow to see what it would deny";
   return {
     async send(messages) {
       if (!messages.some(({ msg }) => msg === "InSync")) return;
