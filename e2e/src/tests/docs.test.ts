@@ -2,7 +2,7 @@
  * Checks the links, names, limits and messages in the documentation against the code, and runs its offline commands.
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -220,7 +220,7 @@ test("documented error and disconnect codes exist", () => {
 test("documented subcommands, npm scripts and scenarios exist", async () => {
   for (const [page, command] of findMatches(/\bbulrushctl ((?:debug )?[a-z][a-z-]+)\b/g)) {
     const { out } = await runCli(["help", ...command.split(" ")]);
-    assert.match(out, new RegExp(`^Usage: bulrushctl (debug )?${command} `), `${page}: bulrushctl ${command}`);
+    assert.match(out, new RegExp(`^Usage: bulrushctl (debug )?${command}\\s`), `${page}: bulrushctl ${command}`);
   }
   const { scripts } = JSON.parse(readText("package.json")) as { scripts: Readonly<Record<string, string>> };
   for (const [page, name] of findMatches(/\bnpm run ([a-z][a-z0-9:]*)/g))

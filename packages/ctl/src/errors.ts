@@ -6,7 +6,7 @@ export const CTL_ERROR_CODES = [
   "CTL_USAGE",
   /** A requested file, resource or server is missing or invalid. Exit code 1, or 2 for `diff`, `shadow` and `test`. */
   "CTL_INPUT",
-  /** The reader closed the output pipe. The command exits silently with code 0. */
+  /** The reader closed the output pipe. The command exits silently, with code 0 unless its input was unusable. */
   "CTL_OUTPUT_CLOSED",
   /**
    * Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff`, `shadow` and `test`.

@@ -12,6 +12,7 @@ import { inputError, isOperational } from "./errors.ts";
  */
 export async function main(argv: readonly string[], io: ProcessIo): Promise<number> {
   let failureCode = 1;
+  let failure: string | undefined;
   try {
     const invocation = await parseCommandLine(argv, COMMANDS);
     let code = 0;
@@ -20,7 +21,6 @@ export async function main(argv: readonly string[], io: ProcessIo): Promise<numb
     } else {
       const { name, command, args } = invocation;
       failureCode = command.failureCode ?? 1;
-      let failure: string | undefined;
       const commandIo: CommandIo = {
         ...io,
         env: withKubeconfigOptions(args, io.env),
@@ -36,7 +36,7 @@ export async function main(argv: readonly string[], io: ProcessIo): Promise<numb
     await io.err.flush();
     return code;
   } catch (error) {
-    if (hasCode(error, "CTL_OUTPUT_CLOSED")) return 0;
+    if (hasCode(error, "CTL_OUTPUT_CLOSED")) return failure === undefined ? 0 : failureCode;
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
     await io.err.write(`${io.err.style("red", "error:")} ${messageOf(error)}\n`);

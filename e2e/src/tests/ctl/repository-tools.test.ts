@@ -33,10 +33,10 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
   test("-k builds a directory for every kind of command, and fails if it cannot", async () => {
     const root = withOverlays({ prod: "namespace: prod\nresources: [../base]\n", broken: "resources: [absent]\n" });
     const store = { ...env, BULRUSH_DATASTORE_DIR: tempDirectory() };
-    for (const command of ["rules", "convert", "apply", "delete"]) {
-      const { code, out, err } = await runCli([command, "-k", join(root, "prod")], "", store);
+    for (const command of ["validate", "convert", "apply", "delete"]) {
+      const { code, out, err } = await runCli([command, "-k", join(root, "prod"), "-o", "json"], "", store);
       assert.equal(code, 0, err);
-      assert.match(out, /\/prod\//);
+      assert.match(out, /"namespace": ?"prod"|\/prod\//);
       assert.equal((await runCli([command, "-k", join(root, "broken")], "", store)).code, 1, command);
       assert.equal((await runCli([command, "-k", join(root, "prod")], "", { ...store, PATH: "" })).code, 1, command);
     }

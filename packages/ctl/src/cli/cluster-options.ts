@@ -1,4 +1,5 @@
 /** The options that commands share: those that select a cluster, an installation and a node, and kubectl's aliases. */
+import { pushAll } from "@bulrush/base";
 import type { Arguments, Command, OptionSpec } from "./command.ts";
 import type { CommandIo } from "./io.ts";
 
@@ -48,7 +49,7 @@ export function optionsOf({ options, nodeArguments }: Command): readonly OptionS
   const all = [...options, ...(nodeArguments === undefined ? [] : [NODE_OPTION, INSTALLATION_OPTION])];
   const lacks = (option: OptionSpec): boolean => !all.some(({ name }) => name === option.name);
   if (all.includes(INSTALLATION_OPTION) && lacks(INSTALLATION_ALIAS)) all.push(INSTALLATION_ALIAS);
-  if (all.some(({ name, value }) => name === "file" && value === "PATH")) all.push(...FILE_ALIASES);
+  if (all.some(({ name, value }) => name === "file" && value === "PATH")) pushAll(all, FILE_ALIASES);
   if (lacks(ALL_NAMESPACES)) all.push(ALL_NAMESPACES);
   return [...new Set([...all, ...KUBECONFIG_OPTIONS])];
 }

@@ -14,7 +14,7 @@ export interface CommandEntry {
    * runs as `bulrushctl NAME`.
    */
   readonly menu: "main" | "debug" | "hidden";
-  load(): Promise<Command>;
+  readonly load: () => Promise<Command>;
 }
 
 /** The help text, options and implementation of a subcommand. */

@@ -15,7 +15,8 @@ export function splitCommand(argv: readonly string[]): { readonly path: string[]
   for (let word = rest[0]; word !== undefined; word = rest[index]) {
     if (word.startsWith("-")) index += /^(?:-\w|--[\w-]+)$/.test(word) && !LEADING_FLAGS.has(word) ? 2 : 1;
     else {
-      path.push(...rest.splice(index, 1));
+      path.push(word);
+      rest.splice(index, 1);
       if (!PREFIXES.includes(word)) break;
     }
   }

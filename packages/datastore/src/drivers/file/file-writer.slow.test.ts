@@ -235,16 +235,13 @@ test("a write follows a symlink and preserves the file mode", async () => {
 });
 
 test("concurrent writes are all applied", async () => {
-  const names = Array.from({ length: 40 }, (_, i) => `t${i}`);
+  const names = Array.from({ length: 40 }, (_, i) => `t${10 + i}`);
   const path = directory(Object.fromEntries(names.map((name) => [`${name}.json`, JSON.stringify(tier(name, 99))])));
   const writer = createWriter(path);
   await Promise.all(names.map((name, i) => applyResource(writer, tier(name, i), signal)));
   const { resources } = await loadManifests(path);
   assert.deepEqual(
-    names.map(
-      (name) =>
-        (resources.find(({ source }) => source.file === `${name}.json`)?.resource.spec as { order: number }).order,
-    ),
+    resources.map(({ resource }) => (resource.spec as { order: number }).order),
     names.map((_, i) => i),
   );
 });
@@ -304,15 +301,12 @@ function runProcess(path: string, from: number, count: number): Promise<unknown>
 }
 
 test("several processes write one directory without losing a write", { timeout: 300_000 }, async () => {
-  const names = Array.from({ length: 30 }, (_, i) => `t${i}`);
+  const names = Array.from({ length: 30 }, (_, i) => `t${10 + i}`);
   const path = directory(Object.fromEntries(names.map((name) => [`${name}.json`, JSON.stringify(tier(name, 99))])));
-  await Promise.all([0, 10, 20].map((from) => runProcess(path, from, 10)));
+  await Promise.all([10, 20, 30].map((from) => runProcess(path, from, 10)));
   const { resources } = await loadManifests(path);
   assert.deepEqual(
-    names.map(
-      (name) =>
-        (resources.find(({ source }) => source.file === `${name}.json`)?.resource.spec as { order: number }).order,
-    ),
+    resources.map(({ resource }) => (resource.spec as { order: number }).order),
     names.map((_, i) => i % 10),
   );
   assert.equal(readdirSync(path).length, names.length);
