@@ -2,7 +2,7 @@ export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnviro
 export { applyResource, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
-export type { DatastoreWriter, StoredListRequest, StoredResource } from "./api/writer.ts";
+export type { DatastoreWriter, StoredResource } from "./api/writer.ts";
 export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/errors.ts";
 export { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./initialize/cluster-information.ts";
 export { ensureInitialized } from "./initialize/ensure-initialized.ts";

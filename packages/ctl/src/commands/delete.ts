@@ -9,7 +9,8 @@ import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { isMissingKind } from "../store/missing-kind.ts";
+import { isCalicoKind } from "../input/policy-kinds.ts";
+import { listStoredPolicies } from "../store/stored-policies.ts";
 import { kindAndNames, parseTypes } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -105,19 +106,7 @@ async function findDeletionBlocker(
   if (id.kind === "ClusterInformation") return "Agents cannot start without ClusterInformation";
   if (id.kind !== "Tier") return undefined;
   if (Object.hasOwn(BUILT_IN_TIERS, id.name)) return "This tier is built in";
-  const count = await countPoliciesInTier(writer, id.name, signal);
+  const policies = await listStoredPolicies(writer, signal, isCalicoKind);
+  const count = policies.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === id.name).length;
   return count === 0 ? undefined : `The tier still has ${count} ${count === 1 ? "policy" : "policies"}`;
-}
-
-async function countPoliciesInTier(writer: DatastoreWriter, tier: string, signal: AbortSignal): Promise<number> {
-  let count = 0;
-  for (const kind of ["NetworkPolicy", "GlobalNetworkPolicy", "StagedNetworkPolicy", "StagedGlobalNetworkPolicy"]) {
-    try {
-      for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal))
-        count += page.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === tier).length;
-    } catch (error) {
-      if (!isMissingKind(error)) throw error;
-    }
-  }
-  return count;
 }

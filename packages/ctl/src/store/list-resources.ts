@@ -1,21 +1,20 @@
 import { resourceIdOf } from "@bulrush/convert";
-import type { DatastoreWriter } from "@bulrush/datastore";
+import { datastoreCodeOf, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { type KindInfo, lookupKind, type Resource } from "@bulrush/model";
-import { isMissingKind } from "./missing-kind.ts";
 
 /**
  * Lists all resources of the given kinds and adds a message to `readErrors` for each malformed object. With
  * `ignoreMissingKinds`, a kind that the datastore does not support is treated as empty.
  */
-export async function listResources(
+export async function listStored(
   writer: DatastoreWriter,
   types: readonly KindInfo[],
   namespace: string | undefined,
   signal: AbortSignal,
   ignoreMissingKinds: boolean,
   readErrors: Set<string>,
-): Promise<readonly Resource[]> {
-  const found = new Map<string, Resource>();
+): Promise<readonly StoredResource[]> {
+  const found = new Map<string, StoredResource>();
   for (const { apiVersion, kind, namespaced } of types) {
     const request = {
       apiVersion,
@@ -25,12 +24,18 @@ export async function listResources(
     };
     try {
       for await (const page of writer.list(request, signal))
-        for (const { resource } of page) found.set(storedIdentity(resource, writer), resource);
+        for (const stored of page) found.set(storedIdentity(stored.resource, writer), stored);
     } catch (error) {
-      if (!ignoreMissingKinds || !isMissingKind(error)) throw error;
+      const isMissing = ["DATASTORE_NOT_SUPPORTED", "DATASTORE_NOT_FOUND"].includes(datastoreCodeOf(error));
+      if (!ignoreMissingKinds || !isMissing) throw error;
     }
   }
   return [...found.values()];
+}
+
+/** Like {@link listStored}, without revisions and positions. */
+export async function listResources(...request: Parameters<typeof listStored>): Promise<readonly Resource[]> {
+  return (await listStored(...request)).map(({ resource }) => resource);
 }
 
 /**
