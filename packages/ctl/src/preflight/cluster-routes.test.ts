@@ -16,7 +16,7 @@ for (const [title, items, expected] of [
   ["a configured value", [POOL, version("v3.31.0"), mode("Enabled")], /^pass .* the agent uses Enabled$/],
   ["a value that Felix ignores", [POOL, version("v3.31.0"), mode("EnabledIPIPOnly")], /^fail .* compete with BIRD/],
   ["an unknown version", [POOL, version("master")], /^warn Calico's version is unknown/],
-  ["an unknown version without IPIP", [], /^pass Calico's version is unknown; no IPPool uses IPIP$/],
+  ["an unknown version without IPIP", [version("master")], /^pass Calico's version is unknown; no IPPool uses IPIP$/],
 ] as const)
   test(`preflight reports who programs IPIP routes with ${title}`, async () => {
     const { out } = await runCli(["preflight", "-f", "-", "-o", "json"], list(...items));

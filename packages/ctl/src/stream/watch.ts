@@ -54,6 +54,7 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
   const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
+  if (timeoutMs === 0) throw usageError("--timeout 0 is not a number of seconds in which a stream can sync");
   const clock = systemClock({ keepAlive: true });
   const done = Promise.withResolvers<void>();
   let cancel: CancelTimer = () => {};
