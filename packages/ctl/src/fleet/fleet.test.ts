@@ -86,6 +86,18 @@ test("wait compares unconverted resources only on the fields in the manifest", a
   assert.equal(code, 0, err);
 });
 
+test("wait ignores the labels of the default namespace unless the manifests declare it", async (t) => {
+  const namespace = (labels: string): string =>
+    `{apiVersion: v1, kind: Namespace, metadata: {name: default, labels: {${labels}}}}`;
+  const policy =
+    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {podSelector: {}}}";
+  const typha = await runTypha(t, { "namespace.yaml": namespace("team: ops"), "policy.yaml": policy });
+  typha.connectAgent("node-a");
+  const argv = ["wait", "-f", "-", "--admin", typha.admin, "--timeout"];
+  assert.equal((await runCli([...argv, "120"], policy)).code, 0);
+  assert.match((await runCli([...argv, "0"], namespace(""))).err, /does not have .*kns\.default\/labels/);
+});
+
 const CLUSTER = {
   "policy.json": policyManifest("first", 1),
   ...Object.fromEntries(

@@ -23,6 +23,8 @@ const MAX_SHOWN_PER_KIND = 20;
 const SHOWN_WARNINGS: ReadonlySet<string> = new Set(["AgentInShadowMode", "PoliciesUnlisted"]);
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */
 const STORED_RESOURCES = "/calico/resources/";
+/** Matches the key paths of the default namespace's profile. */
+const DEFAULT_NAMESPACE = /\/kns\.default(\/|$)/;
 /** Server-managed metadata fields, which are ignored when comparing a manifest with Typha's copy. */
 const STORE_METADATA: ReadonlySet<string> = new Set([
   "uid",
@@ -65,7 +67,11 @@ export const wait: Command = {
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECS);
-  const { updates, resources } = await readManifests(args, io, "wait for");
+  const { updates: converted, resources } = await readManifests(args, io, "wait for");
+  const written = resources.map(({ resource: { kind, metadata } }) => objectName({ ...metadata, kind }));
+  // Conversion assumes a default namespace without labels, which the real one may have.
+  const isDeclared = written.includes("Namespace default");
+  const updates = converted.filter(({ path }) => isDeclared || !DEFAULT_NAMESPACE.test(path));
   // Conversion adds the built-in resources, so `updates` is never empty.
   if (isDeepStrictEqual(updates, convertManifests({ resources: [], problems: [] }, io).updates))
     throw usageError("The manifests contain no resources that are sent to agents");
@@ -76,10 +82,7 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   );
   const tiers = new Map(policies.map(({ tier }) => [formatKey({ type: "Tier", name: tier }), `Tier ${tier}`]));
   const manifests = {
-    objects: new Set([
-      ...resources.map(({ resource: { kind, metadata } }) => objectName({ ...metadata, kind })),
-      ...tiers.values(),
-    ]),
+    objects: new Set([...written, ...tiers.values()]),
     policies: new Set(policies.map(objectName)),
   };
   const nodes = args.all("nodes").flatMap((text) => text.split(",").filter((name) => name !== ""));
