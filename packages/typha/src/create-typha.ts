@@ -81,7 +81,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     if (config.AdminPort === 0) return undefined;
     return serveAdminApi({
       ...views,
-      state: fleet.local.state,
+      state: () => fleet.local.state(),
       fleet: fleet.fleet,
       host: config.AdminHost || "0.0.0.0",
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,

@@ -241,7 +241,7 @@ const cases: readonly [
     "a rollout while not every namespace with failures is listed",
     [
       failedClosed(
-        [..."0123456789"].map((namespace) => `${namespace}/p`),
+        Array.from({ length: 10 }, (_, i) => `n${i}/p`),
         1,
       ),
     ],

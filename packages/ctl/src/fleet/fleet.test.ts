@@ -64,7 +64,7 @@ test("wait reports missing keys, missing agents and lagging nodes on timeout", a
   typha.write("a.json", policyManifest("first", 1));
   typha.connectAgent("node-stalled", true);
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
-  const stalled = await runUntil(argv, ({ err }) => err.includes("node-stalled"));
+  const stalled = await runUntil(argv, ({ err }) => err.includes("Not yet applied"));
   assert.equal(stalled.code, 1);
   assert.match(stalled.err, /Not yet applied on node-stalled/);
 });
