@@ -145,7 +145,7 @@ function readUnsupportedMetrics(): readonly string[] {
 
 /** Returns the concatenated source code of all packages, excluding test files. */
 function readSources(): string {
-  const files = globSync("packages/*/{src,bin}/**/*.ts", { cwd: REPOSITORY }).filter(
+  const files = globSync("{proto,packages/*}/{src,bin}/**/*.ts", { cwd: REPOSITORY }).filter(
     (file) => !file.includes(".test."),
   );
   return files.map((file) => readText(file)).join("\n");
