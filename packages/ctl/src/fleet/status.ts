@@ -71,7 +71,7 @@ async function runStatus(args: Arguments, io: CommandIo): Promise<number> {
     const where = facts.cluster === undefined ? "" : ` (namespace ${facts.cluster.namespace})`;
     await io.out.write(`Bulrush is ${health}${where}\n`);
     if (fleet.typhas.length > 0) await printTotals(fleet, io.out);
-    if (args.has("clients")) await printClients(clients, io.out);
+    if (args.has("clients") && clients.length > 0) await printClients(clients, io.out);
     if (fleet.problems.length > 0) await io.out.write("\n");
     await printProblems(fleet, format === "wide" ? Infinity : MAX_SHOWN_PER_KIND, io.out);
   }
