@@ -64,7 +64,7 @@ test("wait reports missing keys, missing agents and lagging nodes on timeout", a
   typha.write("a.json", policyManifest("first", 1));
   typha.connectAgent("node-stalled", true);
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
-  const stalled = await runUntil(argv, ({ err }) => err.includes("node-stalled"));
+  const stalled = await runUntil(argv, ({ err }) => err.includes("Not yet applied"));
   assert.equal(stalled.code, 1);
   assert.match(stalled.err, /Not yet applied on node-stalled/);
 });
@@ -84,6 +84,18 @@ test("wait compares unconverted resources only on the fields in the manifest", a
   assert.match(other.err, /does not have .*\/calico\/resources\/v3\/projectcalico\.org\/nodes\/node-a/);
   const { code, err } = await runCli([...argv, "600"], node({ rack: "1" }, { uid: "u-2" }));
   assert.equal(code, 0, err);
+});
+
+test("wait ignores the labels of the default namespace unless the manifests declare it", async (t) => {
+  const namespace = (labels: string): string =>
+    `{apiVersion: v1, kind: Namespace, metadata: {name: default, labels: {${labels}}}}`;
+  const policy =
+    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {podSelector: {}}}";
+  const typha = await runTypha(t, { "namespace.yaml": namespace("team: ops"), "policy.yaml": policy });
+  typha.connectAgent("node-a");
+  const argv = ["wait", "-f", "-", "--admin", typha.admin, "--timeout"];
+  assert.equal((await runCli([...argv, "120"], policy)).code, 0);
+  assert.match((await runCli([...argv, "0"], namespace(""))).err, /does not have .*kns\.default\/labels/);
 });
 
 const CLUSTER = {
