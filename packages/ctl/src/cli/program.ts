@@ -32,6 +32,7 @@ export async function parseCommandLine(
   const isDebug = path.includes("debug");
   const names = path.filter((name) => name !== "help");
   const wantsHelp = path.includes("help") || words.every((word) => word === "debug");
+  // Commander would answer --help even for an unknown command, instead of reporting it.
   const isKnown = names.every((name) => name === "debug" || entries.some((entry) => entry.name === name));
   const argv = isKnown ? [...names, ...(wantsHelp ? ["--help"] : rest)] : names;
   let help = "";
