@@ -1,7 +1,7 @@
 import { pushAll } from "@bulrush/base";
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
+import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -9,7 +9,6 @@ import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { isCalicoKind } from "../input/policy-kinds.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { kindAndNames, parseTypes } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";

@@ -24,10 +24,13 @@ interface Row {
 /**
  * Formats a comparison as a pull-request comment of at most 60,000 bytes: a summary, then a collapsible table for each
  * workload. If rows must be omitted, opened connections are kept before closed ones.
+ *
+ * @param unevaluated The names of the policies that the comparison did not take into account.
  */
-export function comparisonMarkdown(comparison: Comparison): string {
+export function comparisonMarkdown(comparison: Comparison, unevaluated: readonly string[] = []): string {
   const rows = rowsOf(comparison);
-  const head = summary(comparison, rows);
+  const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
+  const head = summary(comparison, rows) + caveat;
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
@@ -76,6 +79,7 @@ function totals(rows: readonly Row[]): string {
 function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[] {
   const unmatched = new Set([...added, ...removed]);
   const isAddress = (name: string): boolean => members[name]?.[0]?.cidr !== undefined;
+  const isPossible = (name: string): number => Number(members[name]?.[0]?.isPossible === true);
   const isInbound = ({ from, to, sides }: FlowChange): boolean =>
     unmatched.has(to) ||
     isAddress(from) ||
@@ -96,7 +100,7 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
         : deciding.map(({ side, after }) => `${escapeText(side)}: ${code(after.by)}`).join("<br>");
     return { peer, cells: { subject, isOpened, direction, traffic: escapeText(changedTrafficText(change)), cause } };
   });
-  return [...Map.groupBy(entries, ({ cells }) => JSON.stringify(cells)).values()]
+  return [...Map.groupBy(entries, ({ peer, cells }) => JSON.stringify([isPossible(peer), cells])).values()]
     .flatMap((group) => {
       if (group[0] === undefined) return [];
       const { subject, isOpened, direction, traffic, cause } = group[0].cells;
@@ -107,7 +111,12 @@ function rowsOf({ changes, members, added, removed }: Comparison): readonly Row[
         text: `| ${isOpened ? "**opened**" : "closed"} | ${direction} ${peers} | ${traffic} | ${cause} |`,
       };
     })
-    .sort((a, b) => Number(b.isOpened) - Number(a.isOpened) || compareStrings(a.subject, b.subject));
+    .sort(
+      (a, b) =>
+        Number(b.isOpened) - Number(a.isOpened) ||
+        isPossible(a.subject) - isPossible(b.subject) ||
+        compareStrings(a.subject, b.subject),
+    );
 }
 
 /** Returns distinct names. An address range that fills an exception of another is merged into it. */

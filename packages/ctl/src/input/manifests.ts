@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "@bulrush/analysis/repository";
 import { pluralize } from "@bulrush/base";
 import { budgetsFromEnvironment } from "@bulrush/datastore";
-import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
+import { type LoadedManifests, loadAppliedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import {
   type ConversionOptions,
   convertResources,
@@ -80,15 +80,19 @@ export function convertManifests(
 /** What a command does with its input, as in "Nothing to apply". */
 type Purpose = "apply" | "delete" | "wait for" | "check";
 
-/** Loads a path, or the output of Kustomize if the path is a kustomization file. */
+/**
+ * Loads a path, or the output of Kustomize if the path is a kustomization file. With a default `namespace`, the
+ * manifests are meant for a cluster and are found as kubectl finds them; otherwise, as a file datastore does.
+ */
 async function loadPath(path: string, { stdin, env }: CommandIo, namespace?: string): Promise<LoadedManifests> {
-  if (!KUSTOMIZATION_NAMES.includes(basename(path))) return loadManifests(path, { stdin, namespace });
+  const load = namespace === undefined ? loadManifests : loadAppliedManifests;
+  if (!KUSTOMIZATION_NAMES.includes(basename(path))) return load(path, { stdin, namespace });
   const built = (await buildKustomization(resolve(dirname(path)), env)) ?? { error: "install kustomize or kubectl" };
   if ("error" in built) throw inputError(`Cannot build "${path}": ${built.error}`);
-  return loadManifests("-", { stdin: Readable.from([Buffer.from(built.output)]), namespace });
+  return load("-", { stdin: Readable.from([Buffer.from(built.output)]), namespace });
 }
 
-/** Loads paths as a file datastore does. Throws if a path cannot be accessed or there are no resources. */
+/** Loads paths. Throws if a path cannot be accessed or there are no resources. */
 async function loadPaths(
   paths: readonly string[],
   purpose: Purpose,

@@ -134,13 +134,13 @@ test("diff gives a pod one address, outside the blocks of both sides", async () 
 test("diff is incomplete if only a definition that was not chosen changes", async () => {
   const [before, after] = ["a", "b"].map((app) => {
     const directory = cluster(deployment("web"), deployment("db"));
-    mkdirSync(join(directory, "prod"));
-    writeFileSync(join(directory, "prod/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
+    mkdirSync(join(directory, "base"));
+    writeFileSync(join(directory, "base/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
     return directory;
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: NetworkPolicy db is defined again in prod\/db\.json/);
+  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+ after \S+base\/db\.json/);
   assert.equal(code, 2);
 });
 
@@ -178,7 +178,7 @@ for (const [title, before, after, reason] of [
     "a policy that only one of two overlays loses",
     { "dev/p.json": OPEN, "prod/p.json": OPEN },
     { "dev/p.json": OPEN },
-    /defined again in prod/,
+    /defined again in \S+prod/,
   ],
   [
     "a policy that another overlay hides",
@@ -248,7 +248,7 @@ test("validate reports a dangling link to a manifest", async () => {
   const directory = repository({});
   symlinkSync("absent", join(directory, "policy.yaml"));
   const { code, err } = await run(`validate -f ${directory}`);
-  assert.match(err, /policy\.yaml: Cannot access/);
+  assert.match(err, /policy\.yaml: Cannot read/);
   assert.equal(code, 1);
 });
 
@@ -276,4 +276,13 @@ test("apply and delete use every -f and -n, and write nothing that is assumed", 
     (await run("apply -n blog -f @missing-namespace/app.yaml", "", env)).err,
     /in namespace "shop", but -n is "blog"/,
   );
+});
+
+test("apply writes a policy in a hidden file, and skips the hidden files of other tools", async () => {
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: tempDirectory() };
+  const directory = tempDirectory();
+  writeFileSync(join(directory, ".open.yaml"), OPEN);
+  writeFileSync(join(directory, ".pre-commit-config.yaml"), "repos: []");
+  assert.equal((await run(`apply -f ${directory}`, "", env)).code, 0);
+  assert.match((await run(`validate -o ndjson -f ${env.BULRUSH_DATASTORE_DIR}`)).out, /"name":"open"/);
 });

@@ -1,6 +1,5 @@
 import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
-import { KINDS, type PolicyKind } from "@bulrush/model";
-import { policyKeyOf } from "../input/policy-kinds.ts";
+import { KINDS, policyKeyOf, type PolicyKind } from "@bulrush/model";
 import { listStored } from "./list-resources.ts";
 
 /** Lists the policies of every kind that `includeKind` accepts. Unsupported kinds are treated as empty. */

@@ -1,5 +1,5 @@
 import { assert } from "@bulrush/base";
-import type { IpSetDescription, DataplaneState, StateWorkload } from "@bulrush/calc";
+import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
 import { builtIn, builtInVerdicts } from "./built-in.ts";
@@ -9,6 +9,7 @@ import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { addressOfHost } from "./host-endpoints.ts";
 import { evaluateHops } from "./host-path.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
+import { explainKubernetesRules } from "./kubernetes-rules.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type NodeSettings, nodeSettings } from "./node-settings.ts";
 import { type NodeSource, sourceToOwnPod, sourceToRemotePod } from "./node-source.ts";
@@ -19,8 +20,8 @@ import { evaluateWhatIfs } from "./what-if.ts";
 export interface ExplainDetails extends Partial<NodeLookup> {
   /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
-  /** Explains which selector terms exclude an address from an IP set. */
-  readonly describeMember?: MatchContext["describeMember"];
+  /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
+  readonly itemsAt?: MatchContext["itemsAt"];
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
   /**
@@ -30,8 +31,6 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** Without `settingsOf`: the settings of every node, in addition to the defaults. */
-  readonly settings?: Partial<NodeSettings> | undefined;
   /** Without `settingsOf`: enables host endpoint evaluation with these failsafe ports. */
   readonly hosts?: FailsafePorts;
 }
@@ -120,18 +119,26 @@ function localAddressNotes(
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
   const { packet, source, destination, original } = resolved;
-  const { describeIpSet, describeMember } = details;
+  const { describeIpSet } = details;
+  const itemsAt = details.itemsAt && cached(details.itemsAt);
   const contextOf = (hop?: Hop): MatchContext => ({
     state,
     packet: hop?.packet ?? packet,
     describeIpSet,
-    describeMember,
+    itemsAt,
   });
-  const hops = hopsOf(state, resolved, { ...details, settingsOf: details.settingsOf ?? sameSettings(details) });
+  const lookup = { ...details, settingsOf: details.settingsOf ?? sameSettings(details) };
+  const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
   const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
-  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], details);
+  const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], lookup, details);
+  if (path.isUntranslated && original?.untracked) {
+    const { untracked, ...addressed } = original;
+    const result = evaluateFlow(state, { ...resolved, original: { ...addressed, ...untracked } }, details);
+    const note = `doNotTrack policy keeps the source node from translating; assuming that ${untracked.node} receives the packet`;
+    return { ...result, notes: [...(result.notes ?? []), note] };
+  }
   const fixed = builtInVerdicts(state, resolved, hops);
   const egress =
     fixed.egress ?? (source.workload && evaluateWorkload(contextOf(hops[0]), source.workload, "egress", details));
@@ -160,9 +167,22 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   };
 }
 
-function sameSettings({ settings, hosts }: ExplainDetails): () => NodeSettings {
+/** Caches a lookup, because it scans all endpoints and every rule asks about the same two addresses. */
+function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["itemsAt"] {
+  const found = {
+    endpoint: new Map<Address, readonly LabeledItem[]>(),
+    node: new Map<Address, readonly LabeledItem[]>(),
+  };
+  return (address, kind) => {
+    const items = found[kind].get(address) ?? itemsAt(address, kind);
+    found[kind].set(address, items);
+    return items;
+  };
+}
+
+function sameSettings({ hosts }: ExplainDetails): () => NodeSettings {
   defaultSettings ??= nodeSettings();
-  const all = settings || hosts ? { ...defaultSettings, ...settings, ...failsafeSettings(hosts) } : defaultSettings;
+  const all = hosts ? { ...defaultSettings, ...failsafeSettings(hosts) } : defaultSettings;
   return () => all;
 }
 
@@ -196,13 +216,20 @@ export function evaluateWorkload(
         : `the endpoint is ${endpoint.state}, so all traffic is denied`;
     return builtIn("deny", why);
   }
-  const lists: PolicyLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
+  const lists: PolicyLists = {
+    direction,
+    tiers: endpoint.tiers,
+    profiles: endpoint.profile_ids,
+    defaults: "all",
+    ...(workload.id.orchestrator === "k8s" && { pod: workload.id.workload }),
+  };
   const result = evaluatePolicies(context, lists);
   assert(result.verdict !== "none", "profile evaluation must produce a verdict");
   const unselected = details.unselected?.(workload, direction) ?? [];
   return {
     ...result,
     verdict: result.verdict,
+    ...(context.itemsAt && explainKubernetesRules(context, lists, result)),
     ...(details.whatIf === true && evaluateWhatIfs(context, lists, result, details.replacedByStaged)),
     ...(unselected.length > 0 && { unselected }),
   };

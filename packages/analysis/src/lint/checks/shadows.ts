@@ -1,0 +1,83 @@
+import { compareStrings } from "@bulrush/base";
+import { compareOrders } from "@bulrush/calc";
+import { objectName } from "@bulrush/model";
+import type { LintContext } from "../context.ts";
+import { actionOf, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
+import type { LintInventory } from "../inventory.ts";
+import type { Warning } from "../warning.ts";
+
+/** Warns about policies that are never evaluated because an earlier policy in the tier matches all traffic. */
+export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
+  const enforced = policies.filter(({ isStaged }) => !isStaged);
+  for (const tier of Map.groupBy(enforced, ({ v1 }) => v1.tier).values()) {
+    const ordered = tier.toSorted(comparePolicies);
+    const deciders = new Map(
+      DIRECTIONS.map((direction) => [direction, ordered.filter((policy) => decidesAll(policy, direction))]),
+    );
+    for (const policy of ordered) {
+      if (!policy.directions.some(({ isInTypes, rules }) => isInTypes && rules.length > 0)) continue;
+      // A direction without rules counts too, because it subjects the endpoints to the tier's default action.
+      const directions = policy.directions.filter(({ isInTypes }) => isInTypes);
+      const first = directions.map(({ direction }) => {
+        const before = (deciders.get(direction) ?? []).filter((candidate) => comparePolicies(candidate, policy) < 0);
+        return before.find(
+          (candidate) =>
+            !areAdditive(candidate, policy) && isSameStage(candidate, policy) && covers(candidate, policy, inventory),
+        );
+      });
+      const earlier = first[0];
+      if (earlier === undefined || first.includes(undefined)) continue;
+      const { kind, metadata } = earlier.entry.resource;
+      const name = objectName({ ...metadata, kind });
+      const message = `This policy is never evaluated: ${name} comes earlier in the tier, selects the same endpoints and matches all traffic`;
+      yield {
+        code: "shadowed-policy",
+        entry: policy.entry,
+        path: policy.isCalico ? ["spec", "order"] : ["spec"],
+        message,
+      };
+    }
+  }
+}
+
+/** Compares policies in evaluation order: by ascending `order` (unset last), then by name, namespace and kind. */
+function comparePolicies(a: PolicyView, b: PolicyView): number {
+  const text = ({ key }: PolicyView): string => `${key.name}/${key.namespace}/${key.kind}`;
+  return compareOrders(a.v1.order, b.v1.order) || compareStrings(text(a), text(b));
+}
+
+function decidesAll({ v1 }: PolicyView, direction: Direction): boolean {
+  const types = v1.types ?? [];
+  if (types.length > 0 && !types.includes(direction)) return false;
+  const rules = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
+  return rules.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule));
+}
+
+/** Returns whether both policies are Kubernetes NetworkPolicies, which are additive and cannot shadow each other. */
+function areAdditive(a: PolicyView, b: PolicyView): boolean {
+  return a.key.kind === "KubernetesNetworkPolicy" && b.key.kind === "KubernetesNetworkPolicy";
+}
+
+/** Returns whether two policies have the same doNotTrack, preDNAT and applyOnForward flags, and so share a chain. */
+function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
+  return (
+    (a.untracked ?? false) === (b.untracked ?? false) &&
+    (a.pre_dnat ?? false) === (b.pre_dnat ?? false) &&
+    (a.apply_on_forward ?? false) === (b.apply_on_forward ?? false)
+  );
+}
+
+/**
+ * Returns whether the policy `earlier` selects every endpoint that `policy` selects. Compares the selector text first,
+ * and then the endpoints that each selector matches in the manifests.
+ */
+function covers(earlier: PolicyView, policy: PolicyView, inventory: LintInventory): boolean {
+  if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;
+  const [covered, selected] = [inventory.select(earlier.v1.selector), inventory.select(policy.v1.selector)];
+  if (!inventory.hasEndpoints || covered === undefined || selected === undefined || selected.size === 0) return false;
+  return [...selected].every((member) => covered.has(member));
+}
+
+function selectsAll(selector: string): boolean {
+  return selector === "" || selector === "all()";
+}
