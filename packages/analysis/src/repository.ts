@@ -12,3 +12,4 @@ export {
 } from "./repository/repository.ts";
 export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";
 export { buildKustomization, KUSTOMIZATION_NAMES } from "./repository/kustomize.ts";
+export { withClusterDns } from "./repository/cluster-dns.ts";
