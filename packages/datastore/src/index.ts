@@ -1,15 +1,15 @@
 export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
-export { applyResource, isEquivalent, needsUpdate } from "./api/apply.ts";
+export { applyResource, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
-export type { DatastoreWriter, StoredListRequest, StoredResource } from "./api/writer.ts";
+export type { DatastoreWriter, StoredResource } from "./api/writer.ts";
 export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/errors.ts";
 export { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./initialize/cluster-information.ts";
 export { ensureInitialized } from "./initialize/ensure-initialized.ts";
 export { findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
 export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
-export { openDatastore, openDatastoreWriter, openStatusStore } from "./open.ts";
+export { openDatastore, openDatastoreWriter, openStatusStore, withDatastoreWriter } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";
 export {
   createSyncer,

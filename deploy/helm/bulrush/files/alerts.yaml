@@ -104,7 +104,7 @@ groups:
         annotations:
           summary: Typha {{ $labels.instance }} is rejecting client certificates.
           description: >-
-            Typha's log names the client and the failed check. Run "bulrushctl tls-check" in that agent's pod.
+            Typha's log names the client and the failed check. Run "bulrushctl debug tls-check" in that agent's pod.
             See docs/how-to/rotate-certificates.md#verify.
       - alert: TyphaDiscoveryFailed
         expr: bulrush_typha_ready_servers < 0 or bulrush_typha_nodes < 0
@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: Update batches (breadcrumbs) on Typha {{ $labels.instance }} are near the default maximum of 100 keys.
           description: >-
-            The datastore is changing rapidly. Run "bulrushctl lag" to check that agents keep up.
+            The datastore is changing rapidly. Run "bulrushctl status --clients" to check that agents keep up.
             See docs/design/load-management.md#backpressure.
       - alert: PolicyPropagationSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(bulrush_typha_propagation_seconds_bucket{syncer="felix"}[10m]))) > 5
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: The p99 propagation latency from Typha to the nodes exceeds 5 seconds.
           description: >-
-            Run "bulrushctl lag" to find the lagging agents.
+            Run "bulrushctl status --clients" to find the lagging agents.
             See docs/how-to/troubleshooting.md#a-policy-change-is-not-applied.
       - alert: DuplicateNodeName
         expr: bulrush_typha_duplicate_clients > 0
@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: Multiple agents connected to Typha {{ $labels.instance }} use the same node name.
           description: >-
-            Run "bulrushctl clients" to find the agents.
+            Run "bulrushctl status --clients" to find the agents.
             See docs/how-to/troubleshooting.md#two-agents-use-the-same-node-name.
   - name: bulrush-agent
     rules:
@@ -265,7 +265,7 @@ groups:
         annotations:
           summary: The agent on {{ $labels.instance }} repaired kernel state that another process changed ({{ $labels.kind }}).
           description: >-
-            Run "bulrushctl drift" in the agent's pod to list the repairs.
+            Run "bulrushctl debug drift" in the agent's pod to list the repairs.
             See docs/how-to/troubleshooting.md#the-agent-repeatedly-repairs-drift.
       - alert: AgentInvalidUpdates
         expr: increase(bulrush_agent_invalid_updates[30m]) > 0

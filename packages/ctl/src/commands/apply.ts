@@ -5,19 +5,19 @@ import type { Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
 import {
   FILE_OPTION,
   CONTEXT_NAMESPACE_OPTION,
+  type ManifestInput,
   readManifests,
   reportProblems,
-  requiredPaths,
 } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
+import { namedFor } from "../store/exportable.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
@@ -29,7 +29,7 @@ export const apply: Command = {
   description: [
     "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
     "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
-    "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, an existing resource is updated in its current file and a new resource gets its own file.",
+    "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
     DATASTORE_HELP,
   ],
   options: [
@@ -51,24 +51,16 @@ export const apply: Command = {
 
 async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(requiredPaths(args), io, args.get("namespace"), await selectedNamespace(args, io));
-  const { validations, problems } = validateManifests(input);
-  // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
-  await reportProblems(
-    problems.filter(({ code }) => code !== "missing-tier" && code !== "overlapping-pools"),
-    io,
-  );
-  const invalidCount = validations.filter(({ valid }) => !valid).length;
-  if (invalidCount > 0)
-    throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
-  if (input.resources.length === 0) throw inputError("Nothing to apply: the manifests contain no resources");
+  const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
   const isDryRun = args.has("dry-run");
   const results = await withWriter(io, async (writer, signal) => {
     const conflicts = await findConflicts(writer, input.resources, signal);
     await reportProblems(conflicts, io);
     if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
     const completed: WriteResult[] = [];
-    for (const group of groupByDependencyOrder(input.resources.map(({ resource }) => resource))) {
+    for (const group of groupByDependencyOrder(
+      input.resources.map(({ resource }) => namedFor(resource, writer.type)),
+    )) {
       const write = (resource: Resource): Promise<WriteResult> =>
         attemptWrite(resourceIdOf(resource), async () =>
           isDryRun ? planAction(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,
@@ -78,6 +70,19 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
     return completed;
   });
   return printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
+}
+
+/** Prints every problem and warning. Unlike the other commands, apply also rejects errors that agents would tolerate. */
+async function requireValid(input: ManifestInput, io: CommandIo): Promise<void> {
+  const { validations, problems } = validateManifests(input);
+  // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
+  await reportProblems(
+    problems.filter(({ code }) => code !== "missing-tier" && code !== "overlapping-pools"),
+    io,
+  );
+  const invalidCount = validations.filter(({ valid }) => !valid).length;
+  if (invalidCount > 0)
+    throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
 }
 
 async function planAction(

@@ -1,16 +1,16 @@
 import { pushAll } from "@bulrush/base";
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
+import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
-import { FILE_OPTION, readManifests, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { isMissingKind } from "../store/missing-kind.ts";
-import { parseTypes } from "../store/resource-types.ts";
+import { listStoredPolicies } from "../store/stored-policies.ts";
+import { kindAndNames, parseTypes } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
@@ -24,7 +24,7 @@ export const deleteCommand: Command = {
     "delete -f PATH [--ignore-not-found] [-o FORMAT]",
   ],
   description: [
-    "Delete resources by name, or delete the resources that the manifests identify (their specs are ignored). Policies are deleted before tiers. If a resource is missing or cannot be deleted, the remaining resources are still deleted and the exit code is 1.",
+    "Delete resources by name, or delete the resources that the manifests identify (their specs are ignored). Nothing is deleted if any document cannot be read. Policies are deleted before tiers. If a resource is missing or cannot be deleted, the remaining resources are still deleted and the exit code is 1.",
     "Deleting ClusterInformation, a built-in tier or a tier that still has policies requires --force. Policies have no effect without their tier, and agents cannot start without ClusterInformation.",
     DATASTORE_HELP,
   ],
@@ -59,12 +59,11 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
 
 /** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
 async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {
-  const paths = args.all("file");
-  const [text, ...names] = args.positionals;
-  if (paths.length > 0) {
+  if (args.has("all-namespaces")) throw usageError("delete does not accept -A: name the namespace with -n");
+  const [text, ...names] = kindAndNames(args.positionals);
+  if (args.has("file")) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const { resources } = await readManifests(paths, io, args.get("namespace"), await selectedNamespace(args, io));
-    if (resources.length === 0) throw inputError(`"${paths.join(", ")}" contains no resources`);
+    const resources = await readDeletions(args, io);
     const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
     return groups.toReversed().map((group) => group.map(resourceIdOf));
   }
@@ -106,19 +105,7 @@ async function findDeletionBlocker(
   if (id.kind === "ClusterInformation") return "Agents cannot start without ClusterInformation";
   if (id.kind !== "Tier") return undefined;
   if (Object.hasOwn(BUILT_IN_TIERS, id.name)) return "This tier is built in";
-  const count = await countPoliciesInTier(writer, id.name, signal);
+  const policies = await listStoredPolicies(writer, signal, isCalicoKind);
+  const count = policies.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === id.name).length;
   return count === 0 ? undefined : `The tier still has ${count} ${count === 1 ? "policy" : "policies"}`;
-}
-
-async function countPoliciesInTier(writer: DatastoreWriter, tier: string, signal: AbortSignal): Promise<number> {
-  let count = 0;
-  for (const kind of ["NetworkPolicy", "GlobalNetworkPolicy", "StagedNetworkPolicy", "StagedGlobalNetworkPolicy"]) {
-    try {
-      for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal))
-        count += page.filter(({ resource: { spec } }) => isObject(spec) && spec["tier"] === tier).length;
-    } catch (error) {
-      if (!isMissingKind(error)) throw error;
-    }
-  }
-  return count;
 }

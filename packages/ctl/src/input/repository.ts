@@ -11,14 +11,7 @@ import { isPendingEndpoint, policyKeyOf, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import {
-  affectsEnforcement,
-  asDatastore,
-  convertManifests,
-  FILE_OPTION,
-  NAMESPACE_OPTION,
-  reportProblems,
-} from "./manifests.ts";
+import { asDatastore, convertManifests, failUnlessUsable, FILE_OPTION, NAMESPACE_OPTION } from "./manifests.ts";
 
 export const EXCLUDE_OPTION: OptionSpec = {
   name: "exclude",
@@ -68,7 +61,7 @@ export function convertRepository(repository: Repository, io: CommandIo): Conver
 }
 
 /**
- * Reads and converts paths, and prints the notes and the problems that affect enforcement to standard error.
+ * Reads and converts paths, and prints the notes to standard error. See {@link failUnlessUsable} for the problems.
  *
  * @throws CtlError CTL_INPUT if {@link requireContent} fails.
  */
@@ -80,7 +73,7 @@ export async function readAnalysisState(
 ): Promise<ConvertedRepository> {
   const state = convertRepository(extend(await loadRepository(paths, optionsOf(args, io))), io);
   await reportNotes(state.notes, io);
-  await reportProblems(state.problems.filter(affectsEnforcement), io);
+  await failUnlessUsable(state.problems, io);
   requireContent(state, "the input");
   return state;
 }
