@@ -27,7 +27,6 @@ test("resourcesRead() lists exactly the resources that Typha needs", () => {
     "baselineadminnetworkpolicies",
     "clusternetworkpolicies",
   ]);
-  assert.deepEqual(resources.get("kubevirt.io"), ["virtualmachineinstancemigrations"]);
   // Typha also reads globalconfigs, to distinguish Calico v1 data from an empty datastore.
   assert.deepEqual(
     resources.get("crd.projectcalico.org"),
@@ -37,7 +36,6 @@ test("resourcesRead() lists exactly the resources that Typha needs", () => {
     "",
     "crd.projectcalico.org",
     "discovery.k8s.io",
-    "kubevirt.io",
     "networking.k8s.io",
     "policy.networking.k8s.io",
     "projectcalico.org",

@@ -371,24 +371,6 @@ spec:
                   format: int64
                   minimum: 1
                   maximum: 2147483646
-                ipv4ElevatedRoutePriority:
-                  type: integer
-                  format: int64
-                  minimum: 1
-                  maximum: 2147483646
-                ipv6ElevatedRoutePriority:
-                  type: integer
-                  format: int64
-                  minimum: 1
-                  maximum: 2147483646
-                liveMigrationRouteConvergenceTime:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                localSubnetL2Reachability:
-                  type: string
-                localSubnetL2ReachabilityRefreshInterval:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 nftablesRefreshInterval:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
@@ -404,11 +386,6 @@ spec:
                 netlinkTimeout:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                istioDSCPMark:
-                  x-kubernetes-int-or-string: true
-                  minimum: 0
-                  maximum: 63
-                  pattern: "^([1-5]?[0-9]|6[0-3]|[Dd][Ff]|[Ee][Ff]|[Aa][Ff][1-4][1-3]|[Cc][Ss][0-7])$"
                 routeSource:
                   type: string
                 programClusterRoutes:
@@ -421,8 +398,6 @@ spec:
                   type: boolean
                 wireguardEnabledV6:
                   type: boolean
-                istioAmbientMode:
-                  type: string
                 iptablesMarkMask:
                   type: integer
                   format: int64
@@ -700,6 +675,31 @@ spec:
                   format: int64
                   minimum: -1
                   maximum: 2147483647
+                ipv4ElevatedRoutePriority:
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 2147483646
+                ipv6ElevatedRoutePriority:
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 2147483646
+                liveMigrationRouteConvergenceTime:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
+                istioAmbientMode:
+                  type: string
+                istioDSCPMark:
+                  x-kubernetes-int-or-string: true
+                  minimum: 0
+                  maximum: 63
+                  pattern: "^([1-5]?[0-9]|6[0-3]|[Dd][Ff]|[Ee][Ff]|[Aa][Ff][1-4][1-3]|[Cc][Ss][0-7])$"
+                localSubnetL2Reachability:
+                  type: string
+                localSubnetL2ReachabilityRefreshInterval:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 featureGates:
                   type: string
                 flowLogsCollectorDebugTrace:

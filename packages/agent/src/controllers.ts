@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import { type DatastoreWriter, openStatusStore } from "@bulrush/datastore";
-import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
+import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
 import type { AgentListener } from "./agent.ts";
 import type { ProcessOptions } from "./config/local-settings.ts";
@@ -9,7 +9,6 @@ import { CniController } from "./network/cni-controller.ts";
 import { datastoreOf, withDatastoreWriter } from "./source/datastore-writer.ts";
 import type { SourceFactory } from "./source/source.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
-import { LiveMigrationController } from "./tunnel/live-migration.ts";
 import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
 import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
 
@@ -56,13 +55,6 @@ export function createControllers(context: ControllerContext): Record<string, Co
       ...context,
       publish: (family, publicKey) =>
         write(WRITE_TIMEOUT_MS, (writer, signal) => publishWireguardKey(writer, { node, family, publicKey, signal })),
-    }),
-    "live migrations": new LiveMigrationController({
-      ...context,
-      // Addresses from a Node's pod CIDR have no IPAM records.
-      takeOver: async (address, pod) =>
-        datastore().usePodCIDR !== true &&
-        write(WRITE_TIMEOUT_MS, (writer, signal) => takeOverAddress(writer, { address, pod, signal })),
     }),
   };
   if (config.TunnelAddresses === "Enabled") {

@@ -14,7 +14,6 @@ export {
 } from "./item/problem.ts";
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
 export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
-export { convertMigration } from "./kubernetes/live-migration.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";

@@ -10,12 +10,6 @@ export type { KernelAck } from "./message/kernel-ack.ts";
 export { MessageReader } from "./message/message-reader.ts";
 export { MessageWriter } from "./message/message-writer.ts";
 export { NFGEN_BYTES, writeNfgen } from "./message/nfgen.ts";
-export { type AnnouncementWatch, openAnnouncementWatch } from "./packet/open-announcement-watch.ts";
-export {
-  type NeighborResponder,
-  type NeighborResponderOptions,
-  openNeighborResponder,
-} from "./packet/open-neighbor-responder.ts";
 export type { InterfaceAddress } from "./route/address.ts";
 export type { Link } from "./route/link.ts";
 export type { Neighbor } from "./route/neighbor.ts";

@@ -19,6 +19,9 @@ import { memoryServer } from "./testing/memory-server.ts";
 
 const VERSIONS = new URL("../../../proto/testdata/versions/", import.meta.url);
 const EPOCHS = ["first", "first", "second"];
+/** Older servers send these keys. A client must skip them, and still count them in its digests. */
+const RETIRED_PATH = /\/livemigrations\//;
+const RETIRED_KEY = { type: "Resource", kind: "BGPFilter", namespace: "", name: "stand-in" } as const;
 const PROTECTION = { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 };
 
 /** The frames that each side sent on one connection, in base64. */
@@ -34,7 +37,7 @@ function readBatches(version: string): Batches {
   const batches = JSON.parse(readFileSync(new URL(`${version}/updates.json`, VERSIONS), "utf8")) as object[];
   return batches.map((batch, index) =>
     Object.entries(batch).map(([path, plain]): Update => {
-      const key = must(parseKey(path), `the key of ${path}`);
+      const key = RETIRED_PATH.test(path) ? RETIRED_KEY : must(parseKey(path), `the key of ${path}`);
       const value = plain === null ? undefined : valueFromPlain(key, plain);
       return { key, path, value, revision: String(index + 1), type: "unknown" };
     }),
@@ -100,7 +103,8 @@ async function runClient(batches: Batches, respond: (index: number, hello: strin
       connection.server.push(...(await respond(index, must(connection.client[0], "the hello"))));
       for (const frame of connection.server) socket.send(bytesOf(frame));
       await waitFor(`the state and the replies of connection ${index}`, () => {
-        assert.deepEqual(stateAfter(delivered), stateAfter(batches.slice(0, index + 1).flat()));
+        const sent = batches.slice(0, index + 1).flat();
+        assert.deepEqual(stateAfter(delivered), stateAfter(sent.filter(({ key }) => key !== RETIRED_KEY)));
         const replies = connection.client.map((frame) => decodeClientMessage(bytesOf(frame)));
         const isAcknowledged = replies.some((reply) => reply.type === "ack" && reply.sequence === index + 1);
         return isAcknowledged && replies.some(({ type }) => type === "pong") && client.state().status === "in-sync";

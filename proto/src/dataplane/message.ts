@@ -194,16 +194,8 @@ export interface DataplaneWorkloadEndpoint {
   readonly annotations: ReadonlyMap<string, string>;
   /** QoS limits by name, such as `ingressBandwidth`, excluding DSCP. Absent if no limit is set. */
   readonly qos_controls?: Readonly<Record<string, number | undefined>>;
-  /** The BGPPeer whose selector matches this endpoint, if any. */
-  readonly local_bgp_peer?: { readonly bgp_peer_name: string };
-  /** Directions in which packets must not be redirected to bypass the interface. Absent if there is no restriction. */
-  readonly skip_redir?: { readonly egress: boolean; readonly ingress: boolean };
   /** DSCP values (0 to 63) for egress packets. An empty `destination` matches all packets. */
   readonly qos_policies: readonly { readonly destination: string; readonly dscp: number }[];
-  readonly is_istio_ambient?: boolean;
-  readonly live_migration_role?: "none" | "source" | "target";
-  readonly live_migration_uid?: string;
-  readonly live_migration_vmi_name?: string;
 }
 
 /** The network of a local pod, as the container runtime recorded it. The pod controls none of these values. */
@@ -458,8 +450,6 @@ export interface GlobalBGPConfigUpdate {
   readonly service_cluster_cidrs: readonly string[];
   readonly service_external_cidrs: readonly string[];
   readonly service_loadbalancer_cidrs: readonly string[];
-  readonly local_workload_peering_ip_v4: string;
-  readonly local_workload_peering_ip_v6: string;
 }
 
 /** The encapsulations that the IP pools require. Sent when the datastore is first in sync and on every change. */

@@ -51,14 +51,6 @@ rules:
       - list
       - watch
   - apiGroups:
-      - kubevirt.io
-    resources:
-      - virtualmachineinstancemigrations
-    verbs:
-      - get
-      - list
-      - watch
-  - apiGroups:
       - networking.k8s.io
     resources:
       - networkpolicies

@@ -17,7 +17,7 @@ const CLOCK = systemClock({ keepAlive: true });
 /** Maximum number of resources that one step changes concurrently. */
 const BATCH = 4;
 const CHECK_EVERY = 25;
-/** Convergence timeout. It allows for server restarts and for watches of kinds that are not installed (KubeVirt's). */
+/** Convergence timeout. It allows for server restarts and for watches of kinds that are not installed. */
 const SETTLE_MS = 90_000;
 const QUICK_STEPS = 75;
 const STEPS = 1000;

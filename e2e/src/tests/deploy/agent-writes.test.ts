@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { type DatastoreWriter, openDatastoreWriter, publishNodeNetwork, withdrawNodeNetwork } from "@bulrush/datastore";
-import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
+import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type Block, CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
@@ -125,7 +125,7 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
         assert.deepEqual((spec as Block).attributes, []);
     });
 
-    test("admits borrowing, cooldowns, live migration and reclaiming in blocks that Calico wrote", async () => {
+    test("admits borrowing, cooldowns and reclaiming in blocks that Calico wrote", async () => {
       await admin.create(pool("10.20.0.0/30", 30));
       const config = { strictAffinity: false, autoAllocateBlocks: true, ipCooldownSeconds: 60 };
       const configKind = apiVersion === CALICO_V3 ? "IPAMConfiguration" : "IPAMConfig";
@@ -136,8 +136,14 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
       const annotations = { "projectcalico.org/metadata": '{"creationTimestamp":null}' };
       await admin.patch(other, { metadata: { annotations, labels: { backup: "daily" } } });
       assert.equal((await reconcile())[TUNNEL], "10.20.0.2");
-      const pod = { namespace: "default", name: "on-n1" };
-      assert.equal(await takeOverAddress(writer, { address: "10.20.0.1", pod, signal }), true);
+      const { attributes, ...spec } = await specOf(other);
+      const swap = (entry: (typeof attributes)[number]) =>
+        entry.handle_id === "vm" ? { ...vm, secondary: podOn("n1"), alternateOwnerAttrs: podOn("n2") } : entry;
+      const current = await admin.get(other);
+      await forbidden(
+        agent.replace({ ...current, spec: { ...spec, attributes: attributes.map(swap) } }),
+        /another owner/,
+      );
       assert.equal((await reconcile(true))[TUNNEL], undefined);
       await admin.delete(cooldown);
 

@@ -5,7 +5,7 @@ tests:
   - name: a healthy install fires nothing, whatever the scrape jobs are called
     interval: 1m
     input_series:
-      - {series: 'bulrush_typha_kind_in_sync{job="pods", instance="typha", kind="LiveMigration"}', values: 1+0x90}
+      - {series: 'bulrush_typha_kind_in_sync{job="pods", instance="typha", kind="KubernetesAdminNetworkPolicy"}', values: 1+0x90}
       - {series: 'bulrush_typha_certificate_expiry_timestamp_seconds{job="pods", instance="typha"}', values: 31536000+0x90}
       - {series: 'felix_resync_state{job="pods", instance="a"}', values: 1 2 3+0x88}
       - {series: 'bulrush_source_connected{job="pods", instance="a"}', values: 0 1+0x89}

@@ -255,10 +255,10 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     stream.close();
   });
 
-  test("Kubernetes-only kinds are not found, and LiveMigration lists as empty", async () => {
+  test("Kubernetes-only kinds are not found, and an unused kind lists as empty", async () => {
     const driver = await open();
     assert.equal(await codeOf(listAll(driver, "KubernetesService")), "DATASTORE_NOT_FOUND");
-    const { items, revision } = await listAll(driver, "LiveMigration");
+    const { items, revision } = await listAll(driver, "KubeControllersConfiguration");
     assert.deepEqual(items, []);
     assert.match(revision, /^\d+@[0-9a-f]+$/);
   });

@@ -32,7 +32,6 @@ function minimalCrd(group: string, kind: string, scope: "Namespaced" | "Cluster"
   };
 }
 
-const MIGRATION_CRD = minimalCrd("kubevirt.io", "VirtualMachineInstanceMigration", "Namespaced");
 const ADMIN_POLICY_CRDS = ["AdminNetworkPolicy", "BaselineAdminNetworkPolicy"].map((kind) =>
   minimalCrd("policy.networking.k8s.io", kind, "Cluster", "v1alpha1"),
 );
@@ -67,10 +66,6 @@ function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObje
     endpoints: [{ addresses: ["10.65.0.9"] }],
     ports: [],
   };
-  const migration = {
-    spec: { vmiName: "vm" },
-    status: { phase: "Running", migrationState: { migrationUid: "u", targetPod: "p" } },
-  };
   return [
     [native("Namespace", ns), `/calico/v1/policy/profile/kns.${ns}/rules`],
     [native("ServiceAccount", "sa", {}, ns), `/calico/v1/policy/profile/ksa.${ns}.sa/rules`],
@@ -99,7 +94,6 @@ function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObje
       ),
       "/calico/v1/policy/KubernetesClusterNetworkPolicy//c",
     ],
-    [native("VirtualMachineInstanceMigration", "m", migration, ns, "kubevirt.io/v1"), ""],
     [calico("ClusterInformation", "default", { calicoVersion: "v3.32.0" }), "/calico/v1/config/CalicoVersion"],
     [calico("FelixConfiguration", "default", { logSeverityScreen: "Info" }), "/calico/v1/config/LogSeverityScreen"],
     [calico("GlobalNetworkPolicy", "g", toService), "/calico/v1/policy/GlobalNetworkPolicy//g"],
@@ -142,7 +136,6 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       kube = await KubeServer.start({ extraArgs: audit.args });
       await kube.admin.installCrds(join(CRDS, apiVersion.split("/")[0] ?? ""));
       await kube.admin.installCrds(join(CRDS, "policy.networking.k8s.io"));
-      await kube.admin.create(MIGRATION_CRD);
       for (const crd of ADMIN_POLICY_CRDS) await kube.admin.create(crd);
       role = await ShippedRole.install(kube.admin);
       kubeconfig = kube.kubeconfigFor("typha", role.token);

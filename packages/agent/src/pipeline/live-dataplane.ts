@@ -389,10 +389,7 @@ export class LiveDataplane implements DataplaneHandle {
 }
 
 function endpointOf(
-  message: Exclude<
-    FromDataplane,
-    { readonly msg: "DataplaneInSync" | "WireguardStatusUpdate" | "LiveMigrationArrival" }
-  >,
+  message: Exclude<FromDataplane, { readonly msg: "DataplaneInSync" | "WireguardStatusUpdate" }>,
 ): string {
   return typeof message.id === "string" ? `host/${message.id}` : `workload/${workloadIdText(message.id)}`;
 }

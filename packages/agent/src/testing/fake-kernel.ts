@@ -25,7 +25,6 @@ export class FakeKernel {
             close: () => {},
           },
           conntrack: { *flowsOf() {}, deleteFlowsWhere: () => 0 },
-          openAnnouncementWatch: () => ({ poll: () => false, close: () => {} }),
           files: { read: () => undefined, list: () => [], write: () => {}, remove: () => {} },
           sysctls: { read: () => "0", write: () => {} },
           openNftWatch: () => ({ pause: () => {}, resume: () => {}, close: () => Promise.resolve() }),

@@ -23,7 +23,6 @@ import { Passthrough } from "../passthrough/passthrough.ts";
 import { ProfileDecoder } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
-import { AMBIENT_SET, EndpointDataResolver } from "../policy/endpoint-data.ts";
 import { NamespaceBudget } from "../policy/namespace-budget.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
 import type { Rejection } from "../policy/policy-state.ts";
@@ -97,12 +96,9 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                                                                      |
  *       |  local endpoints, policies, profiles            tiers                |
  *       +----------------> ActiveRules ---- dirty -----> PolicyResolver <------+  (gated)
- *       |                      |            endpoints        ^    |            |
- *       |        rules in use, |    local BGP peers, mesh,   |    |            |
- *       |        sets in use   |    live migrations          |    |            |
- *       +----------------------|--> EndpointDataResolver ----+    |            |
- *       |                      v          (gated)                 |            |
- *       |                  IpSetRegistry                             |            |
+ *       |        rules in use, |            endpoints             |            |
+ *       |        sets in use   v                                  |            |
+ *       |                  IpSetRegistry                          |            |
  *       |  endpoints,       |      |                              |            |
  *       |  sets, Nodes      v      v                              |            |
  *       +------------> MemberIndex ServiceIndex <-- slices        |            |
@@ -148,7 +144,6 @@ export class CalcGraph {
   readonly #sets: IpSetRegistry;
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
-  readonly #endpointData: EndpointDataResolver;
   readonly #passthrough: Passthrough;
   readonly #profiles: ProfileDecoder;
   readonly #encapsulation: EncapsulationResolver;
@@ -189,8 +184,6 @@ export class CalcGraph {
             createBudget: (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
           },
     );
-    this.#endpointData = new EndpointDataResolver(this.#keys, options.hostname, config.istioAmbient);
-    if (config.istioAmbient) this.#sets.retain(AMBIENT_SET);
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#profiles = new ProfileDecoder(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
@@ -255,7 +248,6 @@ export class CalcGraph {
     this.#routes?.flush();
     this.#vteps?.flush();
     if (this.#inSync) {
-      this.#endpointData.flush(this.#rules, this.#resolver);
       this.#resolver.flush(this.#rules);
       this.#encapsulation.flush();
       this.#config.flush();
@@ -368,7 +360,7 @@ export class CalcGraph {
     const members = this.#members;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
       const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
+      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       const holder = holderOf({ path, value });
       this.#releases.onChange(holder);
       if (value === undefined) {
@@ -381,7 +373,7 @@ export class CalcGraph {
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
       const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
+      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onHostEndpoint(key.hostname, -1);
         return;
@@ -406,11 +398,6 @@ export class CalcGraph {
     this.#dispatcher.on("Resource", (key, value, path) => this.#onResource(key, value, path));
   }
 
-  #setLocalEndpoint(...[path, key, value, labels]: Parameters<ActiveRules["setEndpoint"]>): void {
-    this.#rules.setEndpoint(path, key, value, labels);
-    this.#endpointData.onEndpointsChanged();
-  }
-
   #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
@@ -428,7 +415,6 @@ export class CalcGraph {
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         this.#members.onProfileChanged(name, () => this.#limitPending());
-        this.#endpointData.onEndpointsChanged();
         this.#profiles.setProfile(name, map);
         return;
       }
@@ -445,14 +431,8 @@ export class CalcGraph {
         this.#pools.setNode(name, value as NodeResource | undefined);
         this.#routes?.setNode(path, name, value as NodeResource | undefined);
         this.#vteps?.setNode(name, value as NodeResource | undefined);
-        if (name === this.#hostname) {
-          const labels = value && new Map(Object.entries(value.metadata.labels ?? {}));
-          this.#config.setNodeLabels(labels);
-          this.#endpointData.setNodeLabels(labels);
-        }
-        return;
-      case "BGPPeer":
-        this.#endpointData.setPeer(name, value);
+        if (name === this.#hostname)
+          this.#config.setNodeLabels(value && new Map(Object.entries(value.metadata.labels ?? {})));
         return;
       case "BGPConfiguration":
         if (name === "default") this.#passthrough.setBgpConfiguration(value as BGPConfigurationResource | undefined);
@@ -460,9 +440,7 @@ export class CalcGraph {
       case "FelixConfiguration":
         this.#config.setScoped(name, value as FelixConfigurationResource | undefined);
         return;
-      case "LiveMigration":
-        this.#endpointData.setMigration(path, value);
-        return;
+      case "BGPPeer":
       case "BGPFilter":
       case "CalicoNodeStatus":
     }

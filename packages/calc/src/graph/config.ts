@@ -43,8 +43,6 @@ export interface CalcGraphConfig {
   /** Explicit values of FELIX_IPINIPENABLED and FELIX_VXLANENABLED override the encapsulation derived from IP pools. */
   readonly explicitIPIPEnabled: boolean | undefined;
   readonly explicitVXLANEnabled: boolean | undefined;
-  /** Whether to flag workloads in Istio's ambient mesh and collect their addresses in an IP set. */
-  readonly istioAmbient: boolean;
   readonly limits: NamespaceLimits;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
@@ -62,6 +60,5 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   programClusterRoutes: "EnabledIPIPOnly",
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
-  istioAmbient: false,
   limits: { ipSets: 2000, members: 100_000, selectorTerms: 20_000, bindings: 50_000, serviceMembers: 50_000 },
 };

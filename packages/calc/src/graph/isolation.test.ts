@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Policy, Rule } from "@bulrush/model";
 import { LabelKeys, labelValue } from "../labels/label-set.ts";
-import { AMBIENT_SET } from "../policy/endpoint-data.ts";
 import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type NamespaceLimits } from "./config.ts";
@@ -275,15 +274,4 @@ test("bounds the number of interned label names", () => {
     ["k1", "k69999", "none"].map((name) => labelValue(labels, keys.idOf(name))),
     ["v1", "v69999", undefined],
   );
-});
-
-test("populates the ambient mesh IP set when a rule has the same selector", () => {
-  const labels = labelMap({ "projectcalico.org/orchestrator": "k8s", "istio.io/dataplane-mode": "ambient" });
-  const { text } = AMBIENT_SET.selector;
-  const state = [
-    workload("mesh", { labels, ipv4_nets: ["10.9.0.1/32"] }),
-    namespaced("guest", "p", [{ src_selector: text }]),
-  ];
-  const { initialMembers } = run([state], { istioAmbient: true });
-  for (const id of [AMBIENT_SET.id, setId.selector(text)]) assert.deepEqual(initialMembers(id), ["10.9.0.1/32"]);
 });

@@ -42,7 +42,6 @@ export function probeGraphConfig(
     programClusterRoutes: settings.ProgramClusterRoutes ?? "EnabledIPIPOnly",
     // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
-    istioAmbient: settings.IstioAmbientMode === "Enabled",
     limits: {
       ipSets: settings.NamespaceMaxIPSets,
       members: settings.NamespaceMaxIPSetMembers,

@@ -214,7 +214,7 @@ sequence("forwards services and the default BGPConfiguration", [
     name: "ignores empty CIDRs and non-default BGPConfigurations",
     kvs: [
       resource("BGPConfiguration", "default", {
-        spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/12" }, { cidr: "" }], localWorkloadPeeringIPV4: "10.0.0.9" },
+        spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/12" }, { cidr: "" }] },
       }),
       resource("BGPConfiguration", "node.x", { spec: { serviceClusterIPs: [{ cidr: "1.0.0.0/8" }] } }),
     ],
@@ -225,8 +225,6 @@ sequence("forwards services and the default BGPConfiguration", [
           service_cluster_cidrs: ["10.96.0.0/12"],
           service_external_cidrs: [],
           service_loadbalancer_cidrs: [],
-          local_workload_peering_ip_v4: "10.0.0.9",
-          local_workload_peering_ip_v6: "",
         },
       },
     },

@@ -15,14 +15,6 @@ import type {
 } from "@bulrush/proto";
 import type { HostTiers } from "./tier-lists.ts";
 
-/** The workload endpoint fields that EndpointDataResolver computes. */
-export type ComputedData = Partial<
-  Pick<
-    DataplaneWorkloadEndpoint,
-    "local_bgp_peer" | "is_istio_ambient" | "live_migration_role" | "live_migration_uid" | "live_migration_vmi_name"
-  >
->;
-
 const EMPTY_MAP: LabelMap = new Map();
 /** A shared empty array, because most lists in endpoint messages are empty. */
 const EMPTY_LIST: readonly never[] = [];
@@ -33,13 +25,8 @@ export function workloadId(key: WorkloadEndpointKey, withHost: boolean): Workloa
   return withHost ? { hostname, orchestrator, workload, endpoint } : { orchestrator, workload, endpoint };
 }
 
-export function workloadMessage(
-  value: WorkloadEndpoint,
-  tiers: readonly TierInfo[],
-  computed: ComputedData,
-): DataplaneWorkloadEndpoint {
+export function workloadMessage(value: WorkloadEndpoint, tiers: readonly TierInfo[]): DataplaneWorkloadEndpoint {
   const qos = value.qosControls;
-  const redirect = skipRedirect(value.labels ?? EMPTY_MAP, qos);
   const limits = qosControls(qos);
   return {
     state: value.state,
@@ -55,8 +42,6 @@ export function workloadMessage(
     annotations: value.annotations ?? EMPTY_MAP,
     qos_policies: qosPolicies(qos),
     ...(limits !== undefined && { qos_controls: limits }),
-    ...(redirect !== undefined && { skip_redir: redirect }),
-    ...computed,
   };
 }
 
@@ -89,20 +74,4 @@ function qosControls(qos: QoSControls | undefined): DataplaneWorkloadEndpoint["q
 function qosPolicies(qos: QoSControls | undefined): readonly { readonly destination: string; readonly dscp: number }[] {
   const dscp = qos?.["dscp"];
   return dscp === undefined || dscp === null ? EMPTY_LIST : [{ destination: "", dscp }];
-}
-
-/**
- * Returns the directions in which packet redirection must not bypass the workload's interface, because the interface
- * enforces rate limits or belongs to a KubeVirt VM.
- */
-function skipRedirect(
-  labels: LabelMap,
-  qos: QoSControls | undefined,
-): { readonly egress: boolean; readonly ingress: boolean } | undefined {
-  const virtualMachine = labels.get("kubevirt.io") === "virt-launcher";
-  const limited = (direction: "ingress" | "egress"): boolean =>
-    Boolean(qos?.[`${direction}Bandwidth`]) || Boolean(qos?.[`${direction}PacketRate`]);
-  const ingress = virtualMachine || limited("ingress");
-  const egress = limited("egress");
-  return ingress || egress ? { egress, ingress } : undefined;
 }

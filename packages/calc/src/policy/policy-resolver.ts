@@ -4,7 +4,7 @@ import { forEachIn } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { workloadIdText } from "../state/id-text.ts";
 import type { ActiveRules } from "./active-rules.ts";
-import { type ComputedData, hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
+import { hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
 import type { PlacementListener } from "./policy-matcher.ts";
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
 import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
@@ -13,17 +13,14 @@ import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
 interface SentEndpoint {
   readonly value: WorkloadEndpoint | HostEndpoint;
   readonly lists: TierLists;
-  readonly computed: ComputedData;
 }
 
 /** Maximum number of TierLists cached between flushes. */
 const MAX_LISTS = 4096;
-const NO_COMPUTED_DATA: ComputedData = {};
 
 /**
  * Computes the ordered tiers and policies of each local endpoint.
  *
- * Only dirty endpoints are recomputed. Endpoints that match the same policy groups share a TierLists object, which is
  * cached until a tier or a policy's placement changes.
  *
  * Invariant: after a flush, the sequencer has the current state of every local endpoint, `#sent` has an entry for each
@@ -39,7 +36,6 @@ export class PolicyResolver implements PlacementListener {
   #listsStale = false;
   #lists = new Map<string, TierLists>();
   readonly #sent = new Map<string, SentEndpoint>();
-  readonly #computed = new Map<string, ComputedData>();
 
   /** @param withHost Whether endpoint IDs include the hostname. */
   constructor(sequencer: EventSequencer, withHost: boolean) {
@@ -65,20 +61,6 @@ export class PolicyResolver implements PlacementListener {
     this.#tiersDirty = true;
   }
 
-  /** Whether any endpoint has BGP peer, ambient mesh or live migration data. */
-  get hasComputed(): boolean {
-    return this.#computed.size > 0;
-  }
-
-  /** Sets a workload endpoint's BGP peer, Istio ambient and live migration fields. An empty object clears them. */
-  setComputed(endpoint: LocalEndpoint, data: ComputedData): void {
-    const { path } = endpoint;
-    if (sameValue(this.#computed.get(path) ?? NO_COMPUTED_DATA, data)) return;
-    if (Object.keys(data).length === 0) this.#computed.delete(path);
-    else this.#computed.set(path, data);
-    this.onEndpointDirty(endpoint);
-  }
-
   /** Recomputes the dirty endpoints. Must not be called before the first in-sync status. */
   flush(rules: ActiveRules): void {
     if (this.#tiersDirty) for (const endpoint of rules.endpoints) this.onEndpointDirty(endpoint);
@@ -95,18 +77,16 @@ export class PolicyResolver implements PlacementListener {
     const { path, key, value } = endpoint;
     if (value === undefined) {
       this.#sent.delete(path);
-      this.#computed.delete(path);
       this.#remove(endpoint);
       return;
     }
     const lists = this.#listsOf(endpoint);
-    const computed = this.#computed.get(path) ?? NO_COMPUTED_DATA;
     const sent = this.#sent.get(path);
-    if (sent?.value === value && sent.computed === computed && this.#sameLists(key.type, sent.lists, lists)) return;
-    this.#sent.set(path, { value, lists, computed });
+    if (sent?.value === value && this.#sameLists(key.type, sent.lists, lists)) return;
+    this.#sent.set(path, { value, lists });
     if (key.type === "WorkloadEndpoint") {
       const id = workloadId(key, this.#withHost);
-      const message = workloadMessage(value as WorkloadEndpoint, lists.workload, computed);
+      const message = workloadMessage(value as WorkloadEndpoint, lists.workload);
       this.#sequencer.workloads.update(workloadIdText(id), { msg: "WorkloadEndpointUpdate", id, endpoint: message });
     } else {
       const id = this.#hostId(key.hostname, key.endpoint);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Policy, Resource } from "@bulrush/model";
+import type { Policy } from "@bulrush/model";
 import { labelMap, policy, profileRules, tier, workload } from "../testing/fixtures.ts";
 import { type KV, GraphHarness, update } from "../testing/harness.ts";
 
@@ -114,38 +114,6 @@ test("defers endpoints until in-sync and sends no removal for an unsent endpoint
   harness.graph.onUpdates([update(POD.key, undefined), update(POD.key, undefined)]);
   harness.flush();
   assert.deepEqual(harness.messages, [], "deletion of a missing endpoint");
-});
-
-test("resends an endpoint once when its BGP peer is added or removed", () => {
-  const key = { type: "Resource", kind: "BGPPeer", namespace: "", name: "peer" } as const;
-  const value: Resource = {
-    apiVersion: "projectcalico.org/v3",
-    kind: "BGPPeer",
-    metadata: { name: "peer" },
-    spec: { localWorkloadSelector: "app == 'a'" },
-  };
-  const harness = new GraphHarness();
-  harness.inSync();
-  harness.setState(START);
-  harness.flush();
-  const setPeer = (next: Resource | undefined): unknown => {
-    harness.graph.onUpdates([update(key, next)]);
-    harness.flush();
-    return harness.messages.map((message) =>
-      message.msg === "WorkloadEndpointUpdate"
-        ? (message.endpoint.local_bgp_peer?.bgp_peer_name ?? "none")
-        : message.msg,
-    );
-  };
-  assert.deepEqual(setPeer(value), ["peer"]);
-  assert.deepEqual(setPeer(structuredClone(value)), [], "duplicate update");
-  assert.deepEqual(setPeer(undefined), ["none"]);
-  assert.deepEqual(setPeer(undefined), [], "duplicate deletion");
-  assert.deepEqual(
-    setPeer({ ...value, spec: { localWorkloadSelector: "app == 'b'" } }),
-    [],
-    "no local workload matches",
-  );
 });
 
 test("rebuilds cached policy lists when the order changes while no endpoint uses them", () => {

@@ -26,7 +26,7 @@ test("findAddress() finds the member that covers an address", () => {
 });
 
 test("findAddress() matches bare addresses and /32 CIDRs in a set of type IP", () => {
-  const set = new IpSetMembers("all-istio-weps", "IP");
+  const set = new IpSetMembers("all-test-addrs", "IP");
   set.add("10.0.0.1");
   set.add("10.0.0.3/32");
   assert.equal(set.findAddress(address("10.0.0.3")), "10.0.0.3/32");

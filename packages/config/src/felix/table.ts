@@ -376,25 +376,11 @@ const NETWORKING = settings(
     DeviceRouteSourceAddressIPv6: { type: felix.address(6), doc: "Preferred source address of IPv6 workload routes." },
     IPv4NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv4 workload routes." },
     IPv6NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv6 workload routes." },
-    IPv4ElevatedRoutePriority: { type: felix.routePriority, default: 512, doc: "IPv4 metric after a live migration." },
-    IPv6ElevatedRoutePriority: { type: felix.routePriority, default: 512, doc: "IPv6 metric after a live migration." },
-    LiveMigrationRouteConvergenceTime: { type: seconds(), default: 30, doc: "How long the elevated metric applies." },
-    LocalSubnetL2Reachability: {
-      type: oneOf(["Disabled", "PodsAndLoadBalancers"]),
-      default: "Disabled",
-      doc: "Answer ARP and neighbor discovery for pod and load balancer addresses that are in a host subnet and in a pool without encapsulation. Requires NET_RAW.",
-    },
-    LocalSubnetL2ReachabilityRefreshInterval: {
-      type: seconds(),
-      default: 120,
-      doc: "Interval of unsolicited announcements; 0 announces only new addresses.",
-    },
     NftablesRefreshInterval: { type: seconds(), default: 180, doc: "Resync interval of nftables; 0 disables it." },
     IpsetsRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of IP sets; 0 disables it." },
     RouteRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of routes; 0 disables it." },
     InterfaceRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of interfaces; 0 disables it." },
     NetlinkTimeoutSecs: { type: seconds(), default: 10, doc: "Time limit of a netlink request; 0 disables it." },
-    IstioDSCPMark: { type: felix.dscp, default: 23, doc: "DSCP of the first TCP packet between ambient workloads." },
   },
 );
 
@@ -421,7 +407,6 @@ const GRAPH = settings(
       type: bool(),
       doc: "Encrypt IPv6 workload traffic. The agent publishes its key on its Node.",
     },
-    IstioAmbientMode: { type: felix.toggle, default: "Disabled", doc: "Mark traffic in Istio's ambient mesh." },
   },
 );
 

@@ -1,7 +1,7 @@
 import { arrayField, durationField, type FieldCodec, mapField, objectField, stringField } from "../field.ts";
 import type { Setting, SettingsTable, SettingType } from "../setting.ts";
-import { bool, int, listOf, port, seconds, text } from "../types.ts";
-import { cidrs, portRange, regExp, strictToggle, uint32 } from "./types.ts";
+import { bool, int, listOf, oneOf, port, seconds, text } from "../types.ts";
+import { cidrs, dscp, portRange, regExp, routePriority, strictToggle, toggle, uint32 } from "./types.ts";
 
 function unsupported(
   noEffect: string,
@@ -114,6 +114,16 @@ export const UNSUPPORTED: SettingsTable = {
     GoGCThreshold: int({ min: -1 }),
     GoMaxProcs: int({ min: -1 }),
     GoMemoryLimitMB: int({ min: -1 }),
+  }),
+  ...unsupported("live migration of virtual machines is not supported", {
+    IPv4ElevatedRoutePriority: routePriority,
+    IPv6ElevatedRoutePriority: routePriority,
+    LiveMigrationRouteConvergenceTime: seconds(),
+  }),
+  ...unsupported("Istio ambient traffic is not marked", { IstioAmbientMode: toggle, IstioDSCPMark: dscp }),
+  ...unsupported("ARP and NDP are not answered on host subnets", {
+    LocalSubnetL2Reachability: oneOf(["Disabled", "PodsAndLoadBalancers"]),
+    LocalSubnetL2ReachabilityRefreshInterval: seconds(),
   }),
   ...unsupported("kernel features are always probed", { FeatureGates: text() }),
   ...unsupported("flow logs are not exported", {

@@ -208,7 +208,7 @@ test("without an allocation, a live pod outranks a terminating or finished one, 
   const reboot = contest({ day: 2 }, { day: 1 }, "a");
   assert.deepEqual([reboot.owners, hasDisputedAddresses(reboot.endpoint("a"))], [[], false]);
   const labels = { "vm.kubevirt.io/name": "db" };
-  assert.deepEqual(contest({ labels }, { labels }).owners, ["a", "b"]);
+  assert.deepEqual(contest({ labels }, { labels }).owners, [], "a label does not let pods share an address");
 });
 
 test("an annotation never displaces a status, a declared endpoint or another annotation", () => {

@@ -27,8 +27,6 @@ import { cidrOfClaim, cidrTries, RangeTable } from "./range-table.ts";
 const BUCKET_BITS = 8;
 /** An address with more claims than this is decided once per batch, because each decision visits all its claims. */
 const MAX_EAGER_CLAIMS = 64;
-/** Pod labels that name a KubeVirt virtual machine. Its pods share an address during a live migration. */
-const VM_NAME_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
 
 /**
  * Decides who owns each address, and removes every other claim from a stream of updates. The rules are in
@@ -300,13 +298,8 @@ function claimantOf(update: Update): Claimant | undefined {
       : key.type === "Resource"
         ? key.name
         : (blockOwner((value as Block).affinity) ?? "");
-  let [owner, isMigratable] = [node, false];
-  if (key.type === "WorkloadEndpoint") {
-    const { labels } = value as WorkloadEndpoint;
-    const vm = VM_NAME_LABELS.map((label) => labels?.get(label)).find(Boolean);
-    [owner, isMigratable] = vm === undefined ? [path, false] : [`${key.workload.split("/")[0]}/${vm}`, true];
-  }
-  const claimant: Claimant = { update, node, owner, isMigratable, createdAtMs, claims: [] };
+  const owner = key.type === "WorkloadEndpoint" ? path : node;
+  const claimant: Claimant = { update, node, owner, createdAtMs, claims: [] };
   const distinct = found.length === 1 ? found : [...new Map(found.map((claim) => [claim.join(), claim])).values()];
   claimant.claims = distinct.map(
     ([use, text]): Claim => ({

@@ -11,8 +11,6 @@ export interface Claimant {
   readonly node: string;
   /** Identifies the node or workload that would own the addresses. Claims of one owner do not conflict. */
   readonly owner: string;
-  /** True for a pod of a virtual machine, whose address follows it to another node before IPAM records the move. */
-  readonly isMigratable: boolean;
   /** Infinity if unknown. */
   readonly createdAtMs: number;
   claims: readonly Claim[];
@@ -82,7 +80,6 @@ const RANKS: Readonly<Partial<Record<Use, readonly [own: number, unallocated?: n
 /** The ranks of a node's addresses in a range that covers the nodes' own subnet, which is then the party at fault. */
 const NODE_SUBNET_RANKS: Readonly<Partial<Record<Use, number>>> = { node: 14, "node-annotation": 13 };
 const UNMANAGED_TUNNEL_RANK = 6;
-const MIGRATING_POD_RANK = 1;
 
 /** All equal claimants keep these, because a replaced machine can have the address of a Node that is not deleted yet. */
 const NODE_USES: ReadonlySet<Use> = new Set(["node", "node-annotation", "node-secondary"]);
@@ -107,8 +104,7 @@ export function rankOf(claim: Claim, surroundings: Surroundings): number | undef
   if (use in NODE_SUBNET_RANKS && allocatedTo !== undefined && surroundings.isInNodeSubnet())
     return NODE_SUBNET_RANKS[use];
   if (use === "tunnel" && allocatedTo === undefined && surroundings.isInUnmanagedPool()) return UNMANAGED_TUNNEL_RANK;
-  const rank = RANKS[use]?.[allocatedTo === claimant.node ? 0 : allocatedTo === undefined ? 1 : 2];
-  return rank ?? (claimant.isMigratable ? MIGRATING_POD_RANK : undefined);
+  return RANKS[use]?.[allocatedTo === claimant.node ? 0 : allocatedTo === undefined ? 1 : 2];
 }
 
 function isInvalid({ text, use }: Claim): boolean {

@@ -41,7 +41,6 @@ export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName 
     BGPConfiguration: passThrough,
     BGPPeer: passThrough,
     BGPFilter: passThrough,
-    LiveMigration: passThrough,
     KubernetesEndpointSlice: passThrough,
     KubernetesService: passThrough,
     CalicoNodeStatus: passThrough,

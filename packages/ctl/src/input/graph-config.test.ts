@@ -24,7 +24,6 @@ const rows: readonly [title: string, resources: Resource[], overrides: [string, 
   ],
   ["VXLAN switched off by an override", [pool({ vxlanMode: "Always" })], [["vxlanenabled", "false"]], []],
   ["a setting of another host", [v3("FelixConfiguration", "node.other", { wireguardEnabled: true })], [], []],
-  ["an ambient mesh", [v3("FelixConfiguration", "default", { istioAmbientMode: "Enabled" })], [], ["istioAmbient"]],
   [
     "a setting of this host",
     [v3("FelixConfiguration", "node.h", { wireguardEnabled: true })],
@@ -37,14 +36,7 @@ for (const [title, resources, overrides, enabled] of rows) {
     const { updates, problems } = convertResources(resources);
     assert.deepEqual(problems, []);
     const config = agentConfigFor(updates, "h", new Map(overrides)).graph;
-    const names = [
-      "ipipEnabled",
-      "vxlanEnabled",
-      "vxlanEnabledV6",
-      "wireguardEnabled",
-      "istioAmbient",
-      "noEncapNeeded",
-    ] as const;
+    const names = ["ipipEnabled", "vxlanEnabled", "vxlanEnabledV6", "wireguardEnabled", "noEncapNeeded"] as const;
     assert.deepEqual(
       names.filter((name) => config[name] === true),
       enabled,

@@ -13,7 +13,7 @@ import { withWriterOf } from "../store/with-writer.ts";
 const LIST_TIMEOUT_MS = 60_000;
 
 /** Kinds that no check reads. A cluster has an IPAM handle for each pod. */
-const UNUSED_KINDS = /^(IPAM|BlockAffinity|BGPFilter|CalicoNodeStatus|KubeControllersConfiguration|LiveMigration)/;
+const UNUSED_KINDS = /^(IPAM|BlockAffinity|BGPFilter|CalicoNodeStatus|KubeControllersConfiguration)/;
 
 /** The converted resources of a datastore or of manifests. */
 export interface PolicyInput extends ManifestInput {

@@ -95,22 +95,13 @@ export type FromDataplane =
   | { readonly msg: "WorkloadEndpointStatusRemove"; readonly id: WorkloadEndpointID }
   | { readonly msg: "HostEndpointStatusUpdate"; readonly id: string; readonly status: EndpointStatus }
   | { readonly msg: "HostEndpointStatusRemove"; readonly id: string }
-  | WireguardStatusUpdate
-  | LiveMigrationArrival;
+  | WireguardStatusUpdate;
 
 /** Sent when the local WireGuard public key differs from the datastore's. An empty key means there is no device. */
 interface WireguardStatusUpdate {
   readonly msg: "WireguardStatusUpdate";
   readonly ip_version: 4 | 6;
   readonly public_key: string;
-}
-
-/** Sent once per live migration, when the migrated VM announces itself on this node. */
-interface LiveMigrationArrival {
-  readonly msg: "LiveMigrationArrival";
-  readonly id: WorkloadEndpointID;
-  /** The VM's IPv4 and IPv6 addresses, without prefix lengths. */
-  readonly addresses: readonly string[];
 }
 
 /**

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { messageOf, must } from "@bulrush/base";
-import { openRouteConnection } from "@bulrush/netlink";
+import { messageOf } from "@bulrush/base";
 import { kernelTests } from "@bulrush/testkit";
 import { testConfig } from "../testing/config.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
@@ -45,7 +44,7 @@ const REMOVED = [
 ];
 
 kernelTests(import.meta.filename, () => {
-  test("removes bridge options, routing rules and peering addresses, and keeps the pod's routes", {
+  test("removes bridge options and routing rules, and keeps the pod's routes", {
     timeout: 60_000,
   }, (t) => {
     const lab = new KernelLab();
@@ -55,11 +54,6 @@ kernelTests(import.meta.filename, () => {
     for (const command of PRESERVED) lab.run(command);
     const before = list();
     for (const command of REMOVED) lab.run(command);
-    // The ip command of Debian 12 cannot set an address's protocol.
-    const kernel = openRouteConnection();
-    t.after(() => kernel.close());
-    const device = must(kernel.link("calia"), "calia").index;
-    kernel.write({ kind: "add-address", address: { device, address: "10.0.0.9/32", scope: "link", protocol: 80 } });
 
     const failures: string[] = [];
     cleanKernel(testConfig(), {

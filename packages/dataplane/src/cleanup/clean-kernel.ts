@@ -12,7 +12,6 @@ import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-ru
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
 import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
-import { PERMANENT } from "../features/routes/static-neighbors.ts";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
 import { isOwnTable } from "../kernel/nftables/tables.ts";
 import { deleteTables } from "./hand-over.ts";
@@ -35,7 +34,6 @@ const STEPS: Readonly<Record<string, FindRemovals>> = {
   "bandwidth limits": bandwidthLimits,
   devices,
   "bridge options": bridgeOptions,
-  "BGP peering addresses": peeringAddresses,
   "IP-in-IP addresses": ipipAddresses,
 };
 
@@ -147,22 +145,6 @@ function* bridgeOptions(kernel: RouteConnection): Iterable<Removal> {
   for (const { bridge, index, name } of kernel.links())
     if (isDeepStrictEqual(bridge, POD_BRIDGE_OPTIONS))
       yield [`filtering options of bridge ${name}`, { kind: "change-link", link: index, change }];
-}
-
-function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
-  for (const address of kernel.addresses()) {
-    if (address.protocol !== OWN_PROTOCOL) continue;
-    // Deleting an interface's last IPv4 address flushes its routes and neighbors, which the pod still needs.
-    const filter = { device: address.device, family: 4 } as const;
-    const directFirst = kernel.routes(filter).sort((a, b) => Number(a.via !== undefined) - Number(b.via !== undefined));
-    const permanent = kernel.neighbors(filter).filter(({ state }) => state === PERMANENT);
-    yield [
-      `address ${address.address} of ${kernel.link(address.device)?.name}`,
-      { kind: "delete-address", address },
-      ...directFirst.map((route) => ({ kind: "replace-route", route }) as const),
-      ...permanent.map((neighbor) => ({ kind: "replace-neighbor", neighbor }) as const),
-    ];
-  }
 }
 
 /**

@@ -51,17 +51,6 @@ describe("dataplaneConfig()", () => {
     );
   });
 
-  it("parses IstioDSCPMark as a number or a class name", () => {
-    for (const [text, dscp] of [
-      ["", 23],
-      ["0", 0],
-      ["63", 63],
-      ["AF41", 34],
-      ["none", 0],
-    ] as const)
-      assert.equal(testConfig({ IstioDSCPMark: text }).IstioDSCPMark, dscp, text);
-  });
-
   it("ignores the case of setting names and enum values", () => {
     const config = testConfig({ INTERFACEPREFIX: "cali, tap", defaultendpointtohostaction: "accept" });
     assert.deepEqual(config.InterfacePrefix, ["cali", "tap"]);

@@ -58,7 +58,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     checksumOffloadBroken:
       settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,
     floatingIps: settings.FloatingIPs === "Enabled",
-    localReachability: settings.LocalSubnetL2Reachability === "PodsAndLoadBalancers",
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */
     kubernetesDatastore: settings.DatastoreType === "kubernetes",
     isAks: settings.ClusterType.some((clusterType) => /^aks$/i.test(clusterType)),
@@ -71,7 +70,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     },
     hasMtuPattern: settings.MTUIfacePattern.source !== FELIX_TABLE.MTUIfacePattern.default,
     routePriority: byFamily(settings.IPv4NormalRoutePriority, settings.IPv6NormalRoutePriority),
-    elevatedRoutePriority: byFamily(settings.IPv4ElevatedRoutePriority, settings.IPv6ElevatedRoutePriority),
     wireguard,
     /**
      * Mark bit for packets that must bypass WireGuard, including the encrypted packets that WireGuard sends. 0 if
@@ -82,8 +80,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     wireguardDevice: byFamily(settings.WireguardInterfaceName, settings.WireguardInterfaceNameV6),
     wireguardTables: wireguardTables(settings),
     wireguardKeepaliveSeconds: Math.max(0, Math.round(settings.WireguardPersistentKeepAlive)),
-    liveMigrationConvergenceMs: toMs(settings.LiveMigrationRouteConvergenceTime),
-    localReachabilityRefreshMs: toMs(settings.LocalSubnetL2ReachabilityRefreshInterval),
     netlinkTimeoutMs: toMs(settings.NetlinkTimeoutSecs),
     nftablesRefreshMs: toMs(settings.NftablesRefreshInterval),
     ipsetsRefreshMs: toMs(settings.IpsetsRefreshInterval),

@@ -1,10 +1,8 @@
 import {
   type ConnectionOptions,
-  openAnnouncementWatch,
   openConntrack,
   openEthtool,
   openLogMonitor,
-  openNeighborResponder,
   openPacketQueue,
   openRouteConnection,
   openRouteMonitor,
@@ -50,8 +48,6 @@ export function openHostKernel(options: ConnectionOptions = {}): Kernel {
       ethtool: track(openEthtool()),
       files: hostFiles(),
       wireguard: { open: () => openWireguard(options), newKey: newWireguardKey },
-      openAnnouncementWatch,
-      openNeighborResponder,
       openMonitor: (callbacks) =>
         openRouteMonitor({ groups: ["links", "addresses", "routes", "neighbors"], ...callbacks }),
       openNftWatch,

@@ -1,11 +1,8 @@
 import type {
-  AnnouncementWatch,
   ConntrackConnection,
   Ethtool,
   LogMonitor,
   LogMonitorOptions,
-  NeighborResponder,
-  NeighborResponderOptions,
   PacketQueue,
   PacketQueueOptions,
   RouteConnection,
@@ -70,12 +67,6 @@ export interface Kernel {
   readonly files: HostFiles;
   /** Access to WireGuard. If absent, the kernel is treated as lacking WireGuard support. */
   readonly wireguard?: WireguardAccess;
-  /** Listens on a device for address announcements, such as a migrated VM's gratuitous ARP. Throws on failure. */
-  openAnnouncementWatch(device: number): AnnouncementWatch;
-  /**
-   * Opens a proxy ARP and NDP responder on a device. Absent if unsupported. Throws on failure.
-   */
-  openNeighborResponder?(options: NeighborResponderOptions): NeighborResponder;
   /** Subscribes to links, addresses, routes and neighbors. Callbacks never run from inside this call. */
   openMonitor(callbacks: Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">): RouteMonitor;
   /** Subscribes to nftables changes by other processes. Callbacks never run from inside this call. */

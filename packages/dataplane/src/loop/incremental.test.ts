@@ -30,7 +30,6 @@ const SETS = ["s:a", "s:b"];
 const POLICIES = ["gnp/p", "np/default/q", "sgnp/r"];
 const MEMBERS = ["10.65.0.1/32", "10.65.0.2/32", "10.66.0.0/16", "10.67.0.0/16", "fd65::1/128", "fd66::/64"];
 const PODS = ["a", "b", "c"];
-const AMBIENT = "all-istio-weps";
 
 const SETTINGS = {
   FelixHostname: "oak",
@@ -96,8 +95,6 @@ const networkUpdates: fc.Arbitrary<ToDataplane> = fc.oneof(
     }),
     { msg: "RouteRemove", dst: "10.66.2.1/32" },
     { msg: "IPAMPoolRemove", id: "pool" },
-    ipSet(AMBIENT, "IP", "10.65.0.7", "fd65::7"),
-    { msg: "IPSetRemove", id: AMBIENT },
   ),
   fc.tuple(fc.constantFrom("10.65.0.0/16", "fd65::/64"), fc.boolean()).map(
     ([cidr, masquerade]): ToDataplane => ({

@@ -2,16 +2,8 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { FakeHost } from "../testing/fake-host.ts";
-import { IN_SYNC, workload, workloadRemove } from "../testing/messages.ts";
-import {
-  POD,
-  POLICY,
-  PROFILE,
-  SET,
-  INITIAL_MESSAGES,
-  transactionError,
-  singlePodHost,
-} from "../testing/single-pod-fixture.ts";
+import { workload, workloadRemove } from "../testing/messages.ts";
+import { POD, INITIAL_MESSAGES, transactionError, singlePodHost } from "../testing/single-pod-fixture.ts";
 
 describe("interfaces, routes and sysctls", () => {
   let host: FakeHost;
@@ -72,22 +64,6 @@ describe("interfaces, routes and sysctls", () => {
     await host.send(dataplane, ...INITIAL_MESSAGES);
     assert.deepEqual(host.routes.writes, []);
     assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
-  });
-
-  it("writes no routes while the endpoint is a live migration target", async () => {
-    const { endpoint } = POD;
-    await host.send(
-      dataplane,
-      SET,
-      POLICY,
-      PROFILE,
-      { ...POD, endpoint: { ...endpoint, live_migration_role: "target" } },
-      IN_SYNC,
-    );
-    assert.deepEqual(host.routes.listing(), []);
-    await host.send(dataplane, POD);
-    await host.advance(100);
-    assert.equal(host.routes.listing().length, 2);
   });
 
   it("applies policy when a route write fails, and retries the route", async () => {

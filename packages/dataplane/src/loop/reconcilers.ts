@@ -23,9 +23,6 @@ import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
-import { LocalReachability } from "../features/reachability/local-reachability.ts";
-import { BgpPeerAddresses } from "../features/routes/bgp-peer-addresses.ts";
-import { LiveMigrations } from "../features/routes/live-migrations.ts";
 import { RoutesManager } from "../features/routes/routes-manager.ts";
 import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
 import { InterfaceSysctls } from "../features/sysctls/interface-sysctls.ts";
@@ -53,10 +50,8 @@ export interface Step {
  *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
  *     tunnel-discovery ──devices──────┘      ├─ bridge table support ──────> pod-report
  *                                            └─ host endpoints ───┐
- *     bgp-peer-addresses ──lost routes───┐                        v
- *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
- *     live-migration ──route priority──┬─┘
- *                                      └──> reachability
+ *                                                                 v
+ *     vxlan ──peers──> cluster-routes ──────> routes ──> endpoint-status <── interface-sysctls
  *     pod-discovery, routes ──stale addresses──> released-addresses ──flows to judge──> flow-recheck
  *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
  *     vxlan, ipip ──devices──> checksum-offload
@@ -79,9 +74,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const pods = new PodAttachments(host, discovery, policy, released);
   const hold = new PacketHold(host, policy.managers, () => pods.discovery);
   const tunnels = new TunnelDiscovery(discovery.listLinks, (devices) => policy.managers.setTunnelDevices(devices));
-  const migrations = new LiveMigrations(config, endpoints, interfaces);
-  const routes = new RoutesManager(host, migrations, released);
-  const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
+  const routes = new RoutesManager(host, released);
   const underlay = new Underlay(config, interfaces);
   const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, config, interfaces, underlay)]));
   const ipip = new IpipDevice(config, interfaces, underlay);
@@ -91,14 +84,12 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
 
   return [
     // The following reconcilers run before the policy rules change. A reused pod address must first lose its route and
-    // conntrack entries, because the new pod's chains accept established flows. BGP peering addresses are reconciled
-    // before that cleanup, because removing an address can delete routes.
+    // conntrack entries, because the new pod's chains accept established flows.
     { name: "pod-discovery", reconciler: pods },
     { name: "packet-hold", reconciler: hold },
     { name: "tunnel-discovery", reconciler: tunnels },
     { name: "underlay", reconciler: underlay },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
-    { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) } },
     { name: "domain-names", reconciler: domainNames },
@@ -118,13 +109,11 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "routes", reconciler: routes },
     { name: "flow-recheck", reconciler: recheck },
     { name: "released-addresses", reconciler: released },
-    { name: "live-migration", reconciler: migrations },
     { name: "ipip", reconciler: ipip },
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
     { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
     { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
-    { name: "reachability", reconciler: new LocalReachability(host, migrations) },
     { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },

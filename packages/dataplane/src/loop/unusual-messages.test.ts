@@ -22,7 +22,6 @@ const SETTINGS = {
   FelixHostname: "oak",
   EndpointStatusPathPrefix: "/run/x",
   FloatingIPs: "Enabled",
-  LocalSubnetL2Reachability: "PodsAndLoadBalancers",
   NFTablesFlowTableOffload: "All",
   ProgramClusterRoutes: "Enabled",
   WireguardEnabled: "true",
@@ -63,8 +62,6 @@ const SEED_MESSAGES: readonly ToDataplane[] = [
     allow_spoofed_source_prefixes: ["10.9.0.0/16"],
     qos_controls: { ingressBandwidth: 1e6, ingressPacketRate: 5, egressPacketBurst: 5, egressMaxConnections: 5 },
     qos_policies: [{ destination: "", dscp: 10 }],
-    local_bgp_peer: { bgp_peer_name: "p" },
-    live_migration_role: "none",
   }),
   hostEndpoint("h", {
     name: "eth0",
@@ -103,8 +100,6 @@ const SEED_MESSAGES: readonly ToDataplane[] = [
     service_cluster_cidrs: ["10.96.0.0/12"],
     service_external_cidrs: ["1.2.3.0/24"],
     service_loadbalancer_cidrs: ["fd96::/112"],
-    local_workload_peering_ip_v4: "10.0.0.9",
-    local_workload_peering_ip_v6: "fd00::9",
   },
 ];
 

@@ -12,7 +12,6 @@ import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { testConfig } from "./config.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { FakeFlows } from "./fake-flows.ts";
-import { FakeNeighbors } from "./fake-neighbors.ts";
 import { FakeRoutes } from "./fake-routes.ts";
 import { FakeSysctls } from "./fake-sysctls.ts";
 
@@ -25,8 +24,6 @@ export class FakeHost {
   /** Interface attributes in sysfs, by paths such as "wireguard.cali/threaded". */
   readonly virtualDevices: FakeSysctls = new FakeSysctls();
   readonly files: FakeFiles = new FakeFiles();
-  /** Indexes of the interfaces on which a VM's ARP announcement is waiting to be read. */
-  readonly announced: Set<number> = new Set();
   readonly wireguard: FakeWireguard = new FakeWireguard((name) => {
     const link = this.routes.link(name);
     return link?.kind === "wireguard" ? link : undefined;
@@ -43,9 +40,6 @@ export class FakeHost {
   /** The current NFLOG subscriber. Set it to simulate another process that has bound the NFLOG groups. */
   logMonitor: Parameters<Kernel["openLogMonitor"]>[0] | undefined;
   readonly flowBatches: FlowBatch[] = [];
-  readonly neighbors: FakeNeighbors = new FakeNeighbors();
-  /** If true, opening an ARP announcement watch fails, as it does without CAP_NET_RAW. */
-  failAnnouncementWatch = false;
   /** If true, opening the nftables watch fails. */
   failNftWatch = false;
   status: DataplaneStatus | undefined;
@@ -69,11 +63,6 @@ export class FakeHost {
         open: () => (routes.missingKinds.has("wireguard") ? undefined : this.wireguard),
         newKey: () => Buffer.alloc(32, 0x40 + 8 * (this.#keyCount++ % 8)).toString("base64"),
       },
-      openAnnouncementWatch: (device) => {
-        if (this.failAnnouncementWatch) throw new Error("Operation not permitted");
-        return { poll: () => this.announced.delete(device), close: () => undefined };
-      },
-      openNeighborResponder: (options) => this.neighbors.open(options),
       openMonitor: (callbacks) => routes.openMonitor(callbacks),
       openNftWatch: (callbacks) => {
         if (this.failNftWatch) throw new Error("no listener");

@@ -38,8 +38,6 @@ export class FakeRoutes implements RouteAccess {
   failWritesOf: string | undefined;
   /** Indexes of the interfaces with `disable_ipv6` set. IPv6 address and route writes on them fail with EACCES. */
   readonly withoutIpv6: Set<number> = new Set();
-  /** If true, addresses lose their protocol (IFA_PROTO), as on kernels older than 5.18. */
-  omitAddressProtocols = false;
   /** Link types that the fake kernel does not support. */
   readonly missingKinds: Set<string> = new Set();
   /** Next interface index. As in the kernel, the indexes of deleted interfaces are not reused. */
@@ -177,12 +175,11 @@ export class FakeRoutes implements RouteAccess {
     this.emit({ kind: "link-removed", link });
   }
 
-  addAddress(device: number, text: string, scope?: RouteScope, protocol?: number): void {
+  addAddress(device: number, text: string, scope?: RouteScope): void {
     const address: InterfaceAddress = {
       device,
       address: text,
       ...(scope === undefined ? {} : { scope }),
-      ...(protocol === undefined || this.omitAddressProtocols ? {} : { protocol }),
     };
     this.#addresses.push(address);
     this.emit({ kind: "address", address });
@@ -268,10 +265,10 @@ export class FakeRoutes implements RouteAccess {
     return undefined;
   }
 
-  #replaceAddress({ address, device, protocol, scope }: InterfaceAddress): void {
+  #replaceAddress({ address, device, scope }: InterfaceAddress): void {
     const index = this.#addresses.findIndex((existing) => existing.device === device && existing.address === address);
     if (index >= 0) this.#addresses.splice(index, 1);
-    this.addAddress(device, address, scope, protocol);
+    this.addAddress(device, address, scope);
   }
 
   #applyOperation(operation: RouteOperation): string | undefined {

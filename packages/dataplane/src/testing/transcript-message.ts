@@ -122,8 +122,6 @@ export function parseMessage(command: string, rest: string): ToDataplane {
         service_cluster_cidrs: [first, ...args],
         service_external_cidrs: [],
         service_loadbalancer_cidrs: [],
-        local_workload_peering_ip_v4: "",
-        local_workload_peering_ip_v6: "",
       };
     case "remove":
       if (first === "policy") return { msg: "ActivePolicyRemove", id: policyId(args[0] ?? "") };

@@ -133,7 +133,6 @@ test("report() counts invalid resources and identifies the oldest until they are
 });
 
 for (const [kind, error, isProblem] of [
-  ["LiveMigration", "DATASTORE_NOT_FOUND", false],
   ["KubernetesClusterNetworkPolicy", "DATASTORE_NOT_FOUND", false],
   ["KubernetesClusterNetworkPolicy", "DATASTORE_UNAUTHORIZED", true],
   ["GlobalNetworkPolicy", "DATASTORE_NOT_FOUND", true],

@@ -28,7 +28,6 @@ const FELIX: readonly DatastoreKind[] = [
   "HostEndpoint",
   "BGPConfiguration",
   "BGPPeer",
-  "LiveMigration",
 ];
 
 /**

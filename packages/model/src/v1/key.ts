@@ -150,7 +150,6 @@ export type ResourceKind =
   | "BGPFilter"
   | "FelixConfiguration"
   | "CalicoNodeStatus"
-  | "LiveMigration"
   | "KubernetesService"
   | "KubernetesEndpointSlice";
 

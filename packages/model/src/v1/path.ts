@@ -11,7 +11,6 @@ export const RESOURCE_PLURALS: Readonly<Record<ResourceKind, string>> = {
   BGPFilter: "bgpfilters",
   FelixConfiguration: "felixconfigurations",
   CalicoNodeStatus: "caliconodestatuses",
-  LiveMigration: "livemigrations",
   KubernetesService: "kubernetesservices",
   KubernetesEndpointSlice: "kubernetesendpointslices",
 };

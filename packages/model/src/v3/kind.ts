@@ -284,7 +284,6 @@ const DECLARATIONS = declare({
     status: passThrough(controllersStatus),
     crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig"] },
   },
-  LiveMigration: { plural: "livemigrations", optional: true, namespaced: true },
   NetworkPolicy: {
     plural: "networkpolicies",
     aliases: ["np", "policy", "policies"],

@@ -7,7 +7,7 @@ import { addressBytesOf, addressText, badArgument, kernelFamily, mustCidr } from
 import { addressBytes } from "@bulrush/ip";
 
 /** Interface address attributes and flags (linux/if_addr.h). */
-const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, TARGET_NETNSID: 10, PROTO: 11 } as const;
+const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, TARGET_NETNSID: 10 } as const;
 const IFA_F = { NODAD: 0x02, NOPREFIXROUTE: 0x200 } as const;
 
 /** Encodes the `struct ifaddrmsg` of an address dump request. */
@@ -34,7 +34,6 @@ export function writeAddress(writer: MessageWriter, address: InterfaceAddress): 
   const noDad = address.noDad === true && cidr.family === 6 ? IFA_F.NODAD : 0;
   const flags = noDad | (address.noPrefixRoute === true ? IFA_F.NOPREFIXROUTE : 0);
   if (flags !== 0) writer.attrU32(IFA.FLAGS, flags);
-  if (address.protocol !== undefined) writer.attrU8(IFA.PROTO, address.protocol);
 }
 
 /** Decodes an interface address. Returns `undefined` if it is neither IPv4 nor IPv6. */
@@ -45,17 +44,14 @@ export function decodeAddress(message: MessageReader): InterfaceAddress | undefi
   const device = message.u32(4);
   let address: string | undefined;
   let local: string | undefined;
-  let protocol: number | undefined;
   const attributes = message.attributes(ADDRESS_BODY_BYTES);
   while (attributes.next()) {
     if (attributes.type === IFA.ADDRESS) address = addressText(attributes.bytes());
     else if (attributes.type === IFA.LOCAL) local = addressText(attributes.bytes());
     else if (attributes.type === IFA.FLAGS) flags = attributes.u32();
-    else if (attributes.type === IFA.PROTO) protocol = attributes.u8();
   }
   const assigned = local ?? address;
   if (assigned === undefined) return undefined;
   const peer = address !== undefined && address !== assigned ? { peer: address } : {};
-  const protocolField = protocol === undefined ? {} : { protocol };
-  return { device, address: `${assigned}/${prefixLength}`, scope, flags, ...peer, ...protocolField };
+  return { device, address: `${assigned}/${prefixLength}`, scope, flags, ...peer };
 }

@@ -9,11 +9,6 @@ export interface InterfaceAddress {
   readonly scope?: RouteScope;
   /** Address flags (IFA_F_* bits, such as permanent 0x80). Ignored in writes. */
   readonly flags?: number;
-  /**
-   * Identifies the program that added the address (IFA_PROTO). The kernel uses values 1 to 3. Absent if unset, and on
-   * kernels older than 5.18.
-   */
-  readonly protocol?: number;
   /** Skips IPv6 duplicate address detection, so that the address is usable immediately. Only used in writes. */
   readonly noDad?: boolean;
   /** Prevents the kernel from adding a route to the address's subnet. Only used in writes. */

@@ -149,12 +149,6 @@ const OPERATIONS: readonly OperationCase[] = [
     body: "02200000 07000000 08000200 0a000001 08000100 0a000001 08000800 00020000",
   },
   {
-    name: "an address with IFA_PROTO",
-    operation: { kind: "replace-address", address: { device: 7, address: "10.0.0.1/32", protocol: 80 } },
-    header: "14000105",
-    body: "02200000 07000000 08000200 0a000001 08000100 0a000001 05000b00 50000000",
-  },
-  {
     name: "a veth pair with its peer in another namespace",
     operation: { kind: "add-veth", veth: { name: "v0", mtu: 1450, up: true, peer: { name: "v1", namespaceFd: 9 } } },
     header: "10000106",
@@ -258,7 +252,7 @@ const EVENTS: readonly { readonly type: string; readonly body: string; readonly 
     body: "022080fd 07000000 08000100 0a000001 08000200 0a000001 08000800 80020000 05000b00 50000000",
     event: {
       kind: "address",
-      address: { device: 7, address: "10.0.0.1/32", scope: "link", flags: 0x280, protocol: 80 },
+      address: { device: 7, address: "10.0.0.1/32", scope: "link", flags: 0x280 },
     },
   },
   {

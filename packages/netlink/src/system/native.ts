@@ -6,8 +6,6 @@ export interface Native {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Uint8Array, length: number): number;
   setsockopt(fd: number, level: number, option: number, value: Uint8Array, length: number): number;
-  /** Calls setsockopt() with a classic BPF program (`struct sock_fprog`), encoded as 8 bytes per instruction. */
-  setFilter(fd: number, level: number, option: number, program: FilterProgram, length: number): number;
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
   setns(fd: number, type: number): number;
@@ -17,12 +15,6 @@ export interface Native {
   errno(): number;
 }
 
-/** A classic BPF program (`struct sock_fprog` in linux/filter.h). */
-interface FilterProgram {
-  readonly len: number;
-  readonly filter: Uint8Array;
-}
-
 let loaded: Native | undefined;
 
 /** Returns the libc bindings. They are loaded lazily, so that tools that only render rulesets need no native code. */
@@ -30,13 +22,11 @@ export function native(): Native {
   if (loaded !== undefined) return loaded;
   const koffi = loadKoffi();
   const libc = koffi.load(null);
-  koffi.struct("sock_fprog", { len: "uint16_t", filter: "void *" });
   koffi.struct("ifreq", { name: koffi.array("char", 16), data: "void *", padding: koffi.array("uint8_t", 16) });
   loaded = {
     socket: libc.func("int socket(int, int, int)") as Native["socket"],
     bind: libc.func("int bind(int, const void *, uint32_t)") as Native["bind"],
     setsockopt: libc.func("int setsockopt(int, int, int, const void *, uint32_t)") as Native["setsockopt"],
-    setFilter: libc.func("int setsockopt(int, int, int, const sock_fprog *, uint32_t)") as Native["setFilter"],
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)") as Native["getsockopt"],
     recv: libc.func("int64_t recv(int, void *, uint64_t, int)") as unknown as Native["recv"],
     setns: libc.func("int setns(int, int)") as Native["setns"],

@@ -13,7 +13,6 @@ export const SOCKET = {
   SO_SNDBUF: 7,
   SO_RCVBUF: 8,
   SO_RCVTIMEO: 20,
-  SO_ATTACH_FILTER: 26,
   SO_SNDBUFFORCE: 32,
   SO_RCVBUFFORCE: 33,
 } as const;
@@ -50,34 +49,6 @@ export function trySetOption(fd: number, level: number, option: number, value: n
   return native().setsockopt(fd, level, option, bytes, 4) < 0 ? native().errno() : 0;
 }
 
-/** Sets a socket option from its encoded bytes. Throws NETLINK_SYSCALL. */
-export function setOptionBytes(fd: number, level: number, option: number, value: Uint8Array): void {
-  if (native().setsockopt(fd, level, option, value, value.length) < 0)
-    throw systemError(`Set socket option ${level}/${option}`, native().errno());
-}
-
-/** A classic BPF instruction (`struct sock_filter` in linux/filter.h). */
-export type FilterInstruction = readonly [code: number, ifTrue: number, ifFalse: number, constant: number];
-
-const FILTER_INSTRUCTION_BYTES = 8;
-const SOCK_FPROG_BYTES = 16;
-
-/** Attaches a classic BPF filter. The socket then receives only packets for which the program returns nonzero. */
-export function attachFilter(fd: number, program: readonly FilterInstruction[]): void {
-  const filter = new Uint8Array(program.length * FILTER_INSTRUCTION_BYTES);
-  const view = new DataView(filter.buffer);
-  for (const [i, [code, ifTrue, ifFalse, constant]] of program.entries()) {
-    const offset = i * FILTER_INSTRUCTION_BYTES;
-    view.setUint16(offset, code, true);
-    view.setUint8(offset + 2, ifTrue);
-    view.setUint8(offset + 3, ifFalse);
-    view.setUint32(offset + 4, constant, true);
-  }
-  const { SOL_SOCKET, SO_ATTACH_FILTER } = SOCKET;
-  if (native().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, { len: program.length, filter }, SOCK_FPROG_BYTES) < 0)
-    throw systemError("Attach socket filter", native().errno());
-}
-
 function getOption(fd: number, level: number, option: number): number {
   const value = new Uint8Array(4);
   const length = new Uint8Array([4, 0, 0, 0]);
@@ -107,7 +78,8 @@ export function setReceiveTimeout(fd: number, timeoutMs: number): void {
   const view = new DataView(timeval.buffer);
   view.setBigInt64(0, BigInt(Math.floor(timeoutMs / 1000)), true);
   view.setBigInt64(8, BigInt((timeoutMs % 1000) * 1000), true);
-  setOptionBytes(fd, SOCKET.SOL_SOCKET, SOCKET.SO_RCVTIMEO, timeval);
+  if (native().setsockopt(fd, SOCKET.SOL_SOCKET, SOCKET.SO_RCVTIMEO, timeval, timeval.length) < 0)
+    throw systemError("Set the socket's receive timeout", native().errno());
 }
 
 /** Receives a datagram without blocking, even on a blocking socket. Returns its length or a negative errno. */

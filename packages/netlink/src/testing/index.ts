@@ -2,7 +2,7 @@
 export { FakeWireguard, wireguardPublicKey } from "./fake-wireguard.ts";
 export { fuzzReader } from "./fuzz.ts";
 export { withNetworkNamespace } from "./namespace.ts";
-export { openPacketSocket } from "../packet/packet-socket.ts";
+export { openPacketSocket } from "./packet-socket.ts";
 export type { RouteScope } from "../route/address.ts";
 export type { LinkChange, PlainLink } from "../route/link.ts";
 export type { VxlanInfo } from "../route/vxlan.ts";

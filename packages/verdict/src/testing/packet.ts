@@ -113,7 +113,5 @@ function isMember(
         : serviceNets(contents, spec.service).includes(formatCidr(cidrOf(address)));
     case "node":
       return nodeMembers(contents, spec.selector).includes(formatCidr(cidrOf(address)));
-    case "ambient":
-      return false;
   }
 }

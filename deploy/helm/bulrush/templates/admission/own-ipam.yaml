@@ -45,13 +45,6 @@ spec:
     - name: changed
       expression: >-
         variables.ordinals.filter(i, variables.before[i] != (object == null ? dyn(null) : variables.after[i]))
-    # A live migration makes the alternate owner of an address, a pod on this node, its owner.
-    - name: migrated
-      expression: >-
-        variables.changed.filter(i, object != null &&
-        variables.before[i].?alternateOwnerAttrs.?node.orValue('') == variables.node &&
-        variables.after[i].?secondary == variables.before[i].?alternateOwnerAttrs &&
-        variables.after[i].?handle_id == variables.before[i].?handle_id)
   validations:
     - expression: variables.node != ''
       message: An agent may write IPAM records only with a ServiceAccount token that is bound to a node
@@ -93,7 +86,7 @@ spec:
     # Free addresses have no entry. Old versions of Calico gave tunnel addresses an entry without an owner.
     - expression: >-
         !variables.isBlock || oldObject == null || size(variables.ordinals) == size(variables.before) &&
-        variables.changed.all(i, i in variables.migrated || [variables.before[i]].all(entry,
+        variables.changed.all(i, [variables.before[i]].all(entry,
         entry.?handle_id.orValue('') in variables.handles || entry.?secondary.orValue(null) in variables.own.map(own, own.secondary) ||
         !(entry.?releasedAt.orValue('') in [dyn(''), dyn(null)]) ||
         entry.?handle_id.orValue('') in [dyn(''), dyn(null)] && entry.?secondary.orValue(null) in [dyn({}), dyn(null)]))
@@ -103,7 +96,7 @@ spec:
         !variables.isBlock || request.operation != 'UPDATE' ||
         {{ include "bulrush.admission.unchanged" (list "spec" "'allocations', 'unallocated', 'attributes', 'sequenceNumber', 'sequenceNumberForAllocation'") | indent 8 | trim }} &&
         size(variables.after) == size(variables.before) &&
-        variables.changed.all(i, i in variables.migrated || variables.after[i] == null || variables.after[i] in variables.own ||
+        variables.changed.all(i, variables.after[i] == null || variables.after[i] in variables.own ||
         variables.before[i] != null && variables.after[i].map(field, field) == ['releasedAt']) &&
         object.spec.unallocated == (oldObject.spec.unallocated + variables.changed).filter(i, variables.after[i] == null)
       message: An agent may change an IPAMBlock only to assign or release its own node's addresses

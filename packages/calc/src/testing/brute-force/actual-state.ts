@@ -47,8 +47,6 @@ const NO_BGP_CONFIG = {
   service_cluster_cidrs: [],
   service_external_cidrs: [],
   service_loadbalancer_cidrs: [],
-  local_workload_peering_ip_v4: "",
-  local_workload_peering_ip_v6: "",
 };
 
 const ruleCache = new WeakMap<DataplaneRule, Plain>();

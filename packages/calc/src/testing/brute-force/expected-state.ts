@@ -24,7 +24,6 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
   const used = [...policies.map(({ policy }) => policy), ...profiles.map(({ value }) => value)]
     .flatMap((lists) => [...(lists?.inbound_rules ?? []), ...(lists?.outbound_rules ?? [])])
     .flatMap(setsOf);
-  if (view.config.istioAmbient) used.push({ kind: "ambient" });
   const sets = new Map<string, SetSpec>(used.map((spec) => [setId(spec), spec]));
   const isExpected = (key: { readonly hostname: string }): boolean => synced && isLocal(view, key.hostname);
   const host = (name: string): string => (view.hostname === "*" ? `${name}/` : "");
@@ -60,7 +59,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
         .filter(([key]) => isExpected(key))
         .map(([key, value]) => [
           `${host(key.hostname)}${key.orchestrator}/${key.workload}/${key.endpoint}`,
-          expectedWorkload(view, key, value),
+          expectedWorkload(view, value),
         ]),
     ),
     hostEndpoints: Object.fromEntries(

@@ -134,8 +134,6 @@ interface BgpSpec {
   readonly serviceClusterIPs?: readonly { readonly cidr: string }[];
   readonly serviceExternalIPs?: readonly { readonly cidr: string }[];
   readonly serviceLoadBalancerIPs?: readonly { readonly cidr: string }[];
-  readonly localWorkloadPeeringIPV4?: string;
-  readonly localWorkloadPeeringIPV6?: string;
 }
 
 /** Returns the expected message for the BGPConfiguration named "default", with empty fields if it does not exist. */
@@ -149,8 +147,6 @@ function bgpConfig(contents: Contents): object {
     service_cluster_cidrs: cidrs("Cluster"),
     service_external_cidrs: cidrs("External"),
     service_loadbalancer_cidrs: cidrs("LoadBalancer"),
-    local_workload_peering_ip_v4: spec.localWorkloadPeeringIPV4 ?? "",
-    local_workload_peering_ip_v6: spec.localWorkloadPeeringIPV6 ?? "",
   };
 }
 

@@ -1,7 +1,7 @@
 import type { EndpointSliceResource, Resource, ResourceKind } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import type { KV } from "../harness.ts";
-import { HOSTS, PROFILES, randomLabels, randomWorkload, V4, V6 } from "./random-endpoint.ts";
+import { PROFILES, randomLabels, V4, V6 } from "./random-endpoint.ts";
 import { NAMESPACES, PORT_NUMBERS, SERVICES } from "./random-rule.ts";
 import { LABEL_NAMES, LABEL_VALUES, randomSelector } from "./random-selector.ts";
 
@@ -13,10 +13,8 @@ function resource(kind: ResourceKind, namespace: string, value: Resource): KV {
 
 /** Returns a random v3 Profile, from which endpoints and network sets inherit labels. */
 export function randomProfile(d: Choices): KV {
-  const names = [...LABEL_NAMES, "pcns.env", "pcsa.role", "pcns.istio.io/dataplane-mode"];
-  const labelsToApply = Object.fromEntries(
-    d.subset(names, 4).map((name) => [name, name.endsWith("mode") ? "ambient" : d.pick(LABEL_VALUES)]),
-  );
+  const names = [...LABEL_NAMES, "pcns.env", "pcsa.role"];
+  const labelsToApply = Object.fromEntries(d.subset(names, 4).map((name) => [name, d.pick(LABEL_VALUES)]));
   const spec = d.chance(0.9) ? { labelsToApply } : {};
   return resource("Profile", "", { apiVersion: CALICO, kind: "Profile", metadata: { name: d.pick(PROFILES) }, spec });
 }
@@ -76,52 +74,12 @@ export function randomService(d: Choices): KV {
   return resource("KubernetesService", namespace, value);
 }
 
-export function randomBgpPeer(d: Choices): KV {
-  // global() is not allowed in BGPPeer selectors.
-  const nodeSelector = (): string => randomSelector(d, 1).replaceAll("global()", "all()");
-  const spec = {
-    ...d.pick([{ node: d.pick(HOSTS) }, { nodeSelector: nodeSelector() }]),
-    ...(d.chance(0.9) && { localWorkloadSelector: d.pick(["", nodeSelector(), "all()"]) }),
-    asNumber: 64_512,
-  };
-  const metadata = { name: d.pick(["peer-1", "peer-2"]) };
-  return resource("BGPPeer", "", { apiVersion: CALICO, kind: "BGPPeer", metadata, spec });
-}
-
-export function randomMigration(d: Choices): KV {
-  const identifier = (withEndpoint: boolean): object => {
-    const { key } = randomWorkload(d);
-    if (key.type !== "WorkloadEndpoint") throw new Error("Expected a WorkloadEndpoint key");
-    return {
-      Hostname: d.pick([key.hostname, "other"]),
-      OrchestratorID: key.orchestrator,
-      WorkloadID: key.workload,
-      ...(withEndpoint && { EndpointID: d.pick([key.endpoint, "eth1"]) }),
-    };
-  };
-  const spec = {
-    ...(d.chance(0.7) && {
-      Source: d.pick([{ Workload: identifier(false) }, { WorkloadEndpoint: identifier(true) }]),
-    }),
-    ...(d.chance(0.7) && {
-      Target: d.pick([
-        { Selector: randomSelector(d, 1).replaceAll("global()", "all()") },
-        { WorkloadEndpoint: identifier(true) },
-      ]),
-    }),
-  };
-  const metadata = { name: d.pick(["m1", "m2", "m3"]), namespace: "ns1", uid: d.pick(["u1", "u2", "u3"]) };
-  return resource("LiveMigration", "ns1", { apiVersion: CALICO, kind: "LiveMigration", metadata, spec });
-}
-
 export function randomBgpConfig(d: Choices): KV {
   const cidrs = (): { cidr: string }[] => d.subset(["10.96.0.0/12", "", "fd01::/64"]).map((cidr) => ({ cidr }));
   const spec = {
     ...(d.chance(0.6) && { serviceClusterIPs: cidrs() }),
     ...(d.chance(0.6) && { serviceExternalIPs: cidrs() }),
     ...(d.chance(0.6) && { serviceLoadBalancerIPs: cidrs() }),
-    ...(d.chance(0.3) && { localWorkloadPeeringIPV4: "10.0.0.9" }),
-    ...(d.chance(0.3) && { localWorkloadPeeringIPV6: "fd00::9" }),
   };
   const metadata = { name: d.pick(["default", "node.other-1"]) };
   return resource("BGPConfiguration", "", { apiVersion: CALICO, kind: "BGPConfiguration", metadata, spec });

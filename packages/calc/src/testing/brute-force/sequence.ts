@@ -16,9 +16,7 @@ import { KINDS, randomPolicy, randomProfileRules, randomTier, TIERS } from "./ra
 import { focusedRule } from "./random-rule.ts";
 import {
   randomBgpConfig,
-  randomBgpPeer,
   randomFelixConfig,
-  randomMigration,
   randomProfile,
   randomProfileLabels,
   randomService,
@@ -66,8 +64,6 @@ const ALL_KINDS: readonly (readonly [number, KVGenerator])[] = [
   [1, randomWireguard],
   [1, randomSetting],
   [3, randomVtepSetting],
-  [1, randomBgpPeer],
-  [1, randomMigration],
   [1, randomBgpConfig],
   [1, randomFelixConfig],
 ];
@@ -109,7 +105,6 @@ function randomConfig(d: Choices): CalcGraphConfig {
   return {
     limits: DEFAULT_CALC_CONFIG.limits,
     suppressOverlaps: d.chance(0.7),
-    istioAmbient: d.chance(0.3),
     routeSource: d.pick(["CalicoIPAM", "CalicoIPAM", "WorkloadIPs"]),
     ipipEnabled: enabled(0.5),
     vxlanEnabled: enabled(0.6),
@@ -144,9 +139,7 @@ export function randomSequence(d: Choices): Sequence {
     if (i === syncAt) steps.push({ status: "in-sync" });
     const existing = d.chance(0.35) && live.size > 0 ? d.pick([...live.values()]) : undefined;
     if (existing === undefined) {
-      const kv = randomKV(d, kinds);
-      // A calculation graph that covers all hosts has no local node for a BGPPeer to select.
-      if (!(isAllHosts && kv.key.type === "Resource" && kv.key.kind === "BGPPeer")) set(kv);
+      set(randomKV(d, kinds));
     } else if (existing.key.type === "Policy" && d.chance(0.2)) {
       // Replace the policy with a copy of another kind, so that only the kind changes in endpoint policy lists.
       live.delete(formatKey(existing.key));

@@ -11,10 +11,7 @@ export type SetSpec =
   | { readonly kind: "selector"; readonly selector: string }
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean }
-  | { readonly kind: "node"; readonly selector: string }
-  | { readonly kind: "ambient" };
-
-const AMBIENT_ID = "all-istio-weps";
+  | { readonly kind: "node"; readonly selector: string };
 
 function hashed(prefix: string, content: string): string {
   return `${prefix}:${base64Url(sha224(`${prefix}:${content}`))}`;
@@ -30,8 +27,6 @@ export function setId(spec: SetSpec): string {
       return hashed(spec.withPorts ? "svc" : "svcnoport", spec.service);
     case "node":
       return hashed("node", setId({ kind: "selector", selector: spec.selector }));
-    case "ambient":
-      return AMBIENT_ID;
   }
 }
 
@@ -54,17 +49,8 @@ export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
         : { type: "NET", members: sortedUnique(serviceNets(view.contents, spec.service)) };
     case "node":
       return { type: "NET", members: sortedUnique(nodeMembers(view.contents, spec.selector, view.hostname)) };
-    case "ambient":
-      return { type: "IP", members: netMembers(view, netsOf(view.contents, AMBIENT_SELECTOR)) };
   }
 }
-
-const MODE = "istio.io/dataplane-mode";
-
-/** Selects pods in Istio's ambient mesh: pods that opt in, and pods in an ambient namespace that do not opt out. */
-export const AMBIENT_SELECTOR: string =
-  `projectcalico.org/orchestrator == "k8s" && ` +
-  `((pcns.${MODE} == "ambient" && ${MODE} != "none") || ${MODE} == "ambient")`;
 
 /** Returns the CIDRs of all endpoints and network sets that match a selector. */
 export function netsOf(contents: Contents, selector: string): Cidr[] {

@@ -23,8 +23,6 @@ const bgp = (fields: object): ToDataplane => ({
   service_cluster_cidrs: [],
   service_external_cidrs: [],
   service_loadbalancer_cidrs: [],
-  local_workload_peering_ip_v4: "",
-  local_workload_peering_ip_v6: "",
   ...fields,
 });
 const pool = (cidr: string, masquerade: boolean): ToDataplane => ({
@@ -125,13 +123,6 @@ const CLAIMS: readonly (readonly [string, (address: string) => ToDataplane[], Re
     { FloatingIPs: "Enabled" },
   ],
   ["a Service CIDR", (address) => [bgp({ service_external_cidrs: [around(address)] })]],
-  [
-    "a BGP peering address",
-    (address) => [
-      bgp({ local_workload_peering_ip_v4: address }),
-      workload("pod", { local_bgp_peer: { bgp_peer_name: "p" } }),
-    ],
-  ],
 ];
 
 for (const [name, claim, settings] of CLAIMS)
@@ -153,18 +144,6 @@ for (const [name, claim, settings] of CLAIMS)
       assert.deepEqual([captors(TYPHA), notices()], [captured, []]);
     }
   });
-
-test("a load balancer address gets no ARP reply while it is a gateway's", async () => {
-  const { host, send, protect } = await start({ LocalSubnetL2Reachability: "PodsAndLoadBalancers" });
-  const address = "192.168.0.254";
-  host.routes.setLink(2, "eth0", true, 1500, "02:00:00:00:00:02");
-  const unused = { cluster_ips: [], loadbalancer_ip: "", external_ips: [], ports: [] };
-  const service = { ...unused, namespace: "a", name: "b", type: "LoadBalancer", loadbalancer_ingress_ips: [address] };
-  await send(pool(around(address), false), { msg: "ServiceUpdate", ...service });
-  assert.deepEqual(host.neighbors.proxiedAddresses(), [`${address} at 2`]);
-  await protect(typha({ address }));
-  assert.deepEqual(host.neighbors.proxiedAddresses(), []);
-});
 
 test("outgoing NAT leaves out the nodes, and a pool without NAT may cover them", async () => {
   const { send, captors, notices } = await start();

@@ -52,7 +52,7 @@ export class ControlPathFilter implements Reconciler {
   filter(message: ToDataplane): void {
     if (message.msg === "HostMetadataUpdate") this.#setNode(message.hostname, message);
     else if (message.msg === "HostMetadataRemove") this.#setNode(message.hostname, undefined);
-    const key = keyOf(message, this.#config);
+    const key = keyOf(message);
     if (key === undefined) return this.#deliver(message);
     if (message.msg.endsWith("Remove")) this.#inputs.delete(key);
     else this.#inputs.set(key, message);
@@ -132,7 +132,7 @@ export class ControlPathFilter implements Reconciler {
 }
 
 /** Identifies the object of a message that {@link Restriction} may change. The key of a route is its destination. */
-function keyOf(message: ToDataplane, { localReachability }: DataplaneConfig): string | undefined {
+function keyOf(message: ToDataplane): string | undefined {
   switch (message.msg) {
     case "RouteUpdate":
     case "RouteRemove":
@@ -149,9 +149,6 @@ function keyOf(message: ToDataplane, { localReachability }: DataplaneConfig): st
     case "IPAMPoolUpdate":
     case "IPAMPoolRemove":
       return `pool ${message.id}`;
-    case "ServiceUpdate":
-    case "ServiceRemove":
-      return localReachability ? `service ${message.namespace}/${message.name}` : undefined;
     case "WorkloadEndpointUpdate":
     case "WorkloadEndpointRemove":
       return `workload ${workloadKey(message.id)}`;

@@ -52,25 +52,13 @@ export class Restriction {
         const parts = this.#parts(`Outgoing NAT of IP pool ${cidr}`, cidr, isNode);
         return { ...message, pool: { ...message.pool, masquerade_cidrs: parts } };
       }
-      case "GlobalBGPConfigUpdate": {
-        const peering = (address: string): string =>
-          this.#isRefused(`The BGP peering address ${address}`, address) ? "" : address;
+      case "GlobalBGPConfigUpdate":
         return {
           ...message,
           service_cluster_cidrs: this.#serviceCidrs(message.service_cluster_cidrs),
           service_external_cidrs: this.#serviceCidrs(message.service_external_cidrs),
           service_loadbalancer_cidrs: this.#serviceCidrs(message.service_loadbalancer_cidrs),
-          local_workload_peering_ip_v4: peering(message.local_workload_peering_ip_v4),
-          local_workload_peering_ip_v6: peering(message.local_workload_peering_ip_v6),
         };
-      }
-      case "ServiceUpdate": {
-        // Some load balancers use the nodes' own addresses, which the ARP and NDP responders skip anyway.
-        const refuses: Refuses = (entry) => !isNode(entry) && isUntranslated(entry);
-        const object = `A load balancer address of Service ${message.namespace}/${message.name}`;
-        const kept = message.loadbalancer_ingress_ips.filter((address) => !this.#isRefused(object, address, refuses));
-        return { ...message, loadbalancer_ingress_ips: kept };
-      }
       case "WorkloadEndpointUpdate":
         return this.#workload(message);
       default:

@@ -15,8 +15,7 @@ const FIELDS = { mac: "ee:00:00:00:00:01", ipv4_nets: ["10.65.0.2/32"], ipv6_net
 const { endpoint, id } = workload("a", FIELDS);
 const A = { id, endpoint };
 const PATH = "/var/run/calico/endpoint-status/k8s default%2Fa eth0";
-const TEXT =
-  '{"ifaceName":"calia","mac":"ee:00:00:00:00:01","ipv4Nets":["10.65.0.2/32"],"ipv6Nets":["fd65::2/128"],"bgpPeerName":""}';
+const TEXT = '{"ifaceName":"calia","mac":"ee:00:00:00:00:01","ipv4Nets":["10.65.0.2/32"],"ipv6Nets":["fd65::2/128"]}';
 
 describe("status file names", () => {
   const NAMES = [
@@ -47,8 +46,8 @@ describe("StatusFiles", () => {
     assert.deepEqual([...files.contents], [[PATH, TEXT]]);
     apply([{ id, endpoint: { ...endpoint, tiers: [] } }], 1);
     assert.equal(files.writes.length, 1);
-    apply([{ id, endpoint: { ...endpoint, local_bgp_peer: { bgp_peer_name: "p" } } }], 2);
-    assert.equal(files.contents.get(PATH), TEXT.replace('"bgpPeerName":""', '"bgpPeerName":"p"'));
+    apply([{ id, endpoint: { ...endpoint, ipv6_nets: [] } }], 2);
+    assert.equal(files.contents.get(PATH), TEXT.replace('"fd65::2/128"', ""));
   });
 
   it("removes the file of an endpoint that is no longer up", () => {

@@ -112,14 +112,8 @@ export class StatusFiles {
   }
 }
 
-function statusText({ ipv4_nets, ipv6_nets, local_bgp_peer: peer, mac, name }: LocalWorkload["endpoint"]): string {
-  return JSON.stringify({
-    ifaceName: name,
-    mac,
-    ipv4Nets: ipv4_nets,
-    ipv6Nets: ipv6_nets,
-    bgpPeerName: peer?.bgp_peer_name ?? "",
-  });
+function statusText({ ipv4_nets, ipv6_nets, mac, name }: LocalWorkload["endpoint"]): string {
+  return JSON.stringify({ ifaceName: name, mac, ipv4Nets: ipv4_nets, ipv6Nets: ipv6_nets });
 }
 
 /** Escapes a file name component as a URL path segment. Spaces, which separate the components, are escaped too. */

@@ -3,17 +3,7 @@ import { describe, it } from "node:test";
 import type { Statement } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { FakeHost } from "../../testing/fake-host.ts";
-import {
-  hostEndpoint,
-  IN_SYNC,
-  ipSet,
-  ipSetDelta,
-  policy,
-  policyId,
-  profile,
-  rule,
-  workload,
-} from "../../testing/messages.ts";
+import { hostEndpoint, IN_SYNC, policy, policyId, profile, rule, workload } from "../../testing/messages.ts";
 import { POD, POLICY, PROFILE, transactionError, SET, INITIAL_MESSAGES } from "../../testing/single-pod-fixture.ts";
 
 const LIMITED = workload("b", {
@@ -52,8 +42,6 @@ describe("KernelSupport", () => {
           expected_ipv4_addrs: ["192.0.2.1"],
           qos_policies: [{ destination: "", dscp: 46 }],
         }),
-        ipSet("all-istio-weps", "IP", "10.65.0.2"),
-        ipSetDelta("all-istio-weps", ["10.65.0.3"], []),
       ],
       [workload("b"), hostEndpoint("eth0", { name: "eth0", expected_ipv4_addrs: ["192.0.2.1"] })],
     ],

@@ -2,7 +2,6 @@ import type { NftConnection, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
 import type { Log } from "../../api/handle.ts";
 import { probe } from "../../kernel/nftables/probe.ts";
-import { AMBIENT_SET } from "./render/ambient-dscp.ts";
 import { equals, meta } from "./render/statements.ts";
 
 /** Rule fields that match no packet, because an IPv4 packet never has an IPv6 source. */
@@ -66,12 +65,6 @@ export class KernelSupport {
         const endpoint = this.#withSupportedDscp(message.endpoint);
         return endpoint === message.endpoint ? message : { ...message, endpoint };
       }
-      case "IPSetUpdate":
-      case "IPSetDeltaUpdate":
-        // The Istio ambient mesh IP set enables a DSCP rule, so remove the set if the kernel cannot set a DSCP.
-        return message.id === AMBIENT_SET && !this.#supports("dscp")
-          ? { msg: "IPSetRemove", id: AMBIENT_SET }
-          : message;
       case "ActivePolicyUpdate": {
         const { inbound_rules, outbound_rules } = message.policy;
         if (!this.#lacksLog(inbound_rules, outbound_rules)) return message;

@@ -72,8 +72,6 @@ kernelTests(import.meta.filename, () => {
       service_cluster_cidrs: cidrs,
       service_external_cidrs: [],
       service_loadbalancer_cidrs: [],
-      local_workload_peering_ip_v4: "",
-      local_workload_peering_ip_v6: "",
     });
     lab.run("ip route add 10.96.0.0/16 via 192.168.7.2");
     lab.run("ip -n ext route add 10.96.0.0/16 via 192.168.7.1");
@@ -128,23 +126,6 @@ kernelTests(import.meta.filename, () => {
     running = undefined;
     await start({}, floating);
     assert.notEqual(await lab.connect("ext", "10.70.0.1", 80), "connected");
-  });
-
-  it("routes to a migrating VM after its gratuitous ARP, at elevated priority until the convergence time has passed", async () => {
-    const vm = (role?: "target"): ToDataplane => pod("a", role === undefined ? {} : { live_migration_role: role });
-    const routes = (): string => lab.run("ip route show 10.65.0.2");
-    const started = startKernelDataplane({ LiveMigrationRouteConvergenceTime: "1" });
-    running = started;
-    await started.send(OPEN, vm("target"), pod("b"), IN_SYNC);
-    await waitFor("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
-    await waitFor("the VM has no route", () => routes() === "");
-    const mac = lab.macOf("a").replaceAll(":", "");
-    const addressHex = "0a410002";
-    lab.sendFrame("a", `ffffffffffff ${mac} 0806 0001 0800 06 04 0001 ${mac} ${addressHex} 000000000000 ${addressHex}`);
-    await waitFor("the VM has an elevated-priority route", () => routes().includes("metric 512"));
-    await started.send(vm());
-    await waitFor("the VM has a normal-priority route", () => routes().includes("metric 1024"));
-    assert.doesNotMatch(routes(), /metric 512/);
   });
 
   it("removes a range that another process added to an interval set", async () => {

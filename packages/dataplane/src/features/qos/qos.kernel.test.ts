@@ -5,7 +5,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
-import { hostEndpoint, IN_SYNC, ipSet, profile, rule, workload, workloadRemove } from "../../testing/messages.ts";
+import { hostEndpoint, IN_SYNC, profile, rule, workload, workloadRemove } from "../../testing/messages.ts";
 
 const A = "10.65.0.2";
 const B = "10.65.0.3";
@@ -171,31 +171,6 @@ function defineTests(): void {
     const elapsedMs = Number(execFileSync("ip", args, { timeout: 120_000 }));
     assert.ok(elapsedMs >= peakMs * 0.9, `took ${elapsedMs} ms, expected at least ${peakMs} ms`);
     await dataplane.send(pod());
-  });
-
-  it("marks the first packet of a connection between two pods of an ambient mesh, and nothing else", {
-    skip: skipWithoutDscp(),
-  }, async () => {
-    lab.run(
-      "ip netns exec a nft -f -",
-      `table ip probe { chain c { type filter hook input priority 0;
-        ip saddr ${B} tcp dport 80 tcp flags & (syn|ack) == syn ip dscp 23 counter;
-        ip saddr ${B} tcp dport 80 tcp flags & (syn|ack) != syn ip dscp 23 counter;
-        ip saddr ${EXT} tcp dport 80 ip dscp 23 counter;
-      }; }`,
-    );
-    const other = workload("b", { ipv4_nets: [`${B}/32`], mac: lab.macOf("b"), profile_ids: ["open"] });
-    await dataplane.send(pod(), other, ipSet("all-istio-weps", "IP", A, B));
-    await waitFor("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
-    assert.equal(await lab.connect("b", A, 80), "connected");
-    assert.equal(await lab.connect("ext", A, 80), "connected");
-    const marked = [...lab.run("ip netns exec a nft list table ip probe").matchAll(/packets (\d+)/g)].map(([, n]) =>
-      Number(n),
-    );
-    assert.ok((marked[0] ?? 0) >= 1);
-    assert.deepEqual(marked.slice(1), [0, 0]);
-    lab.run("ip netns exec a nft delete table ip probe");
-    await dataplane.send({ msg: "IPSetRemove", id: "all-istio-weps" }, workloadRemove("b"));
   });
 
   it("sets DSCP on external traffic from each endpoint address until the QoS policy is removed", {

@@ -10,7 +10,6 @@ for (const [index, name] of [
   [5, "cali1"],
   [6, "vxlan.calico"],
   [7, "tunl0"],
-  [8, "cali2"],
 ] as const)
   interfaces.put(name, { name, index, up: true, mtu: 1500, addresses: new Set() });
 
@@ -20,8 +19,6 @@ const CASES: readonly (readonly [title: string, route: Partial<Route>, isOwned: 
   ["a foreign route on a host interface", { device: 2, protocol: 12 }, false],
   ["a foreign route without a device", { protocol: 12 }, false],
   ["a foreign route on a workload interface", { device: 5, protocol: 12 }, true],
-  ["a BIRD route on a BGP peer's interface", { device: 8, protocol: 12 }, false],
-  ["a static route on a BGP peer's interface", { device: 8, protocol: 4 }, true],
   ["a foreign route on the VXLAN device", { device: 6, protocol: 12 }, true],
   ["a kernel route on the VXLAN device", { device: 6, protocol: 2 }, false],
   ["a BIRD route on tunl0 when Bulrush programs IPIP routes", { device: 7, protocol: 12 }, true, true],
@@ -31,8 +28,7 @@ const CASES: readonly (readonly [title: string, route: Partial<Route>, isOwned: 
 
 for (const [title, route, isOwned, ipip] of CASES)
   it(`isOwnRoute() returns ${isOwned} for ${title}`, () => {
-    const isBgpPeer = (name: string): boolean => name === "cali2";
-    const ownership = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: 3, isBgpPeer };
+    const ownership = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: 3 };
     const clusterRoutes = ipip === undefined ? {} : { clusterRoutes: { ipip } };
     assert.equal(
       isOwnRoute({ destination: "10.0.0.0/26", ...route }, interfaces, { ...ownership, ...clusterRoutes }),

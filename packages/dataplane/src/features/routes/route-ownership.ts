@@ -1,7 +1,7 @@
 import type { Route } from "@bulrush/netlink";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
 
-/** Protocol number that marks Bulrush's routes, routing rules and addresses (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
+/** Protocol number that marks Bulrush's routes and routing rules (rtm_protocol, FRA_PROTOCOL). */
 export const OWN_PROTOCOL = 80;
 
 /** RTPROT_KERNEL: routes that the kernel creates when an address is added. */
@@ -30,8 +30,6 @@ export interface RouteOwnership {
   readonly DeviceRouteProtocol: number;
   /** Whether Bulrush programs the IPIP routes to other nodes. If omitted, it does not. */
   readonly clusterRoutes?: { readonly ipip: boolean | undefined };
-  /** Returns true if the interface's workload peers with the host's BGP daemon. BIRD's routes on it are then kept. */
-  readonly isBgpPeer?: (interfaceName: string) => boolean;
 }
 
 /** True if the route's protocol alone identifies it as written by the dataplane. */
@@ -53,6 +51,5 @@ export function isOwnRoute(
   if (name !== undefined && TUNNEL_DEVICES.has(name)) return route.protocol !== KERNEL_PROTOCOL;
   if (name === IPIP_DEVICE) return route.protocol === BIRD_PROTOCOL && ownership.clusterRoutes?.ipip === true;
   if (name === undefined || !isWorkloadInterface(name, ownership.InterfacePrefix)) return false;
-  if (route.protocol === BIRD_PROTOCOL && ownership.isBgpPeer?.(name) === true) return false;
   return ownership.RemoveExternalRoutes || route.protocol === DeviceRouteProtocol;
 }

@@ -8,7 +8,6 @@ import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor
 import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import { floatingIpsOf } from "../policy/managers/floating-ips-manager.ts";
-import type { LiveMigrations } from "./live-migrations.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
 import { StaticNeighbors } from "./static-neighbors.ts";
@@ -23,24 +22,18 @@ export class RoutesManager implements Reconciler {
   readonly tables: ReadonlyMap<Family, RouteTable>;
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
-  readonly #migrations: LiveMigrations;
   readonly #neighbors: StaticNeighbors;
   readonly #cleanup: AddressCleanup;
   readonly #dirty = new Set<string>();
   /** IP families whose routes could not be listed in the current apply. */
   readonly #unlisted = new Set<Family>();
-  /** Interfaces whose workloads were BGP peers of this host when their routes were last computed. */
-  readonly #bgpPeers = new Set<string>();
 
-  constructor({ config, endpoints, interfaces }: Host, migrations: LiveMigrations, cleanup: AddressCleanup) {
+  constructor({ config, endpoints, interfaces }: Host, cleanup: AddressCleanup) {
     this.#cleanup = cleanup;
-    this.#migrations = migrations;
-    migrations.onChange.add((name) => this.#dirty.add(name));
     this.#config = config;
     this.#endpoints = endpoints;
-    const ownership = { ...config, isBgpPeer: (name: string): boolean => this.#bgpPeers.has(name) };
     this.tables = new Map(
-      enabledFamilies(config).map((family) => [family, new RouteTable(family, interfaces, ownership)]),
+      enabledFamilies(config).map((family) => [family, new RouteTable(family, interfaces, config)]),
     );
     this.#neighbors = new StaticNeighbors(interfaces);
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
@@ -55,22 +48,12 @@ export class RoutesManager implements Reconciler {
   #updateDesired(): void {
     for (const name of this.#dirty) {
       const owner = this.#endpoints.managedOwnerOf(name);
-      this.#setBgpPeer(name, owner?.endpoint.local_bgp_peer !== undefined);
       const workload = owner?.endpoint.state === "active" ? owner : undefined;
       for (const [family, table] of this.tables)
         table.setRoutes("local-workload", name, workload === undefined ? [] : this.#targets(workload, family));
-      const hasRoutes = workload !== undefined && this.#migrations.priorityOf(name) !== "none";
-      this.#neighbors.set(name, hasRoutes ? neighborsOf(workload) : new Map());
+      this.#neighbors.set(name, workload === undefined ? new Map() : neighborsOf(workload));
     }
     this.#dirty.clear();
-  }
-
-  /** Records whether a workload is a BGP peer. A change affects route ownership, so it triggers an interface resync. */
-  #setBgpPeer(name: string, isPeer: boolean): void {
-    if (isPeer === this.#bgpPeers.has(name)) return;
-    if (isPeer) this.#bgpPeers.add(name);
-    else this.#bgpPeers.delete(name);
-    for (const table of this.tables.values()) table.touchInterface(name);
   }
 
   onInterfaceEvent(name: string): void {
@@ -143,8 +126,6 @@ export class RoutesManager implements Reconciler {
 
   #targets(workload: LocalWorkload, family: Family): RouteTarget[] {
     const { endpoint } = workload;
-    const priority = this.#migrations.priorityOf(endpoint.name);
-    if (priority === "none") return [];
     const source = family === 4 ? this.#config.DeviceRouteSourceAddress : this.#config.DeviceRouteSourceAddressIPv6;
     const nets = routedNets(endpoint, family).flatMap((net) => canonicalCidr(net) ?? []);
     for (const { ext_ip: external } of floatingIpsOf(workload, family, this.#config)) {
@@ -154,7 +135,7 @@ export class RoutesManager implements Reconciler {
     return nets.map((destination) => ({
       destination,
       protocol: this.#config.DeviceRouteProtocol,
-      metric: (priority === "elevated" ? this.#config.elevatedRoutePriority : this.#config.routePriority)[family],
+      metric: this.#config.routePriority[family],
       type: "unicast",
       scope: "link",
       ...(source === undefined ? {} : { source }),

@@ -30,7 +30,6 @@ const KEYS: readonly (readonly [DatastoreKind, NamespacedName, key: string, spec
   ["BGPFilter", { namespace: "", name: "f" }, `${V3}/bgpfilters/f`],
   ["CalicoNodeStatus", { namespace: "", name: "s" }, `${V3}/caliconodestatuses/s`],
   ["IPReservation", { namespace: "", name: "r" }, `${V3}/ipreservations/r`],
-  ["LiveMigration", { namespace: "ns", name: "m" }, `${V3}/livemigrations/ns/m`],
   ["KubeControllersConfiguration", { namespace: "", name: "default" }, `${V3}/kubecontrollersconfigurations/default`],
   ["IPAMBlock", { namespace: "", name: "10-0-0-0-26" }, "/calico/ipam/v2/assignment/ipv4/block/10.0.0.0-26"],
   ["IPAMBlock", { namespace: "", name: "fd00-10---122" }, "/calico/ipam/v2/assignment/ipv6/block/fd00:10::-122"],

@@ -6,7 +6,6 @@ import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import type { Interfaces } from "../../../kernel/interfaces.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
-import { AMBIENT_SET } from "../render/ambient-dscp.ts";
 import { DSCP_SET } from "../render/dscp-chain.ts";
 import { fixedChains } from "../render/fixed-chains.ts";
 import { POOL_SETS } from "../render/nat-chains.ts";
@@ -50,12 +49,7 @@ export interface FixedChainsInputs {
 }
 
 /** IDs of the IP sets that the top-level chains reference. */
-const OWN_SETS: ReadonlySet<string> = new Set([
-  ...Object.values(POOL_SETS),
-  ...Object.values(HOST_SETS),
-  DSCP_SET,
-  AMBIENT_SET,
-]);
+const OWN_SETS: ReadonlySet<string> = new Set([...Object.values(POOL_SETS), ...Object.values(HOST_SETS), DSCP_SET]);
 
 const LOAD_BALANCER = "LoadBalancer";
 
@@ -160,10 +154,6 @@ export class FixedChainsManager implements Manager {
       }
       case "HostMetadataRemove":
         this.#hostsStale = this.#hosts.delete(message.hostname) || this.#hostsStale;
-        return;
-      case "IPSetUpdate":
-      case "IPSetRemove":
-        if (message.id === AMBIENT_SET) this.#setTopology({ ambient: message.msg === "IPSetUpdate" });
         return;
       case "IPAMPoolUpdate":
         this.#pools.set(message.id, message.pool);

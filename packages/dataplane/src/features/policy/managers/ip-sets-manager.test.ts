@@ -69,9 +69,9 @@ describe("IpSetsManager", () => {
   });
 
   it("treats a /32 CIDR as a single address", () => {
-    manager.onUpdate(ipSet("all-istio-weps", "IP", "10.0.0.1", "10.0.0.2/32"));
-    assert.ok(has(4, "cali40all-istio-weps", "10.0.0.1"));
-    assert.ok(has(4, "cali40all-istio-weps", "10.0.0.2"));
+    manager.onUpdate(ipSet("all-test-addrs", "IP", "10.0.0.1", "10.0.0.2/32"));
+    assert.ok(has(4, "cali40all-test-addrs", "10.0.0.1"));
+    assert.ok(has(4, "cali40all-test-addrs", "10.0.0.2"));
   });
 
   it("replaces all members when an existing set is updated", () => {

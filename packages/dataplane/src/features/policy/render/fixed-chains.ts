@@ -91,7 +91,7 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
       ...failsafeChains("filter", config, family),
     ]);
   }
-  if (topology.hostEndpoints || topology.dscp[family] || topology.ambient) {
+  if (topology.hostEndpoints || topology.dscp[family]) {
     base.push(baseChain("mangle", "postrouting", PRIORITY.mangle, CHAIN.postrouting));
     others.push(manglePostroutingChain(config, topology, family, sets));
   }

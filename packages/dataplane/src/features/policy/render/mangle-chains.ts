@@ -1,7 +1,6 @@
 import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { ambientDscpRules } from "./ambient-dscp.ts";
 import { dscpRules } from "./dscp-chain.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, layered, rule } from "./layer.ts";
@@ -24,8 +23,8 @@ export function manglePreroutingChain(config: DataplaneConfig): ChainState {
 }
 
 /**
- * Renders the mangle postrouting chain. It sets the DSCP of ambient mesh connections and of packets that leave the
- * cluster, and applies host endpoint policy to the host's DNATed packets, which filter-OUTPUT skips.
+ * Renders the mangle postrouting chain. It sets the DSCP of packets that leave the cluster, and applies host
+ * endpoint policy to the host's DNATed packets, which filter-OUTPUT skips.
  */
 export function manglePostroutingChain(
   config: DataplaneConfig,
@@ -34,10 +33,7 @@ export function manglePostroutingChain(
   sets: SetLookup,
 ): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
-  const dscp = [
-    ...(topology.ambient ? ambientDscpRules(config, topology, family, sets) : []),
-    ...(topology.dscp[family] ? dscpRules(config, family, sets) : []),
-  ];
+  const dscp = topology.dscp[family] ? dscpRules(config, family, sets) : [];
   if (!topology.hostEndpoints) return chain(LAYER, CHAIN.postrouting, dscp);
   return chain(LAYER, CHAIN.postrouting, [
     ...dscp,

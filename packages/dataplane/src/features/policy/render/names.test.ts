@@ -46,6 +46,6 @@ it("setName() truncates to 31 characters and replaces colons; netSetName() does 
   const id = "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug";
   assert.equal(setName(4, id), "cali40s-5y5I3VdRZfDU01O--xXAPx2");
   assert.equal(setName(4, id).length, 31);
-  assert.equal(setName(6, "all-istio-weps"), "cali60all-istio-weps");
+  assert.equal(setName(6, "all-test-addrs"), "cali60all-test-addrs");
   assert.ok(netSetName(4, id).length > 31);
 });

@@ -1,7 +1,6 @@
 import {
   type ConversionOptions,
   type ConvertedItem,
-  convertMigration,
   parseProfileName,
   parseWorkloadName,
   toItem,
@@ -32,26 +31,6 @@ export interface Selection {
   readonly name?: string;
 }
 
-const LIVE_MIGRATION: Source = {
-  apiVersion: "kubevirt.io/v1",
-  kind: "VirtualMachineInstanceMigration",
-  plural: "virtualmachineinstancemigrations",
-  namespaced: true,
-  isCalico: false,
-  convert: (resource) => ({
-    kind: "LiveMigration",
-    namespace: resource.metadata.namespace ?? "",
-    name: resource.metadata.name,
-    value: convertMigration(resource),
-    issues: [],
-    subject: {
-      kind: resource.kind,
-      namespace: resource.metadata.namespace ?? "",
-      name: resource.metadata.name,
-    },
-  }),
-};
-
 /** Returns true if the kind is stored in a Calico CRD and therefore needs API group discovery. */
 export function isCalicoKind(kind: DatastoreKind): boolean {
   return sourcesOf(kind, CALICO_V3).some(({ isCalico }) => isCalico);
@@ -59,7 +38,6 @@ export function isCalicoKind(kind: DatastoreKind): boolean {
 
 /** Returns the Kubernetes resource types that a kind derives from. `group` applies only to Calico CRDs. */
 export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
-  if (kind === "LiveMigration") return [LIVE_MIGRATION];
   return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
     const { apiVersion, plural, namespaced, crd } = facts;
     const source = { kind: facts.kind, plural, namespaced, convert: toItem };

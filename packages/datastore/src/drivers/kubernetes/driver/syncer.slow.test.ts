@@ -98,7 +98,7 @@ test("reports missing CRDs, a forbidden kind and a malformed object while syncin
   );
   assert.equal(report.get("KubernetesService")?.sinceMs, 1_000_000);
   assert.equal(report.get("IPPool")?.reason, "The API server does not serve ippools (crd.projectcalico.org/v1)");
-  assert.equal(report.get("LiveMigration")?.reason, undefined);
+  assert.equal(report.get("KubernetesAdminNetworkPolicy")?.reason, undefined);
   assert.equal(report.get("Tier")?.reason, undefined);
   assert.deepEqual(
     syncer.problems().map(({ kind, name, path = [] }) => `${kind ?? ""} ${name ?? ""} ${path.join(".")}`),
@@ -239,8 +239,8 @@ test("treats an unserved native kind as empty and does not poll it", async (t) =
   const { server, clock, syncer, statuses } = await startSyncer(t, () => undefined);
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
   assert.deepEqual(statuses, ["wait-for-ready", "resync", "in-sync"]);
-  const path = "/apis/kubevirt.io/v1/virtualmachineinstancemigrations";
-  assert.equal(syncer.report().find(({ kind }) => kind === "LiveMigration")?.keys, 0);
+  const path = "/apis/policy.networking.k8s.io/v1alpha1/adminnetworkpolicies";
+  assert.equal(syncer.report().find(({ kind }) => kind === "KubernetesAdminNetworkPolicy")?.keys, 0);
   assert.equal(countLists(server, path), 1);
   await clock.advance(20_000);
   assert.equal(countLists(server, path), 1);

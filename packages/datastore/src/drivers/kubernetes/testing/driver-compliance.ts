@@ -226,7 +226,7 @@ export function driverCompliance(
 
     void test("list() of an unserved native kind fails with DATASTORE_NOT_FOUND", async () => {
       const driver = await open();
-      assert.equal(await codeOf(listAll(driver, "LiveMigration")), "DATASTORE_NOT_FOUND");
+      assert.equal(await codeOf(listAll(driver, "KubernetesAdminNetworkPolicy")), "DATASTORE_NOT_FOUND");
     });
 
     void test("list(), watch() and probe() of a forbidden kind fail without affecting other kinds", async () => {

@@ -37,7 +37,7 @@ export const COLLECTIONS: readonly Collection[] = KINDS.flatMap((facts): readonl
   if (apiVersion !== "projectcalico.org/v3") return [facts];
   // These kinds have no v1 CRD. IPAMConfiguration exists only in the v3 group, and the rest derive from other
   // resources.
-  if (["Node", "Profile", "WorkloadEndpoint", "LiveMigration", "IPAMConfiguration"].includes(kind)) return [];
+  if (["Node", "Profile", "WorkloadEndpoint", "IPAMConfiguration"].includes(kind)) return [];
   return [{ ...facts, apiVersion: "crd.projectcalico.org/v1" }];
 });
 

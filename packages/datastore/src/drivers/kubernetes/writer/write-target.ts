@@ -17,7 +17,7 @@ export interface WriteTarget {
 }
 
 /** Kinds that derive from other resources. They can be watched but not written. */
-const DERIVED: ReadonlySet<string> = new Set(["WorkloadEndpoint", "Profile", "LiveMigration"]);
+const DERIVED: ReadonlySet<string> = new Set(["WorkloadEndpoint", "Profile"]);
 
 /** Kinds with a status subresource, as "<apiVersion> <kind>" with the apiVersion used in manifests. */
 const WITH_STATUS: ReadonlySet<string> = new Set([

@@ -1,4 +1,4 @@
-import { attachFilter, bindFd, closeFd, type FilterInstruction, openSocketFd, SOCKET } from "../system/socket-fd.ts";
+import { bindFd, closeFd, openSocketFd, SOCKET } from "../system/socket-fd.ts";
 
 /** The packet socket address family and the size of `struct sockaddr_ll` (linux/socket.h, linux/if_packet.h). */
 const AF_PACKET = 17;
@@ -9,23 +9,20 @@ export interface PacketSocketOptions {
   readonly device: number;
   /** EtherType of the frames to receive. It does not restrict sent frames. */
   readonly ethertype: number;
-  readonly filter?: readonly FilterInstruction[];
 }
 
 /**
  * Opens a non-blocking packet(7) socket for raw Ethernet frames on one interface. It receives only inbound frames. The
  * caller owns the returned file descriptor. Throws NETLINK_SYSCALL.
  */
-export function openPacketSocket({ device, ethertype, filter, ...options }: PacketSocketOptions): number {
+export function openPacketSocket({ device, ethertype }: PacketSocketOptions): number {
   // Use protocol 0 until bind(), so that the socket does not queue frames from other interfaces.
   const fd = openSocketFd({
     domain: AF_PACKET,
     type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,
     protocol: 0,
-    ...options,
   });
   try {
-    if (filter !== undefined) attachFilter(fd, filter);
     bindFd(fd, sockaddrLl(device, ethertype));
   } catch (error) {
     closeFd(fd);
