@@ -16,3 +16,12 @@ it("Throttle.take() accumulates at most ten permits while idle", () => {
   const permits = Array.from({ length: 12 }, () => throttle.take(60_000)).filter((waitMs) => waitMs === 0);
   assert.equal(permits.length, 10);
 });
+
+it("Throttle.reserve() allows a burst, queues later callers at the sustained rate, and refills up to the burst", () => {
+  const throttle = new Throttle(0, 3, 200, 3);
+  const reserve = (nowMs: number, count: number) => Array.from({ length: count }, () => throttle.reserve(nowMs));
+  assert.deepEqual(reserve(0, 5), [0, 0, 0, 200, 400]);
+  assert.equal(throttle.take(250), 350, "take() waits behind the reservations");
+  assert.deepEqual(reserve(250, 1), [350]);
+  assert.deepEqual(reserve(60_000, 4), [0, 0, 0, 200]);
+});

@@ -1,25 +1,37 @@
-/** A token bucket. It starts with one permit and gains one every `intervalMs`, up to `capacity`. */
+/**
+ * A token bucket that gains one permit every `intervalMs`, up to `capacity`. Times are monotonic milliseconds.
+ *
+ * Invariant: `#permits` is the balance at `#filledAtMs`. It is negative while reserved permits have not accrued.
+ */
 export class Throttle {
   readonly #capacity: number;
   readonly #intervalMs: number;
-  #permits = 1;
+  #permits: number;
   #filledAtMs: number;
 
-  constructor(nowMs: number, capacity: number, intervalMs: number) {
+  /** @param permits The number of permits at `nowMs`. */
+  constructor(nowMs: number, capacity: number, intervalMs: number, permits = 1) {
     this.#capacity = capacity;
     this.#intervalMs = intervalMs;
+    this.#permits = permits;
     this.#filledAtMs = nowMs;
   }
 
-  /** Takes a permit from the token bucket and returns 0. If none is available, returns the milliseconds to wait. */
+  /** Takes a permit and returns 0. If none is available, takes nothing and returns the milliseconds to wait. */
   take(nowMs: number): number {
+    const waitMs = this.reserve(nowMs);
+    if (waitMs > 0) this.#permits++;
+    return waitMs;
+  }
+
+  /** Takes the next permit, in the order of the calls, and returns the milliseconds until it may be used. */
+  reserve(nowMs: number): number {
     const gained = Math.floor((nowMs - this.#filledAtMs) / this.#intervalMs);
     if (gained > 0) {
       this.#permits = Math.min(this.#capacity, this.#permits + gained);
       this.#filledAtMs += gained * this.#intervalMs;
     }
-    if (this.#permits === 0) return this.#filledAtMs + this.#intervalMs - nowMs;
     this.#permits--;
-    return 0;
+    return this.#permits >= 0 ? 0 : this.#filledAtMs - this.#permits * this.#intervalMs - nowMs;
   }
 }

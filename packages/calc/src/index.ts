@@ -3,7 +3,6 @@ export { CalcGraph, type CalcGraphOptions, type IpSetDescription } from "./graph
 export type { CalcMessage } from "./graph/message.ts";
 export { type CalcGraphConfig } from "./graph/config.ts";
 export { probeGraphConfig, probeSettings } from "./graph/probe-config.ts";
-export { FlushBucket, TICK_MS } from "./graph/flush-bucket.ts";
 export { compareOrders, compareTiers } from "./policy/tier-lists.ts";
 export { DataplaneState, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";

@@ -1,10 +1,9 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, joinHostPort } from "@bulrush/base";
+import { type Clock, joinHostPort, Throttle } from "@bulrush/base";
 import { type CredentialSource, tokenFileReader } from "./credentials.ts";
 import { KubeError } from "./errors.ts";
-import { RateLimiter } from "./rate-limiter.ts";
 import type { KubeSettings } from "./settings.ts";
 import { KubeTransport } from "./transport.ts";
 
@@ -14,7 +13,8 @@ import { KubeTransport } from "./transport.ts";
  */
 export async function openTransport(settings: KubeSettings, clock: Clock): Promise<KubeTransport> {
   const { qps = 5, burst = 100 } = settings;
-  return new KubeTransport(await findCredentials(settings, clock), clock, new RateLimiter({ qps, burst, clock }));
+  const throttle = new Throttle(clock.monotonicMs(), burst, 1000 / qps, burst);
+  return new KubeTransport(await findCredentials(settings, clock), clock, throttle);
 }
 
 /** Returns whether `settings` name a kubeconfig or an API server, or `$HOME/.kube/config` exists. */

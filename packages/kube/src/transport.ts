@@ -2,11 +2,10 @@ import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { abortable, type Clock, hasCode, messageOf } from "@bulrush/base";
+import { abortable, type Clock, hasCode, messageOf, sleep, type Throttle } from "@bulrush/base";
 import type { Credentials, CredentialSource } from "./credentials.ts";
 import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { KubeError, networkError, statusError } from "./errors.ts";
-import type { RateLimiter } from "./rate-limiter.ts";
 
 export interface KubeRequest {
   /** Names the operation in errors: "List pods". */
@@ -53,22 +52,24 @@ const MIN_CHUNK_BYTES = 1024;
 export class KubeTransport {
   readonly #credentials: CredentialSource;
   readonly #clock: Clock;
-  readonly #limiter: RateLimiter | undefined;
+  readonly #throttle: Throttle | undefined;
   /**
    * Node.js keeps a separate connection pool for each TLS certificate, so a rotated certificate gets a new connection.
    */
   readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
 
-  constructor(credentials: CredentialSource, clock: Clock, limiter?: RateLimiter) {
+  constructor(credentials: CredentialSource, clock: Clock, throttle?: Throttle) {
     this.#credentials = credentials;
     this.#clock = clock;
-    this.#limiter = limiter;
+    this.#throttle = throttle;
   }
 
   /** Sends a request and resolves when the response headers arrive, regardless of the status code. */
   async send(request: KubeRequest): Promise<KubeResponse> {
     const { op, signal = new AbortController().signal } = request;
-    if (request.skipRateLimit !== true) await this.#limiter?.acquire(signal);
+    const waitMs = request.skipRateLimit === true ? 0 : (this.#throttle?.reserve(this.#clock.monotonicMs()) ?? 0);
+    if (waitMs > 0) await sleep(this.#clock, waitMs, signal);
+    signal.throwIfAborted();
     const deadline = new AbortController();
     const canceled = AbortSignal.any([signal, deadline.signal]);
     const startTimeoutMs = Math.min(request.timeoutMs ?? TIMEOUT_MS, TIMEOUT_MS);

@@ -4,13 +4,11 @@ import {
   type CalcGraphConfig,
   type CalcGraphOptions,
   type CalcMessage,
-  FlushBucket,
   holderOf,
   type IpSetDescription,
   type Rejection,
-  TICK_MS,
 } from "@bulrush/calc";
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation, Sandbox, ToDataplane } from "@bulrush/proto";
@@ -18,6 +16,10 @@ import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
 import { SnapshotBuffer } from "./snapshot-buffer.ts";
+
+/** After a burst, the graph is flushed once per interval, so that updates coalesce under load. */
+const FLUSH_BURST = 10;
+const FLUSH_INTERVAL_MS = 10;
 
 /** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
 export interface GraphSetup {
@@ -88,7 +90,9 @@ interface Running {
   readonly phase: "running";
   readonly graph: DrivenGraph;
   readonly setup: GraphSetup;
-  readonly bucket: FlushBucket;
+  readonly throttle: Throttle;
+  /** True if the graph has received input since its last flush. */
+  isDirty: boolean;
   /** True if the latest sequence number from Typha has been passed to the dataplane. */
   isMarked: boolean;
 }
@@ -229,7 +233,7 @@ export class CalcDriver implements SourceCallbacks {
       }
       const accepted = this.#feed(state.graph, state.setup, updates);
       this.#options.store?.append(accepted);
-      state.bucket.onEvent();
+      state.isDirty = true;
       this.#maybeFlush();
     });
   }
@@ -242,7 +246,7 @@ export class CalcDriver implements SourceCallbacks {
       this.#options.events.onStatus?.(status);
       if (state.phase === "running") {
         state.graph.onStatusUpdated(status);
-        state.bucket.onEvent(status === "in-sync");
+        state.isDirty = true;
         this.#maybeFlush();
       } else if (status === "in-sync") await this.#begin();
     });
@@ -254,7 +258,7 @@ export class CalcDriver implements SourceCallbacks {
     if (state.phase !== "running") return;
     // After a reconnect, another Typha may reuse a sequence number and needs its own acknowledgment.
     state.isMarked = false;
-    if (!state.bucket.dirty) this.#sendMark(state);
+    if (!state.isDirty) this.#sendMark(state);
   }
 
   /** Replaces the host's pod sandboxes, for this calculation graph and any later one. */
@@ -262,7 +266,7 @@ export class CalcDriver implements SourceCallbacks {
     this.#sandboxes = sandboxes;
     if (this.#state.phase !== "running") return;
     this.#state.graph.setSandboxes?.(sandboxes);
-    this.#state.bucket.onEvent();
+    this.#state.isDirty = true;
     this.#maybeFlush();
   }
 
@@ -297,10 +301,9 @@ export class CalcDriver implements SourceCallbacks {
     this.#superseded = undefined;
     graph.onStatusUpdated("in-sync");
     void base?.done();
-    const bucket = new FlushBucket(clock.monotonicMs());
-    bucket.onEvent(true);
+    const throttle = new Throttle(clock.monotonicMs(), FLUSH_BURST, FLUSH_INTERVAL_MS);
     this.#graph = graph;
-    this.#state = { phase: "running", graph, setup, bucket, isMarked: false };
+    this.#state = { phase: "running", graph, setup, throttle, isDirty: true, isMarked: false };
     events.onRunning?.();
     this.#maybeFlush();
   }
@@ -320,18 +323,18 @@ export class CalcDriver implements SourceCallbacks {
 
   #maybeFlush(): void {
     const state = this.#state;
-    if (state.phase !== "running") return;
+    if (state.phase !== "running" || this.#sending || !state.isDirty) return;
     const { clock } = this.#options;
-    state.bucket.onTick(clock.monotonicMs());
-    if (!this.#sending && state.bucket.takeFlush()) this.#flush(state);
-    if (this.#sending || !state.bucket.dirty) return;
-    this.#cancelTick ??= clock.after(TICK_MS, () => {
+    const waitMs = state.throttle.take(clock.monotonicMs());
+    if (waitMs === 0) return this.#flush(state);
+    this.#cancelTick ??= clock.after(waitMs, () => {
       this.#cancelTick = undefined;
       this.#maybeFlush();
     });
   }
 
   #flush(state: Running): void {
+    state.isDirty = false;
     state.graph.flush();
     const messages = this.#out.splice(0);
     this.#options.events.onFlushed?.(messages);

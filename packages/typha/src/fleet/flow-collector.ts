@@ -84,7 +84,7 @@ export class FlowCollector {
   #takePermit(reporter: Reporter): boolean {
     const nowMs = this.#clock.monotonicMs();
     const { intervalMs } = FLOW_REPORT_LIMITS;
-    const throttle = this.#throttles.get(reporter) ?? new Throttle(nowMs - BURST * intervalMs, BURST, intervalMs);
+    const throttle = this.#throttles.get(reporter) ?? new Throttle(nowMs, BURST, intervalMs, BURST);
     this.#throttles.set(reporter, throttle);
     return throttle.take(nowMs) === 0;
   }

@@ -1,4 +1,4 @@
-import { hasCode, messageOf } from "@bulrush/base";
+import { hasCode, messageOf, Throttle } from "@bulrush/base";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -15,7 +15,6 @@ import {
 import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
-import { InboundRateLimiter } from "./inbound-rate-limiter.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { openingFor, shouldWait } from "./opening.ts";
 import type { Violation, Transport } from "./transport.ts";
@@ -24,6 +23,9 @@ import type { Violation, Transport } from "./transport.ts";
 const CLOSE_TIMEOUT_MS = 3000;
 /** How long Typha keeps serving a client after asking it to move to another replica. */
 const HANDOVER_TIMEOUT_MS = 5000;
+/** The rate limit of a client's messages and WebSocket pings. A normal client sends a few per second. */
+const INBOUND_BURST = 500;
+const INBOUND_INTERVAL_MS = 10;
 /** Final frame for a client that has already received its goodbye message. */
 const EMPTY_FRAME: Buffer = Buffer.alloc(0);
 /** WebSocket close codes for "going away" and "policy violation" (RFC 6455 section 7.4.1). */
@@ -107,7 +109,7 @@ export class ClientSession {
   readonly transport: Transport;
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
-  readonly #rateLimiter: InboundRateLimiter;
+  readonly #throttle: Throttle;
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
@@ -119,7 +121,7 @@ export class ClientSession {
     this.id = id;
     this.connectedAtMs = context.clock.nowMs();
     this.#state = { type: "hello", deadlineMs: handshakeDeadlineMs };
-    this.#rateLimiter = new InboundRateLimiter(context.clock.monotonicMs());
+    this.#throttle = new Throttle(context.clock.monotonicMs(), INBOUND_BURST, INBOUND_INTERVAL_MS, INBOUND_BURST);
   }
 
   get state(): State["type"] {
@@ -272,7 +274,7 @@ export class ClientSession {
 
   /** Counts one inbound message. Disconnects the client and returns true if it exceeds the rate limit. */
   #enforceRateLimit(): boolean {
-    if (this.#rateLimiter.tryConsume(this.#context.clock.monotonicMs())) return false;
+    if (this.#throttle.take(this.#context.clock.monotonicMs()) === 0) return false;
     this.goodbye("too-many-messages", "The client exceeded the message rate limit");
     return true;
   }
