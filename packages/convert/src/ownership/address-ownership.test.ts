@@ -308,6 +308,22 @@ test("a node cannot take another node's VXLAN MAC address or an older node's Wir
   assert.deepEqual([result.mentions("a", "AAAA"), result.mentions("x", "AAAA")], [true, false]);
 });
 
+test("two nodes never keep the same WireGuard key or VXLAN MAC address, which the dataplane relies on", () => {
+  const [key, mac] = [`${"B".repeat(42)}A=`, "66:00:00:00:00:0a"];
+  for (const [set, text] of [
+    [{ WireguardPublicKey: key }, key],
+    [{ WireguardPublicKeyV6: key }, key],
+    [{ VXLANTunnelMACAddr: mac }, mac],
+    [{ VXLANTunnelMACAddrV6: mac }, mac],
+  ] as const) {
+    assert.ok(decide([node("a", { set })]).mentions("a", text));
+    for (const age of [{}, { day: 1 }, { day: 2 }]) {
+      const result = decide([node("a", { set, day: 1 }), node("x", { set, ...age })]);
+      assert.equal(result.mentions("x", text), false, JSON.stringify([set, age]));
+    }
+  }
+});
+
 const someNode = fc.constantFrom("a", "b", "c");
 const someDay = fc.constantFrom(undefined, 1, 2);
 const someAddress = fc.constantFrom("10.0.1.0", "10.0.1.1", "10.0.1.2", "10.0.2.1", "10.0.2.2", "192.0.2.1");

@@ -269,15 +269,6 @@ describe("VXLAN", () => {
       ]);
     });
 
-    it("stay stable when two peers share a MAC address", async () => {
-      await host.send(dataplane, tunnelEndpoint("fir", `10.65.2.0, ${MAC_B}, 172.16.0.3`));
-      await host.advance(1000);
-      assert.equal(host.routes.neighborListing().length, 3);
-      host.routes.writes.length = 0;
-      await host.advance(60_000);
-      assert.deepEqual(host.routes.writes, []);
-    });
-
     it("are checked every 20 s instead of every 10 s when there are 1,000 peers", async () => {
       const peers = Array.from({ length: 998 }, (_, i) => {
         const [high, low] = [10 + Math.floor(i / 90), 10 + (i % 90)];

@@ -1,4 +1,3 @@
-import { compareStrings } from "@bulrush/base";
 import type { Neighbor, RouteOperation } from "@bulrush/netlink";
 import { PERMANENT } from "../routes/static-neighbors.ts";
 
@@ -13,8 +12,8 @@ export interface VxlanPeer {
 
 /**
  * Plans the operations that sync the VXLAN device's neighbor entries (tunnel address to MAC) and FDB entries (MAC to
- * node address) with `peers`. Entries that are not permanent or have no MAC are ignored. If peers share a MAC, the peer
- * whose address sorts first gets the FDB entry.
+ * node address) with `peers`. Entries that are not permanent or have no MAC are ignored. Address ownership makes the peers'
+ * MACs distinct.
  */
 export function planPeers(
   device: number,
@@ -24,9 +23,9 @@ export function planPeers(
 ): RouteOperation[] {
   const macs = new Map<string, string>();
   const hosts = new Map<string, string>();
-  for (const { address, host, mac } of [...peers].sort((a, b) => compareStrings(a.address, b.address))) {
+  for (const { address, host, mac } of peers) {
     macs.set(address, mac);
-    if (!hosts.has(mac)) hosts.set(mac, host);
+    hosts.set(mac, host);
   }
   return [
     ...diffEntries(device, macs, neighbors, { key: "address", value: "mac" }),

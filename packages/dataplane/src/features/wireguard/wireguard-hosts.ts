@@ -24,7 +24,7 @@ export interface WireguardHost {
 /** The desired WireGuard peers and routing of one IP family. */
 export interface WireguardPlan {
   readonly hosts: readonly WireguardHost[];
-  /** True if the datastore has this node's current public key and no other node claims it. Encryption requires this. */
+  /** True if the datastore has this node's current public key. Encryption requires this. */
   readonly isKeyPublished: boolean;
   /** The local and remote CIDRs that are routed without WireGuard. */
   readonly unencrypted: readonly string[];
@@ -41,8 +41,8 @@ export interface WireguardHostsOptions {
 /**
  * Tracks the nodes' public keys, addresses and CIDRs in one IP family, from calculation graph updates.
  *
- * Traffic to a remote node's CIDRs is encrypted if that node has a known address and a unique public key, and this
- * node's key is published. Nodes that share a key get unencrypted traffic, because WireGuard identifies peers by key.
+ * Traffic to a remote node's CIDRs is encrypted if that node has a known address and a public key, and this node's key
+ * is published. Address ownership has already removed the keys that several nodes claim.
  */
 export class WireguardHosts {
   readonly #options: WireguardHostsOptions;
@@ -107,9 +107,7 @@ export class WireguardHosts {
   /** Computes the desired peers and routing. `ownKey` is the local device's public key, or "" if it has none. */
   plan(ownKey: string): WireguardPlan {
     const { hostname } = this.#options;
-    const claims = new Map<string, number>();
-    for (const key of this.#keys.values()) claims.set(key, (claims.get(key) ?? 0) + 1);
-    const isKeyPublished = ownKey !== "" && this.publishedKey === ownKey && claims.get(ownKey) === 1;
+    const isKeyPublished = ownKey !== "" && this.publishedKey === ownKey;
     const networks = new Map<string, string[]>();
     for (const [network, host] of this.#routes) {
       const existing = networks.get(host);
@@ -121,7 +119,7 @@ export class WireguardHosts {
     const hosts: WireguardHost[] = [];
     for (const [host, publicKey] of this.#keys) {
       const endpoint = this.#endpoint(host);
-      if (host === hostname || publicKey === ownKey || claims.get(publicKey) !== 1 || endpoint === undefined) continue;
+      if (host === hostname || publicKey === ownKey || endpoint === undefined) continue;
       hosts.push({ publicKey, endpoint, networks: (networks.get(host) ?? []).sort() });
       if (isKeyPublished) networks.delete(host);
     }

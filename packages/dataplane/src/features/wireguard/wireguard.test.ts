@@ -147,16 +147,10 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("does not encrypt traffic to nodes with a duplicate or missing key", async () => {
-    await start(
-      ON,
-      ...CLUSTER,
-      wireguardEndpoint("oak", LOCAL_PUBLIC_KEY),
-      wireguardEndpoint("elm", ELM),
-      wireguardEndpoint("ash", ELM),
-    );
+  it("does not encrypt traffic to nodes without a key", async () => {
+    await start(ON, ...CLUSTER, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual([peers(), table().filter((route) => !route.endsWith("throw"))], [[], []]);
-    await kernel.send(dataplane, wireguardEndpoint("ash", ASH));
+    await kernel.send(dataplane, wireguardEndpoint("elm", ELM), wireguardEndpoint("ash", ASH));
     await kernel.advance(1000);
     assert.deepEqual(
       peers(),
@@ -166,9 +160,6 @@ describe("WireguardDeviceManager", () => {
       ].sort(([a], [b]) => compareStrings(String(a), String(b))),
     );
     assert.equal(table().filter((route) => route.includes(DEVICE)).length, 2);
-    await kernel.send(dataplane, wireguardEndpoint("ash", LOCAL_PUBLIC_KEY));
-    await kernel.advance(1000);
-    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0, "the local key is no longer unique");
     await kernel.send(dataplane, { msg: "WireguardEndpointRemove", hostname: "ash" });
     await kernel.advance(1000);
     assert.deepEqual(
