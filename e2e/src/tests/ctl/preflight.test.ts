@@ -183,6 +183,38 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     assert.match(of("http-rules"), /^warn GlobalNetworkPolicy broken: /);
   });
 
+  test("fails a cluster with a KubeVirt migration or virtual machine", async () => {
+    assert.match((await preflight()).of("features"), /^pass /);
+    const [group, kind, plural] = [
+      "kubevirt.io",
+      "VirtualMachineInstanceMigration",
+      "virtualmachineinstancemigrations",
+    ];
+    const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }];
+    const crd = {
+      apiVersion: "apiextensions.k8s.io/v1",
+      kind: "CustomResourceDefinition",
+      metadata: { name: `${plural}.${group}` },
+      spec: { group, scope: "Namespaced", names: { kind, plural }, versions },
+    };
+    const directory = tempDirectory();
+    writeFileSync(join(directory, "crd.yaml"), JSON.stringify(crd));
+    await server.admin.installCrds(directory);
+    await create(
+      { apiVersion: `${group}/v1`, kind, metadata: { name: "move", namespace } },
+      {
+        apiVersion: "v1",
+        kind: "Pod",
+        metadata: { name: "vm", namespace, labels: { "kubevirt.io": "virt-launcher" } },
+        spec: { nodeName: "n1", containers: [{ name: "compute", image: "registry.invalid/none" }] },
+      },
+    );
+    assert.match(
+      (await preflight()).of("features"),
+      /^fail VirtualMachineInstanceMigration \S+move and 1 more use KubeVirt/,
+    );
+  });
+
   test("fails every cluster check for a user who may read nothing", async () => {
     await create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "nobody", namespace } });
     const token = await server.admin.createToken(namespace, "nobody");

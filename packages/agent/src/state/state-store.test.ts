@@ -59,6 +59,17 @@ test("persists the base snapshot, appended updates and the time of the last upda
   for (const name of readdirSync(directory)) assert.equal(statSync(join(directory, name)).mode & 0o777, 0o600);
 });
 
+test("skips saved keys of a kind that this version does not have", async () => {
+  const directory = newDirectory();
+  const { store } = rig(directory);
+  const path = "/calico/resources/v3/projectcalico.org/livemigrations/shop/vm";
+  const retired = { ...setting("vm", "1"), path, value: { kind: "LiveMigration", metadata: { name: "vm" } } } as Update;
+  await save(store, [retired, setting("A", "1")]);
+  store.append([retired, setting("B", "1")]);
+  await store.close();
+  assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
+});
+
 test("appends to the restored state after a restart", async () => {
   const directory = newDirectory();
   const first = rig(directory).store;

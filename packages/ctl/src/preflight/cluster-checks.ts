@@ -3,9 +3,17 @@ import type { CommandIo } from "../cli/io.ts";
 import { readManifests } from "../input/manifests.ts";
 import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
+import { checkFeatures } from "./features.ts";
 import { type Checks, type Finding, notChecked, once } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
-import { type NodeContainer, type PolicyInput, readDatastore, readEnvs, readNodeContainers } from "./read-cluster.ts";
+import {
+  type NodeContainer,
+  type PolicyInput,
+  readDatastore,
+  readEnvs,
+  readMigrations,
+  readNodeContainers,
+} from "./read-cluster.ts";
 import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
 
 const onEachNode = (): readonly Finding[] =>
@@ -35,6 +43,12 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     ),
     ebpf: async () => checkEbpf(await input(), await calicoEnvs()),
     bgp: async () => checkBgp(await input(), await calicoEnvs()),
+    features: async () =>
+      checkFeatures(
+        await input(),
+        await calicoEnvs(),
+        config?.type === "kubernetes" ? await readMigrations(config) : [],
+      ),
     "cluster-routes": async () =>
       checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),

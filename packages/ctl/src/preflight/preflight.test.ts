@@ -22,6 +22,9 @@ const UNKNOWN_PEER = cnp({
   egress: [{ action: "Deny", to: [{ services: {} }] }],
 });
 const ADMIN = { apiVersion: "policy.networking.k8s.io/v1alpha1", kind: "AdminNetworkPolicy", metadata: { name: "a" } };
+const v3 = (kind: string, spec: object) => ({ apiVersion: V3, kind, metadata: { name: "default" }, spec });
+const pod = (labels: object) => ({ apiVersion: "v1", kind: "Pod", metadata: { name: "vm", namespace: "a", labels } });
+const LAUNCHER = pod({ "kubevirt.io": "virt-launcher" });
 const manyRules = Array.from({ length: 500 }, (_, i) => ({ ...allow, source: { selector: `a == '${i}'` } }));
 
 const cases: readonly [
@@ -39,6 +42,43 @@ const cases: readonly [
   ],
   ["eBPF mode turned off", [felix({ bpfEnabled: false })], "ebpf", /^pass /],
   ["a pool without VXLAN", [pool("p", "10.0.0.0/16")], "bgp", /^warn IPPool p implies BGP/],
+  ["a KubeVirt virtual machine", [LAUNCHER], "features", /^fail Pod a\/vm uses KubeVirt live migration/],
+  [
+    "a KubeVirt virtual machine that Calico does not let migrate",
+    [LAUNCHER, v3("IPAMConfiguration", { kubeVirtVMAddressPersistence: "Disabled" })],
+    "features",
+    /^pass /,
+  ],
+  ["ambient mode", [felix({ istioAmbientMode: "Enabled" })], "features", /^fail FelixConfiguration default uses Istio/],
+  [
+    "a BGPPeer of workloads",
+    [v3("BGPPeer", { localWorkloadSelector: "has(bgp)", asNumber: 64_512 })],
+    "features",
+    /^fail BGPPeer default uses local BGP peering/,
+  ],
+  [
+    "local subnet reachability on one node",
+    [felix({ localSubnetL2Reachability: "PodsAndLoadBalancers" }, { name: "node.a" })],
+    "features",
+    /^fail FelixConfiguration node\.a uses neighbor proxying/,
+  ],
+  [
+    "objects that turn on no unsupported feature",
+    [
+      felix({ istioAmbientMode: "Disabled", localSubnetL2Reachability: "Disabled", istioDSCPMark: 23 }),
+      pod({ "kubevirt.io": "virt-handler", "istio.io/dataplane-mode": "ambient" }),
+      v3("BGPPeer", { peerIP: "192.0.2.9", asNumber: 64_512 }),
+      v3("BGPConfiguration", { localWorkloadPeeringIPV4: "169.254.0.179" }),
+    ],
+    "features",
+    /^pass /,
+  ],
+  [
+    "a setting of an unsupported feature",
+    [felix({ istioDSCPMark: 23 })],
+    "settings",
+    /^warn IstioDSCPMark .* no effect/,
+  ],
   ["a setting without effect", [felix({ awsSrcDstCheck: "Disable" })], "settings", /^warn AWSSrcDstCheck .* no effect/],
   [
     "a setting in an annotation",
@@ -101,7 +141,7 @@ test("preflight -f does not pass the checks that need a cluster or a node", asyn
   const { results } = await run([]);
   assert.deepEqual(
     results.filter(({ status }) => status === "pass").map(({ check }) => check),
-    ["ebpf", "bgp", "cluster-routes", "settings", "http-rules", "verdicts"],
+    ["ebpf", "bgp", "features", "cluster-routes", "settings", "http-rules", "verdicts"],
   );
   for (const { status, message } of results) assert.ok(status === "pass" || message.startsWith("Not checked: "));
 });

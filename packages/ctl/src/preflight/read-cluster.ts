@@ -13,7 +13,7 @@ import { withWriterOf } from "../store/with-writer.ts";
 const LIST_TIMEOUT_MS = 60_000;
 
 /** Kinds that no check reads. A cluster has an IPAM handle for each pod. */
-const UNUSED_KINDS = /^(IPAM|BlockAffinity|BGPFilter|CalicoNodeStatus|KubeControllersConfiguration)/;
+const UNUSED_KINDS = /^(IPAMBlock|IPAMHandle|BlockAffinity|BGPFilter|CalicoNodeStatus|KubeControllersConfiguration)/;
 
 /** The converted resources of a datastore or of manifests. */
 export interface PolicyInput extends ManifestInput {
@@ -50,6 +50,15 @@ async function list<T>(config: KubernetesDatastoreConfig, collection: Collection
     transport.close();
   }
   return found;
+}
+
+/** Lists KubeVirt's migrations. Without permission there are none, and the machines' pods are the only evidence. */
+export async function readMigrations(config: KubernetesDatastoreConfig): Promise<Resource[]> {
+  const collection = { apiVersion: "kubevirt.io/v1", plural: "virtualmachineinstancemigrations" };
+  return list<Resource>(config, collection).catch((error: unknown) => {
+    if (hasCode(error, "KUBE_UNAUTHORIZED")) return [];
+    throw error;
+  });
 }
 
 /** A container of a DaemonSet. */

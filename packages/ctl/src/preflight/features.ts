@@ -1,0 +1,72 @@
+/** Checks for the features of Felix that Bulrush does not implement, by what turns each of them on in Calico. */
+import { isObject, type Resource } from "@bulrush/model";
+import { fail, type Finding, orPass } from "./finding.ts";
+import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
+import { sourcesWhere } from "./settings.ts";
+
+const KEEP_FELIX = "Keep Calico's Felix on this cluster, or";
+
+const fieldOf = ({ spec }: Resource, name: string): unknown => (isObject(spec) ? spec[name] : undefined);
+
+function nameOf({ kind, metadata: { name, namespace } }: Resource): string {
+  return `${kind} ${namespace ? `${namespace}/` : ""}${name}`;
+}
+
+/**
+ * Unless IPAM forbids it, Calico lets any KubeVirt virtual machine migrate with its address, as on a node drain. The
+ * machine's two pods then share that address.
+ */
+function migratable(resources: readonly Resource[]): Resource[] {
+  const isForbidden = resources.some(
+    (each) => each.kind.startsWith("IPAMConfig") && fieldOf(each, "kubeVirtVMAddressPersistence") === "Disabled",
+  );
+  if (isForbidden) return [];
+  const found = resources.filter(({ kind, metadata }) =>
+    kind === "Pod" || kind === "WorkloadEndpoint"
+      ? metadata.labels?.["kubevirt.io"] === "virt-launcher"
+      : kind === "VirtualMachineInstanceMigration",
+  );
+  // The Kubernetes datastore also presents each Pod as a WorkloadEndpoint.
+  return found.some(({ kind }) => kind === "Pod") ? found.filter(({ kind }) => kind !== "WorkloadEndpoint") : found;
+}
+
+/** Reports each feature once, with its first user. `migrations` are KubeVirt's VirtualMachineInstanceMigrations. */
+export function checkFeatures(
+  input: PolicyInput,
+  envs: readonly ContainerEnv[],
+  migrations: readonly Resource[],
+): readonly Finding[] {
+  const resources = input.resources.map(({ resource }) => resource);
+  const features = [
+    {
+      users: migratable([...migrations, ...resources]).map(nameOf),
+      name: "KubeVirt live migration",
+      effect: "the target pod of a migration would be blocked",
+      remedy: "forbid live migration with kubeVirtVMAddressPersistence: Disabled in Calico's IPAM configuration",
+    },
+    {
+      users: sourcesWhere(input, envs, (settings) => settings["IstioAmbientMode"] === "Enabled"),
+      name: "Istio ambient marking",
+      effect: "connections within the mesh would lose their DSCP mark",
+      remedy: "run Istio without Calico's integration and set istioAmbientMode: Disabled",
+    },
+    {
+      users: resources.filter((each) => each.kind === "BGPPeer" && fieldOf(each, "localWorkloadSelector")).map(nameOf),
+      name: "local BGP peering",
+      effect: "workloads would lose their BGP sessions with their nodes",
+      remedy: "peer the workloads with a router and delete the BGPPeers that have a localWorkloadSelector",
+    },
+    {
+      users: sourcesWhere(input, envs, (settings) => settings["LocalSubnetL2Reachability"] === "PodsAndLoadBalancers"),
+      name: "neighbor proxying",
+      effect: "nodes would not answer ARP and NDP for pod and load balancer addresses",
+      remedy: "route those addresses to the nodes and set localSubnetL2Reachability: Disabled",
+    },
+  ];
+  const findings = features.flatMap(({ users: [first, ...others], name, effect, remedy }) => {
+    if (first === undefined) return [];
+    const subject = others.length === 0 ? `${first} uses` : `${first} and ${others.length} more use`;
+    return fail(`${subject} ${name}, which Bulrush does not support: ${effect}`, `${KEEP_FELIX} ${remedy}`);
+  });
+  return orPass(findings, "Nothing uses live migration, ambient marking, local BGP peering or neighbor proxying");
+}
