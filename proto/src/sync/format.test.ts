@@ -83,7 +83,7 @@ test("messages and values have the shapes pinned for this protocol version", () 
 
 test("the recording of this protocol version contains every type of value", () => {
   const batches = JSON.parse(readFileSync(new URL("updates.json", VERSION_DIRECTORY), "utf8")) as object[];
-  const types = batches.flatMap((batch) => Object.keys(batch)).map((path) => parseKey(path)?.type);
+  const types = batches.flatMap((batch) => Object.keys(batch)).flatMap((path) => parseKey(path)?.type ?? []);
   assert.deepEqual(new Set(types), new Set(Object.keys(V1_VALUE_SCHEMAS)));
 });
 
