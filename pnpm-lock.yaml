@@ -358,9 +358,6 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      quick-lru:
-        specifier: 8.0.0
-        version: 8.0.0
 
   packages/ctl:
     dependencies:

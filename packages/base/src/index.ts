@@ -16,6 +16,8 @@ export { printable, truncate } from "./printable.ts";
 export { putRecent } from "./put-recent.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
 export { copyString } from "./copy-string.ts";
+export { hashSuffix, InternPool, internString } from "./intern.ts";
+export { memoize, weakCache } from "./weak-cache.ts";
 export { Throttle } from "./throttle.ts";
 export { withTimeout } from "./with-timeout.ts";
 export { base64Url, sha1, sha224 } from "./hash.ts";

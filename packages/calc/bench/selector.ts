@@ -1,6 +1,6 @@
 import { parseSelector } from "@bulrush/selector";
 import { cpuMs, median } from "@bulrush/testkit/bench";
-import { LabelKeys } from "../src/labels/label-set.ts";
+import { makeLabelSet } from "../src/labels/label-set.ts";
 import { compileSelector, matches } from "../src/labels/match-node.ts";
 import { checkOutput } from "./figure.ts";
 
@@ -24,8 +24,7 @@ export function measureParse(): number {
 
 /** Returns the median time in nanoseconds to evaluate a compiled three-term selector against eight labels. */
 export function measureEvaluate(): number {
-  const keys = new LabelKeys();
-  const node = compileSelector(parseSelector(SELECTOR).root, keys);
+  const node = compileSelector(parseSelector(SELECTOR).root);
   const labels = new Map([
     ["a", "1"],
     ["b", "c"],
@@ -36,7 +35,7 @@ export function measureEvaluate(): number {
     ["one-in-30", "value-4"],
     ["zone", "z1"],
   ]);
-  const item = { labels: keys.makeSet(labels), parents: [] };
+  const item = { labels: makeLabelSet(labels), parents: [] };
   const sample = (): number => {
     const start = process.cpuUsage();
     let hits = 0;

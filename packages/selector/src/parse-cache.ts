@@ -1,3 +1,4 @@
+import { weakCache } from "@bulrush/base";
 import QuickLRU from "quick-lru";
 import { AUTHORED_BOUNDS, DEFAULT_BOUNDS, type SelectorBounds } from "./parser.ts";
 import { type SelectorResult, tryParseSelector } from "./selector.ts";
@@ -15,7 +16,7 @@ interface Entry {
   readonly isAuthored: boolean;
 }
 
-const cache = new QuickLRU<string, Entry>({ maxSize: GENERATION_SIZE });
+const cache = weakCache(() => new QuickLRU<string, Entry>({ maxSize: GENERATION_SIZE }));
 
 /**
  * Parses a selector like {@link tryParseSelector}, with an LRU cache. Validation and translation parse each selector
@@ -25,9 +26,9 @@ export function tryParseSelectorCached(text: string, bounds: SelectorBounds = DE
   if (text.length > MAX_LENGTH || (bounds !== AUTHORED_BOUNDS && bounds !== DEFAULT_BOUNDS))
     return tryParseSelector(text, bounds);
   const isAuthored = bounds === AUTHORED_BOUNDS;
-  const cached = cache.get(text);
+  const cached = cache().get(text);
   if (cached !== undefined && (cached.isAuthored || !isAuthored)) return cached.result;
   const result = tryParseSelector(text, bounds);
-  if (result.ok) cache.set(text, { result, isAuthored });
+  if (result.ok) cache().set(text, { result, isAuthored });
   return result;
 }

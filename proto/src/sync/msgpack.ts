@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { messageOf, weakCache } from "@bulrush/base";
 import { Packr, Unpackr } from "msgpackr";
 import { ProtoError } from "./errors.ts";
 import { SERVER_MESSAGE_LIMITS } from "./limits.ts";
@@ -6,12 +6,16 @@ import { scanBody } from "./scan.ts";
 
 // Each message body defines its own msgpackr records (object shapes), so it can be decoded without earlier messages.
 const unpackr = new Unpackr({ useRecords: true, mapsAsObjects: false, int64AsType: "number" });
-const packr = new Packr({
-  // msgpackr uses the name `__keys__` in its index of record shapes. A record with that field would corrupt the index
-  // for all later messages, so such an object is written as a map.
-  useRecords: (value: object) => !("__keys__" in value),
-  useToJSON: false,
-});
+// The encoder indexes the shapes that it has seen, whose field names include label names.
+const packrOf = weakCache(
+  () =>
+    new Packr({
+      // msgpackr uses the name `__keys__` in its index of record shapes. A record with that field would corrupt the index
+      // for all later messages, so such an object is written as a map.
+      useRecords: (value: object) => !("__keys__" in value),
+      useToJSON: false,
+    }),
+);
 
 const SCRATCH_BYTES = 512 * 1024;
 /**
@@ -25,6 +29,7 @@ let scratch: Buffer | undefined;
  * Throws PROTO_TOO_BIG or PROTO_MALFORMED for a body that a peer would reject.
  */
 export function packBody(fields: readonly unknown[]): Uint8Array {
+  const packr = packrOf();
   // Resetting to the scratch buffer releases any larger buffer that msgpackr allocated for the previous message.
   packr.useBuffer((scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)));
   let body: Uint8Array;

@@ -112,7 +112,8 @@ export class StatusReporter {
     const id = key(NO_REGION);
     if (status === undefined) this.#desired.delete(id);
     else this.#desired.set(id, { key, status });
-    this.#dirty.add(id);
+    // Otherwise, the resync that starts the reports finds the differences.
+    if (this.#settings.EndpointReportingEnabled) this.#dirty.add(id);
   }
 
   #scheduleProcessReport(delayMs: number): void {
@@ -152,6 +153,8 @@ export class StatusReporter {
 
   async #tick(): Promise<void> {
     if (this.#ticksLeft <= 0) {
+      // The resync finds these again. Without a store, the keys of deleted endpoints would accumulate.
+      this.#dirty.clear();
       const resynced = await this.#withStore("Failed to resync endpoint statuses", (store, signal) =>
         this.#resync(store, signal),
       );

@@ -1,4 +1,4 @@
-import { putRecent } from "@bulrush/base";
+import { copyString, putRecent } from "@bulrush/base";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import type { AddressesReleased } from "@bulrush/proto";
 import { NO_NETS, workloadNets } from "../sets/nets.ts";
@@ -86,7 +86,7 @@ export class AddressReleases {
       if (this.#bucketOf(net).includes(net)) this.#reassigned.add(net);
       else {
         this.#reassigned.delete(net);
-        putRecent(this.#recent, net, true, MAX_RECENT);
+        putRecent(this.#recent, copyString(net), true, MAX_RECENT);
       }
     }
     const [addresses = [], reassigned = []] = [released, [...this.#reassigned]].map((nets) => nets.map(addressOf));

@@ -15,7 +15,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
-import { LabelKeys } from "../labels/label-set.ts";
+import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
@@ -131,12 +131,11 @@ export class CalcGraph {
   readonly #unorderedTiers = new UnorderedTiers((update) => this.#sandboxes.onUpdate(update));
   readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
-  readonly #keys = new LabelKeys();
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
   /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
-  readonly #nodes = new MemberIndex(this.#keys, new ProfileLabels());
+  readonly #nodes = new MemberIndex(new ProfileLabels());
   readonly #releases = new AddressReleases((path) => this.#members.items.get(path));
   readonly #services: ServiceIndex;
   /** Updates whose processing threw an error, by key path. */
@@ -161,13 +160,12 @@ export class CalcGraph {
     this.#sink = options.sink;
     this.#hostname = options.hostname;
     this.#sequencer = new EventSequencer(options.sink);
-    this.#members = new MemberIndex(this.#keys, this.#profileLabels);
+    this.#members = new MemberIndex(this.#profileLabels);
     this.#services = new ServiceIndex(config.limits.serviceMembers);
     const indexes = { members: this.#members, nodes: this.#nodes, services: this.#services };
     this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
-      this.#keys,
       this.#profileLabels,
       this.#services,
       this.#sets,
@@ -359,7 +357,7 @@ export class CalcGraph {
   #wireMembers(): void {
     const members = this.#members;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
+      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
       if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       const holder = holderOf({ path, value });
       this.#releases.onChange(holder);
@@ -372,7 +370,7 @@ export class CalcGraph {
         this.#stats.onWorkload(key.hostname, 1);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
+      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
       if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onHostEndpoint(key.hostname, -1);
@@ -388,7 +386,7 @@ export class CalcGraph {
         const nets = maskedNets(value.nets ?? []);
         members.setItem(
           path,
-          this.#keys.makeSet(value.labels ?? EMPTY_MAP),
+          makeLabelSet(value.labels ?? EMPTY_MAP),
           value.profile_ids ?? NO_PROFILES,
           nets,
           NO_PORTS,
@@ -401,7 +399,7 @@ export class CalcGraph {
   #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
-      const labels = this.#keys.makeSet(new Map(Object.entries(node.metadata.labels ?? {})));
+      const labels = makeLabelSet(new Map(Object.entries(node.metadata.labels ?? {})));
       this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node, name === this.#hostname), NO_PORTS);
     }
   }
@@ -411,7 +409,7 @@ export class CalcGraph {
     switch (kind) {
       case "Profile": {
         const map = profileLabels(value as ProfileResource | undefined);
-        const change = this.#profileLabels.set(name, map && this.#keys.makeSet(map));
+        const change = this.#profileLabels.set(name, map && makeLabelSet(map));
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         this.#members.onProfileChanged(name, () => this.#limitPending());

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Policy, Rule } from "@bulrush/model";
-import { LabelKeys, labelValue } from "../labels/label-set.ts";
 import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type NamespaceLimits } from "./config.ts";
@@ -264,14 +263,4 @@ test("reports an update that throws and applies the others", () => {
   const { rejected, rules } = run([[broken, namespaced("shop", "later", [{}])]]);
   assert.match(rejected.join(), /broken$/);
   assert.equal(rules("later").length, 1);
-});
-
-test("bounds the number of interned label names", () => {
-  const keys = new LabelKeys();
-  const labels = keys.makeSet(new Map(times(70_000, (i) => [`k${i}`, `v${i}`])));
-  assert.equal(keys.size, 65_536);
-  assert.deepEqual(
-    ["k1", "k69999", "none"].map((name) => labelValue(labels, keys.idOf(name))),
-    ["v1", "v69999", undefined],
-  );
 });

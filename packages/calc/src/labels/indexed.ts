@@ -1,6 +1,6 @@
 import type { Selector } from "@bulrush/selector";
 import type { Bag } from "./bag.ts";
-import { type LabelKey, type LabelKeys, type LabelSet, NO_LABELS } from "./label-set.ts";
+import { internLabel, type LabelKey, type LabelSet, NO_LABELS } from "./label-set.ts";
 import { compileSelector, type MatchNode } from "./match-node.ts";
 
 /** A label that every matching item must have, and its allowed values (`undefined` allows any value). */
@@ -21,8 +21,8 @@ export class IndexedSelector {
   matchCount = 0;
   /** The label requirement under which the SelectorIndex stores this selector, if any. */
   indexTerm: RequiredTerm | undefined;
-  /** The label by which the endpoints and network sets that may match this selector were last looked up, or -1. */
-  scanKey: LabelKey = -1;
+  /** The label by which the endpoints and network sets that may match this selector were last looked up, or "". */
+  scanKey: LabelKey = "";
   /**
    * The label index starts a numbered run each time it matches one object, such as an endpoint, against the selectors.
    * These fields hold the number of the last run in which:
@@ -34,15 +34,15 @@ export class IndexedSelector {
   oldRun = 0;
   hitRun = 0;
 
-  constructor(selector: Selector, keys: LabelKeys) {
+  constructor(selector: Selector) {
     this.text = selector.text;
-    this.node = compileSelector(selector.root, keys);
+    this.node = compileSelector(selector.root);
     const terms: RequiredTerm[] = [];
     let impossible = false;
     for (const [label, restriction] of selector.restrictions) {
       const values = restriction.mustHaveOneOfValues;
       if (values?.length === 0 || (restriction.mustBePresent && restriction.mustBeAbsent)) impossible = true;
-      if (restriction.mustBePresent) terms.push({ key: keys.idOf(label), values });
+      if (restriction.mustBePresent) terms.push({ key: internLabel(label), values });
     }
     this.impossible = impossible;
     // Copy the array to release its spare capacity.

@@ -4,7 +4,7 @@ import { parseSelector } from "@bulrush/selector";
 import fc from "fast-check";
 import { IndexedItem, IndexedSelector } from "./indexed.ts";
 import { LabelIndex } from "./label-index.ts";
-import { LabelKeys } from "./label-set.ts";
+import { makeLabelSet } from "./label-set.ts";
 import { ProfileLabels } from "./profile-labels.ts";
 
 class Item extends IndexedItem<IndexedSelector> {
@@ -17,7 +17,6 @@ class Item extends IndexedItem<IndexedSelector> {
 
 /** Records the matches that a LabelIndex reports and compares them with brute-force evaluation. */
 class Harness {
-  readonly keys = new LabelKeys();
   readonly reported = new Map<string, Set<string>>();
   readonly items = new Map<string, { item: Item; labels: Map<string, string>; profiles: readonly string[] }>();
   readonly profiles = new Map<string, Map<string, string>>();
@@ -47,7 +46,7 @@ class Harness {
     const item = this.items.get(name)?.item ?? new Item(name);
     this.items.set(name, { item, labels: map, profiles });
     this.live.set(name, item);
-    this.index.setItem(item, this.keys.makeSet(map), profiles);
+    this.index.setItem(item, makeLabelSet(map), profiles);
   }
 
   removeItem(name: string): void {
@@ -61,7 +60,7 @@ class Harness {
   setProfile(name: string, labels: Record<string, string> | undefined): void {
     if (labels === undefined) this.profiles.delete(name);
     else this.profiles.set(name, new Map(Object.entries(labels)));
-    this.profileLabels.set(name, labels && this.keys.makeSet(new Map(Object.entries(labels))));
+    this.profileLabels.set(name, labels && makeLabelSet(new Map(Object.entries(labels))));
     this.index.onProfileChanged(name);
   }
 
@@ -72,7 +71,7 @@ class Harness {
       this.selectors.delete(selector.text);
       this.index.removeSelector(existing);
     } else {
-      const added = new IndexedSelector(selector, this.keys);
+      const added = new IndexedSelector(selector);
       this.selectors.set(selector.text, added);
       this.index.addSelector(added);
     }

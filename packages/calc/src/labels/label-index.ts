@@ -141,7 +141,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     for (const selector of selectors) {
       this.#selectors.add(selector);
       const key = this.#keyToIndex(selector);
-      if (key !== -1) missing.add(key);
+      if (key !== "") missing.add(key);
     }
     this.#buildKeyIndexes(missing);
     for (const selector of selectors) {
@@ -156,7 +156,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#selectors.remove(selector);
     if (selector.matchCount > 0) this.#scan(selector, this.#plan(selector), false);
     assert(selector.matchCount === 0, () => `Selector ${selector.text} still has matches after its removal`);
-    this.#useKey(selector, -1);
+    this.#useKey(selector, "");
     this.#evictIdleKeys();
   }
 
@@ -320,7 +320,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
    */
   #plan(selector: S): RequiredTerm | undefined {
     const key = this.#keyToIndex(selector);
-    if (key !== -1) {
+    if (key !== "") {
       this.#buildKeyIndexes(new Set([key]));
       this.#useKey(selector, key);
     }
@@ -360,9 +360,9 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return count;
   }
 
-  /** Returns the ID of a label that is worth indexing for this selector, or -1 if there is none. */
+  /** Returns a label that is worth indexing for this selector, or "" if there is none. */
   #keyToIndex(selector: S): LabelKey {
-    if (selector.impossible || selector.terms.length === 0 || this.#items.size <= SMALL_SCAN) return -1;
+    if (selector.impossible || selector.terms.length === 0 || this.#items.size <= SMALL_SCAN) return "";
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;
     for (const term of selector.terms) {
@@ -370,7 +370,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       else if (best === undefined || (term.values?.length ?? Infinity) < (best.values?.length ?? Infinity)) best = term;
     }
     // Building an index scans all items, so skip it if an existing index is selective enough.
-    if (best === undefined || fewest <= Math.max(SMALL_SCAN, this.#items.size / 32)) return -1;
+    if (best === undefined || fewest <= Math.max(SMALL_SCAN, this.#items.size / 32)) return "";
     return best.key;
   }
 

@@ -1,59 +1,35 @@
-import { copyString } from "@bulrush/base";
+import { hashSuffix, InternPool, internString, memoize } from "@bulrush/base";
 import type { LabelMap } from "@bulrush/model";
-import { hashSuffix, InternPool } from "./intern-pool.ts";
 
 /**
- * An object's labels as a flat array of alternating key IDs (from {@link LabelKeys}) and values. For the typical few
- * labels, scanning integers is faster than hashing, and the array takes a fifth of a Map's memory.
+ * An object's labels as a flat array of alternating names and values, each from {@link internLabel}. For the typical few
+ * labels, comparing addresses is faster than hashing, and the array takes a fifth of a Map's memory.
  */
-export type LabelSet = readonly (number | string)[];
+export type LabelSet = readonly string[];
 
-/** Identifies a label name: an integer ID, or the name itself once the IDs are used up. */
-export type LabelKey = number | string;
-
-const MAX_IDS = 1 << 16;
+/** A label name from {@link internLabel}. */
+export type LabelKey = string;
 
 export const NO_LABELS: LabelSet = Object.freeze([]) as LabelSet;
 
-/** Maximum number of labels in a label set that is interned. */
-const MAX_INTERNED_LABELS = 16;
+/** Interns a label name or value. */
+export const internLabel: (text: string) => string = memoize(1 << 13, internString);
 
-/**
- * Assigns integer IDs to label names and converts label maps to label sets. Label values have no IDs.
- *
- * The number of IDs is capped, because IDs are never released and a tenant can create any number of label names.
- */
-export class LabelKeys {
-  readonly #ids = new Map<string, number>();
-  readonly #values = new InternPool<string>(1 << 13, Object.is, copyString);
-  readonly #sets = new InternPool<LabelSet>(1 << 15, sameLabels);
-  readonly #scratch: (number | string)[] = [];
+const sets = new InternPool<LabelSet>(1 << 15, sameLabels);
 
-  get size(): number {
-    return this.#ids.size;
+/** Converts a label map to a label set. Equal maps usually get the same instance. */
+export function makeLabelSet(labels: LabelMap): LabelSet {
+  if (labels.size === 0) return NO_LABELS;
+  // An array grown with push() would have spare capacity.
+  const set = new Array<string>(2 * labels.size);
+  let length = 0;
+  let hash = 0;
+  for (const [name, value] of labels) {
+    set[length++] = internLabel(name);
+    set[length++] = internLabel(value);
+    hash = hashSuffix(hash, value);
   }
-
-  idOf(name: string): LabelKey {
-    let id = this.#ids.get(name);
-    if (id === undefined && this.#ids.size < MAX_IDS) this.#ids.set(name, (id = this.#ids.size));
-    return id ?? name;
-  }
-
-  makeSet(labels: LabelMap): LabelSet {
-    if (labels.size === 0) return NO_LABELS;
-    // Overwrite the scratch array instead of clearing it, which would free its backing store.
-    const scratch = this.#scratch;
-    let length = 0;
-    let hash = 0;
-    for (const [name, value] of labels) {
-      scratch[length++] = this.idOf(name);
-      scratch[length++] = this.#values.intern(hashSuffix(0, value), value);
-      hash = hashSuffix(hash, value);
-    }
-    // slice() allocates no spare capacity, unlike an array grown with push().
-    const set = scratch.slice(0, length);
-    return labels.size > MAX_INTERNED_LABELS ? set : this.#sets.intern(hash, set);
-  }
+  return sets.intern(hash, set);
 }
 
 /** Returns true if both sets have the same labels in the same order. Reordered labels only cause a redundant update. */

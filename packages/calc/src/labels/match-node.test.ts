@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseSelector } from "@bulrush/selector";
-import { LabelKeys } from "./label-set.ts";
+import { makeLabelSet } from "./label-set.ts";
 import { compileSelector, matches } from "./match-node.ts";
 
 const values = (count: number): string => Array.from({ length: count }, (_, i) => `'v${i}'`).join(", ");
 
 /** Evaluates a selector against an item's own labels and the labels of its profiles, in order of precedence. */
 function evaluate(text: string, ownLabels: Record<string, string>, ...profiles: Record<string, string>[]): boolean {
-  const keys = new LabelKeys();
-  const node = compileSelector(parseSelector(text).root, keys);
-  const labels = (map: Record<string, string>) => keys.makeSet(new Map(Object.entries(map)));
+  const node = compileSelector(parseSelector(text).root);
+  const labels = (map: Record<string, string>) => makeLabelSet(new Map(Object.entries(map)));
   return matches(node, { labels: labels(ownLabels), parents: profiles.map((map) => ({ labels: labels(map) })) });
 }
 

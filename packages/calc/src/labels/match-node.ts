@@ -1,6 +1,6 @@
 import { pushAll, unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
-import { type LabelKey, type LabelKeys, type LabelSet, labelValue } from "./label-set.ts";
+import { internLabel, type LabelKey, type LabelSet, labelValue } from "./label-set.ts";
 
 /**
  * Maximum number of values in an `in` or `not in` term that are scanned linearly. Hashing a string costs as much as
@@ -9,7 +9,7 @@ import { type LabelKey, type LabelKeys, type LabelSet, labelValue } from "./labe
 const MAX_LISTED = 8;
 
 /**
- * A compiled selector node that refers to labels by integer ID. All nodes have the same object shape, so that property
+ * A compiled selector node with interned labels. All nodes have the same object shape, so that property
  * reads in the evaluator stay monomorphic.
  */
 export class MatchNode {
@@ -36,35 +36,35 @@ const EMPTY_VALUE_LIST: readonly string[] = [];
 const NO_VALUES: ReadonlySet<string> = new Set();
 const NO_OPERANDS: readonly MatchNode[] = [];
 
-/** Compiles a selector syntax tree for use with {@link matches}, registering its label names in `keys`. */
-export function compileSelector(node: SelectorNode, keys: LabelKeys): MatchNode {
+/** Compiles a selector syntax tree for use with {@link matches}. */
+export function compileSelector(node: SelectorNode): MatchNode {
   switch (node.op) {
     case Op.all:
     case Op.global:
-      return new MatchNode(node.op, -1, "", NO_VALUES, NO_OPERANDS);
+      return new MatchNode(node.op, "", "", NO_VALUES, NO_OPERANDS);
     case Op.has:
-      return new MatchNode(node.op, keys.idOf(node.label), "", NO_VALUES, NO_OPERANDS);
+      return new MatchNode(node.op, internLabel(node.label), "", NO_VALUES, NO_OPERANDS);
     case Op.equal:
     case Op.notEqual:
     case Op.contains:
     case Op.startsWith:
     case Op.endsWith:
-      return new MatchNode(node.op, keys.idOf(node.label), node.value, NO_VALUES, NO_OPERANDS);
+      return new MatchNode(node.op, internLabel(node.label), internLabel(node.value), NO_VALUES, NO_OPERANDS);
     case Op.in:
     case Op.notIn:
-      return new MatchNode(node.op, keys.idOf(node.label), "", node.values, NO_OPERANDS);
+      return new MatchNode(node.op, internLabel(node.label), "", node.values, NO_OPERANDS);
     case Op.and:
     case Op.or:
     case Op.not: {
       const operands: MatchNode[] = [];
       for (const operand of node.operands) {
-        const compiled = compileSelector(operand, keys);
+        const compiled = compileSelector(operand);
         // Flatten nested groups with the same operator, which are common in translated policies.
         if (compiled.op === node.op && node.op !== Op.not) pushAll(operands, compiled.operands);
         else operands.push(compiled);
       }
       // Copy the array to release its spare capacity.
-      return new MatchNode(node.op, -1, "", NO_VALUES, operands.slice());
+      return new MatchNode(node.op, "", "", NO_VALUES, operands.slice());
     }
     default:
       return unreachable(node);

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LabelKeys, NO_LABELS } from "./label-set.ts";
+import { makeLabelSet, NO_LABELS } from "./label-set.ts";
 import { ProfileLabels } from "./profile-labels.ts";
 
-const keys = new LabelKeys();
-const labels = (value: string) => keys.makeSet(new Map([["a", value]]));
+const labels = (value: string) => makeLabelSet(new Map([["a", value]]));
 
 test("set() reports whether a profile was added, changed or removed", () => {
   const profiles = new ProfileLabels();

@@ -1,4 +1,4 @@
-import { assert, messageOf } from "@bulrush/base";
+import { assert, messageOf, weakCache } from "@bulrush/base";
 import {
   type HostEndpoint,
   type Policy,
@@ -7,7 +7,7 @@ import {
   sameValue,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
+import type { LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import { type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
 import { policySeed, profileSeed } from "../rules/rule-ids.ts";
@@ -58,7 +58,7 @@ const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
  * and the IP sets of those rules are retained.
  */
 export class ActiveRules {
-  readonly #cache = new SpecCache();
+  readonly #cache = weakCache(() => new SpecCache());
   readonly #services: ServiceIndex;
   readonly #limits: Limits | undefined;
   readonly #budgets = new Map<string, NamespaceBudget>();
@@ -75,7 +75,6 @@ export class ActiveRules {
   readonly #dirtyProfiles = new Set<ProfileState>();
 
   constructor(
-    keys: LabelKeys,
     profiles: ProfileLabels,
     services: ServiceIndex,
     sets: IpSetRegistry,
@@ -89,7 +88,6 @@ export class ActiveRules {
     this.#sequencer = sequencer;
     this.#listener = listener;
     this.#matcher = new PolicyMatcher({
-      keys,
       profiles,
       endpoints: this.#endpoints,
       listener,
@@ -152,13 +150,13 @@ export class ActiveRules {
     this.#listener.onEndpointDirty(endpoint);
   }
 
-  setPolicy(key: PolicyKey, text: string, input: Policy | undefined): void {
+  setPolicy(key: PolicyKey, path: string, input: Policy | undefined): void {
     // A staged policy with the Delete action is treated as absent. Enforced policies ignore `staged_action`.
     const value = input?.staged_action === "Delete" && isStaged(key) ? undefined : input;
-    let policy = this.#policies.get(text);
+    let policy = this.#policies.get(path);
     if (policy === undefined) {
       if (value === undefined) return;
-      this.#policies.set(text, (policy = new PolicyState(key)));
+      this.#policies.set(path, (policy = new PolicyState(key, path)));
     }
     const old = policy.value;
     if (old === undefined && value === undefined) return;
@@ -279,9 +277,9 @@ export class ActiveRules {
     { problem, omitted }: Restriction = {},
   ): CompiledRules {
     const { oversized } = this.#services;
-    if (problem !== undefined) return { ...compileRules(DENY_ALL, seedOf, this.#cache, oversized), problem };
+    if (problem !== undefined) return { ...compileRules(DENY_ALL, seedOf, this.#cache(), oversized), problem };
     try {
-      return compileRules(lists, seedOf, this.#cache, oversized, omitted);
+      return compileRules(lists, seedOf, this.#cache(), oversized, omitted);
     } catch (error) {
       return this.#compile(lists, seedOf, { problem: messageOf(error) });
     }
@@ -311,7 +309,7 @@ export class ActiveRules {
   }
 
   #deactivatePolicy(policy: PolicyState): void {
-    if (policy.value === undefined) this.#policies.delete(policy.text);
+    if (policy.value === undefined) this.#policies.delete(policy.path);
     if (policy.sentValue === undefined) return;
     this.#sequencer.policies.remove(policy.text, { msg: "ActivePolicyRemove", id: policy.id });
     this.#commit(policy, undefined);

@@ -2,7 +2,7 @@ import { namespaceTerm } from "@bulrush/model";
 import { parseSelector, type Selector, tryParseSelector } from "@bulrush/selector";
 import { bagSize, forEachIn, withElement, withoutElement } from "../labels/bag.ts";
 import { LabelIndex } from "../labels/label-index.ts";
-import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
+import type { LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import { isStaged } from "../state/id-text.ts";
 import { type LocalEndpoint, PolicyGroup, type PolicyScope, type PolicyState } from "./policy-state.ts";
@@ -19,7 +19,6 @@ export interface PlacementListener {
 }
 
 interface MatcherOptions {
-  readonly keys: LabelKeys;
   readonly profiles: ProfileLabels;
   readonly endpoints: ReadonlyMap<string, LocalEndpoint>;
   readonly listener: PlacementListener;
@@ -145,7 +144,7 @@ export class PolicyMatcher {
   #groupOf(scope: PolicyScope, selector: Selector): PolicyGroup {
     let group = scope.groups.get(selector.text);
     if (group === undefined) {
-      group = new PolicyGroup(++this.#lastGroupId, scope, selector, this.#options.keys);
+      group = new PolicyGroup(++this.#lastGroupId, scope, selector);
       scope.groups.set(group.text, group);
       this.#charge(scope, group.extraTerms);
       this.#index.addSelector(group);

@@ -11,7 +11,6 @@ import type { PolicyID } from "@bulrush/proto";
 import type { Selector } from "@bulrush/selector";
 import type { Bag } from "../labels/bag.ts";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
-import type { LabelKeys } from "../labels/label-set.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import { policyIdText } from "../state/id-text.ts";
 
@@ -49,8 +48,8 @@ export class PolicyGroup extends IndexedSelector {
   readonly extraTerms: number;
   policies: Bag<PolicyState> | undefined;
 
-  constructor(id: number, scope: PolicyScope, selector: Selector, keys: LabelKeys) {
-    super(selector, keys);
+  constructor(id: number, scope: PolicyScope, selector: Selector) {
+    super(selector);
     this.id = id;
     this.scope = scope;
     this.extraTerms = Math.max(0, selector.termCount - FREE_TERMS);
@@ -65,6 +64,8 @@ export class PolicyGroup extends IndexedSelector {
  */
 export class PolicyState {
   readonly id: PolicyID;
+  /** The key path in the datastore. */
+  readonly path: string;
   #sortKey: string | undefined;
   value: Policy | undefined;
   group: PolicyGroup | undefined;
@@ -88,7 +89,8 @@ export class PolicyState {
   omitted: string | undefined;
   selectorError: string | undefined;
 
-  constructor(key: PolicyKey) {
+  constructor(key: PolicyKey, path: string) {
+    this.path = path;
     this.id = { name: key.name, namespace: key.namespace, kind: key.kind };
   }
 

@@ -1,11 +1,10 @@
-import { assert, must } from "@bulrush/base";
+import { assert, hashSuffix, InternPool, must } from "@bulrush/base";
 import { formatAddress, parseCidr } from "@bulrush/ip";
 import { type EndpointPort, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
-import { hashSuffix, InternPool } from "../labels/intern-pool.ts";
 import { LabelIndex } from "../labels/label-index.ts";
-import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
+import type { LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 import type { NamedPortSetSpec } from "./ip-set-spec.ts";
@@ -15,8 +14,6 @@ export const NO_PORTS: readonly EndpointPort[] = [];
 
 /** Number of pending selector match changes at which the IP set member index requests a flush. */
 const MAX_PENDING = 100_000;
-/** Maximum length of a list of named ports that is interned. */
-const MAX_INTERNED_PORTS = 16;
 
 /** The addresses and named ports that an endpoint or network set contributes to IP sets. */
 interface Contribution {
@@ -55,9 +52,8 @@ class MemberItem extends IndexedItem<MemberSelector> {
  * Invariant: after a flush, a member's reference count equals the number of matching items that contribute it.
  */
 export class MemberIndex {
-  readonly #keys: LabelKeys;
   readonly #items = new Map<string, MemberItem>();
-  readonly #ports = new InternPool(1 << 12, samePorts);
+  readonly #ports = new InternPool<readonly EndpointPort[]>(1 << 12, samePorts);
   /** Active selectors, keyed by canonical text. */
   readonly #selectors = new Map<string, MemberSelector>();
   readonly #index: LabelIndex<MemberItem, MemberSelector>;
@@ -80,8 +76,7 @@ export class MemberIndex {
   itemChurn = 0;
   matchChurn = 0;
 
-  constructor(keys: LabelKeys, profiles: ProfileLabels) {
-    this.#keys = keys;
+  constructor(profiles: ProfileLabels) {
     this.#index = new LabelIndex(
       {
         onMatchStarted: (selector, item) => this.#onMatch(selector, item, 1),
@@ -153,7 +148,7 @@ export class MemberIndex {
     if (!sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
       for (const selector of item.matches) this.#onMatch(selector, item, -1);
       item.nets = nets;
-      item.ports = ports.length > MAX_INTERNED_PORTS ? ports : this.#ports.intern(hashPorts(ports), ports);
+      item.ports = this.#ports.intern(hashPorts(ports), ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
     }
     item.uidHash = uidHash;
@@ -234,7 +229,7 @@ export class MemberIndex {
   #selectorOf(parsed: Selector): MemberSelector {
     let selector = this.#selectors.get(parsed.text);
     if (selector === undefined) {
-      this.#selectors.set(parsed.text, (selector = new MemberSelector(parsed, this.#keys)));
+      this.#selectors.set(parsed.text, (selector = new MemberSelector(parsed)));
       this.#pending.set(selector, new Map());
     }
     return selector;

@@ -1,4 +1,4 @@
-import QuickLRU from "quick-lru";
+import { memoize } from "@bulrush/base";
 import {
   type EntityRule,
   NAMESPACE_LABEL,
@@ -69,18 +69,16 @@ const MAX_CACHED_LENGTH = 512;
 const IN_NAMESPACE = hasLabel(NAMESPACE_LABEL);
 const IN_NO_NAMESPACE = notNode(IN_NAMESPACE);
 
-/** Caches converted namespace selectors, because many policies use the same few. */
-const namespaceSelectors = new QuickLRU<string, string>({ maxSize: 1024 });
-
 /** Converts a rule's namespace selector to a selector over the labels that endpoints inherit from their namespace. */
 function ruleNamespaceSelector(text: string): string {
-  const cached = namespaceSelectors.get(text);
-  if (cached !== undefined) return cached;
-  const selector = profileSelector(text, NAMESPACE_LABEL_PREFIX);
-  const translated = replaceConstants(selector, IN_NAMESPACE, IN_NO_NAMESPACE).text;
-  if (text.length <= MAX_CACHED_LENGTH) namespaceSelectors.set(text, translated);
-  return translated;
+  return text.length <= MAX_CACHED_LENGTH ? cachedNamespaceSelector(text) : convertNamespaceSelector(text);
 }
+
+function convertNamespaceSelector(text: string): string {
+  return replaceConstants(profileSelector(text, NAMESPACE_LABEL_PREFIX), IN_NAMESPACE, IN_NO_NAMESPACE).text;
+}
+
+const cachedNamespaceSelector = memoize(1024, convertNamespaceSelector);
 
 /** Converts a rule's service account match to a selector. Returns "" if the match is absent or empty. */
 function serviceAccountSelector(match: EntityRule["serviceAccounts"]): string {

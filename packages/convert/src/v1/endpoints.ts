@@ -76,7 +76,7 @@ function workloadEndpointOf(
     profile_ids: interner.plain(spec.profiles ?? NONE),
     ipv4_nets: networks.some(isIPv4) ? networks.filter(isIPv4) : NONE,
     ipv6_nets: networks.some(isIPv6) ? networks.filter(isIPv6) : NONE,
-    labels: interner.map(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "", workloadLabels),
+    labels: interner.map(workloadLabels(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "")),
   };
   if (spec.mac) endpoint.mac = spec.mac;
   if (spec.ipNATs) {

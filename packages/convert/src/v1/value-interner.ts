@@ -1,14 +1,7 @@
-import QuickLRU from "quick-lru";
+import { hashSuffix, InternPool, internString, memoize } from "@bulrush/base";
+import { type LabelMap, sameValue } from "@bulrush/model";
 
-type StringRecord = Readonly<Record<string, string>>;
-
-/** The `maxSize` of each LRU cache. QuickLRU holds up to twice as many entries, and a label map takes about 1 KB. */
-const GENERATION_SIZE = 4096;
-/**
- * Maximum length of an interning cache key. Values with longer keys are not interned, because a cache entry outlives
- * the endpoints that use it.
- */
-const MAX_KEY_LENGTH = 2048;
+const SLOTS = 1 << 14;
 
 /**
  * Interns strings, lists and label maps, so that equal values share one instance. Pods from the same template have the
@@ -16,54 +9,19 @@ const MAX_KEY_LENGTH = 2048;
  * the returned values.
  */
 export class ValueInterner {
-  readonly #strings = new QuickLRU<string, string>({ maxSize: GENERATION_SIZE });
-  readonly #plain = new QuickLRU<string, object>({ maxSize: GENERATION_SIZE });
-  readonly #maps = new QuickLRU<string, ReadonlyMap<string, string>>({ maxSize: GENERATION_SIZE });
-  /**
-   * The arguments and result of the last `map()` call. Pods from the same template are usually listed consecutively.
-   */
-  #last:
-    | { readonly object: StringRecord; readonly extra: string; readonly result: ReadonlyMap<string, string> }
-    | undefined;
-
-  text(text: string): string {
-    const cached = this.#strings.get(text);
-    if (cached !== undefined) return cached;
-    if (text.length <= MAX_KEY_LENGTH) this.#strings.set(text, text);
-    return text;
-  }
+  readonly text: (text: string) => string = memoize(SLOTS, internString);
+  readonly #plain = new InternPool<object>(SLOTS, sameValue);
+  readonly #maps = new InternPool<LabelMap>(SLOTS, sameValue);
 
   /** Interns a JSON-serializable list or object. */
   plain<T extends object>(value: T): T {
-    const cacheKey = JSON.stringify(value);
-    const cached = this.#plain.get(cacheKey);
-    if (cached !== undefined) return cached as T;
-    if (cacheKey.length <= MAX_KEY_LENGTH) this.#plain.set(cacheKey, value);
-    return value;
+    return this.#plain.intern(hashSuffix(0, JSON.stringify(value), Infinity), value) as T;
   }
 
-  /**
-   * Returns the interned result of `create(object, extra)`. Every call must pass the same `create` function. The cache
-   * key is JSON, because joined strings would collide if a value contained the separator.
-   */
-  map(
-    object: StringRecord,
-    extra: string,
-    create: (object: StringRecord, extra: string) => ReadonlyMap<string, string>,
-  ): ReadonlyMap<string, string> {
-    if (this.#last?.extra === extra && recordsEqual(this.#last.object, object)) return this.#last.result;
-    const cacheKey = JSON.stringify(object) + extra;
-    let result = this.#maps.get(cacheKey);
-    if (result === undefined) {
-      result = create(object, extra);
-      if (cacheKey.length <= MAX_KEY_LENGTH) this.#maps.set(cacheKey, result);
-    }
-    this.#last = { object, extra, result };
-    return result;
+  /** Interns a map that is sorted by name. */
+  map(labels: LabelMap): LabelMap {
+    let hash = 0;
+    for (const value of labels.values()) hash = hashSuffix(hash, value, Infinity);
+    return this.#maps.intern(hash, labels);
   }
-}
-
-function recordsEqual(a: StringRecord, b: StringRecord): boolean {
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((name) => a[name] === b[name]);
 }

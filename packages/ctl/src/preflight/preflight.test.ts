@@ -45,7 +45,14 @@ const cases: readonly [
   ["a KubeVirt virtual machine", [LAUNCHER], "features", /^fail Pod a\/vm uses KubeVirt live migration/],
   [
     "a KubeVirt virtual machine that Calico does not let migrate",
-    [LAUNCHER, v3("IPAMConfiguration", { strictAffinity: false, autoAllocateBlocks: true, kubeVirtVMAddressPersistence: "Disabled" })],
+    [
+      LAUNCHER,
+      v3("IPAMConfiguration", {
+        strictAffinity: false,
+        autoAllocateBlocks: true,
+        kubeVirtVMAddressPersistence: "Disabled",
+      }),
+    ],
     "features",
     /^pass /,
   ],

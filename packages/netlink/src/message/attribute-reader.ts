@@ -1,3 +1,4 @@
+import { weakCache } from "@bulrush/base";
 import { malformed } from "./malformed.ts";
 import { align4, NLA_TYPE_MASK } from "./header.ts";
 
@@ -7,7 +8,7 @@ import { align4, NLA_TYPE_MASK } from "./header.ts";
  */
 const STRING_CACHE_SLOTS = 4096;
 const MAX_CACHED_LENGTH = 128;
-const stringCache: (string | undefined)[] = Array.from({ length: STRING_CACHE_SLOTS });
+const stringCache = weakCache(() => new Array<string | undefined>(STRING_CACHE_SLOTS));
 
 /**
  * Iterates over the netlink attributes in a buffer range: `while (reader.next()) switch (reader.type) ...`. Accessors
@@ -99,10 +100,11 @@ export class AttributeReader {
       hash = (Math.imul(hash, 31) + byte) | 0;
     }
     const slot = (hash ^ (hash >>> 12)) & (STRING_CACHE_SLOTS - 1);
-    const cached = stringCache[slot];
+    const cache = stringCache();
+    const cached = cache[slot];
     if (cached !== undefined && this.#equalsAscii(cached, end)) return cached;
     const text = Buffer.from(this.#view.buffer, this.#view.byteOffset + this.start, end - this.start).toString("utf8");
-    if (text.length <= MAX_CACHED_LENGTH) stringCache[slot] = text;
+    if (text.length <= MAX_CACHED_LENGTH) cache[slot] = text;
     return text;
   }
 

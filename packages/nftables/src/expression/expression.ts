@@ -1,4 +1,4 @@
-import { unreachable } from "@bulrush/base";
+import { unreachable, weakCache } from "@bulrush/base";
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { type BitwiseExpression, bitwiseKey, readBitwise, writeBitwise } from "./bitwise.ts";
 import { type CmpExpression, cmpKey, readCmp, writeCmp } from "./cmp.ts";
@@ -128,21 +128,22 @@ interface CacheEntry {
  * Decoded expressions, keyed by a hash of their bytes. A node's rules repeat a small number of distinct expressions.
  * Counters are not cached because their bytes keep changing.
  */
-const decodeCache = new Map<number, CacheEntry>();
+const decodeCache = weakCache(() => new Map<number, CacheEntry>());
 const MAX_CACHE_ENTRIES = 8192;
 const MAX_CACHED_BYTES = 512;
 
 function readElement(element: AttributeReader): DecodedExpression {
   const hash = element.hash();
-  const first = decodeCache.get(hash);
+  const cache = decodeCache();
+  const first = cache.get(hash);
   for (let entry = first; entry !== undefined; entry = entry.next)
     if (element.equals(entry.bytes)) return entry.decoded;
   const expression = readExpression(element.nested());
   const decoded = { expression, key: expressionKey(expression, ({ set }) => `@${set}`) };
   if (expression.name === "counter" || expression.name === "unknown" || element.length > MAX_CACHED_BYTES)
     return decoded;
-  if (decodeCache.size >= MAX_CACHE_ENTRIES) decodeCache.clear();
-  decodeCache.set(hash, { bytes: element.bytes().slice(), decoded, next: decodeCache.get(hash) });
+  if (cache.size >= MAX_CACHE_ENTRIES) cache.clear();
+  cache.set(hash, { bytes: element.bytes().slice(), decoded, next: cache.get(hash) });
   return decoded;
 }
 

@@ -1,3 +1,4 @@
+import { memoize } from "@bulrush/base";
 import { invalid } from "../invalid.ts";
 
 /**
@@ -12,17 +13,9 @@ const MAX_COMMENT_BYTES = 253;
 
 /** Maximum number of encoded comments to cache. Comments such as rule numbers repeat across policies. */
 const MAX_CACHED_COMMENTS = 4096;
-const commentCache = new Map<string, Uint8Array>();
 
 /** Encodes a rule comment as user data. The result is cached and must not be modified. */
-export function ruleUserData(comment: string): Uint8Array {
-  const cached = commentCache.get(comment);
-  if (cached !== undefined) return cached;
-  if (commentCache.size >= MAX_CACHED_COMMENTS) commentCache.clear();
-  const data = encodeComment(comment);
-  commentCache.set(comment, data);
-  return data;
-}
+export const ruleUserData: (comment: string) => Uint8Array = memoize(MAX_CACHED_COMMENTS, encodeComment);
 
 /** Encodes the comment of a rule or set element as user data. */
 export function encodeComment(comment: string): Uint8Array {

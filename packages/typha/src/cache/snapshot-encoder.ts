@@ -4,6 +4,8 @@ import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
 import { entriesOf, type Subtree, split, type TrieNode } from "./trie.ts";
 
+export const DEFAULT_REUSE_BYTES: number = 2 * 1024 * 1024;
+
 export interface SnapshotEncoderOptions {
   readonly encodeFrame: FrameEncoder;
   /** Resolves on a later turn of the event loop. */
@@ -86,7 +88,7 @@ export class SnapshotEncoder {
   #bytesSinceYield = 0;
 
   constructor(options: SnapshotEncoderOptions, head: () => Breadcrumb) {
-    this.#options = { chunkBytes: 1.5 * 1024 * 1024, reuseBytes: 2 * 1024 * 1024, ...options };
+    this.#options = { chunkBytes: 1.5 * 1024 * 1024, reuseBytes: DEFAULT_REUSE_BYTES, ...options };
     this.#head = head;
   }
 

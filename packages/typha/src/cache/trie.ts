@@ -41,13 +41,12 @@ const TOP_BIT = 1 << 29;
 const NODE_BYTES = 56;
 const POINTER_BYTES = 8;
 
-export const EMPTY_TRIE: TrieNode = emptyNode(DEPTH);
+/** The empty subtree of each height. All empty subtrees are these, so that deleted keys leave no nodes behind. */
+const EMPTY_NODES: TrieNode[] = [{ size: 0, bytes: 0, entries: [], hashes: [] }];
+for (const child of EMPTY_NODES)
+  if (EMPTY_NODES.length <= DEPTH) EMPTY_NODES.push({ size: 0, bytes: 0, left: child, right: child });
 
-function emptyNode(height: number): TrieNode {
-  if (height === 0) return { size: 0, bytes: 0, entries: [], hashes: [] };
-  const child = emptyNode(height - 1);
-  return { size: 0, bytes: 0, left: child, right: child };
-}
+export const EMPTY_TRIE: TrieNode = EMPTY_NODES[DEPTH] as TrieNode;
 
 /** The position of a path in one version of the trie. */
 export interface Position {
@@ -82,15 +81,16 @@ export function replace({ root, hash, leaf, index, entry: previous }: Position, 
     if (previous === undefined) hashes = hashes.toSpliced(index, 0, hash);
   }
   const addedBytes = (entry?.bytes ?? 0) - (previous?.bytes ?? 0);
-  const copy = (node: TrieNode, bit: number): TrieNode => {
+  const copy = (node: TrieNode, bit: number, height: number): TrieNode => {
     const size = node.size + entries.length - leaf.size;
+    if (size === 0) return EMPTY_NODES[height] as TrieNode;
     const bytes = node.bytes + addedBytes;
     if ("entries" in node) return { size, bytes, entries, hashes };
     return (hash & bit) === 0
-      ? { size, bytes, left: copy(node.left, bit >> 1), right: node.right }
-      : { size, bytes, left: node.left, right: copy(node.right, bit >> 1) };
+      ? { size, bytes, left: copy(node.left, bit >> 1, height - 1), right: node.right }
+      : { size, bytes, left: node.left, right: copy(node.right, bit >> 1, height - 1) };
   };
-  return copy(root, TOP_BIT);
+  return copy(root, TOP_BIT, DEPTH);
 }
 
 /** Estimates the memory that only the previous version of the trie references after {@link replace}. */

@@ -6,6 +6,7 @@ import type { KV, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
 import { formatKindProblems } from "./kind-status.ts";
@@ -69,6 +70,8 @@ export class Pipeline {
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,
       retainBytes: options.retainBytes,
+      // A reusable snapshot keeps every later change in memory, so it must respect the same limit.
+      reuseBytes: Math.min(DEFAULT_REUSE_BYTES, options.retainBytes),
       onUnsendable: (path, reason) => {
         metrics.onInvalid();
         logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });

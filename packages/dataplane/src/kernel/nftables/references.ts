@@ -1,4 +1,4 @@
-import { unreachable } from "@bulrush/base";
+import { memoize, unreachable } from "@bulrush/base";
 import type { ChainState, Statement, VerdictMapState } from "@bulrush/nftables";
 
 /** Identifies an object in a table by kind and name, such as "chain filter-cali-INPUT" or "set cali40s-...". */
@@ -9,16 +9,7 @@ const MAX_CACHED_KEYS = 16_384;
 
 /** Returns a memoized key builder, so that each key string is concatenated and hashed only once. */
 function createKeyBuilder(kind: "chain" | "set" | "map" | "flowtable"): (name: string) => ObjectKey {
-  const cache = new Map<string, ObjectKey>();
-  return (name) => {
-    let key = cache.get(name);
-    if (key === undefined) {
-      key = `${kind} ${name}`;
-      if (cache.size >= MAX_CACHED_KEYS) cache.clear();
-      cache.set(name, key);
-    }
-    return key;
-  };
+  return memoize(MAX_CACHED_KEYS, (name: string) => `${kind} ${name}`);
 }
 
 export const chainKey: (name: string) => ObjectKey = createKeyBuilder("chain");

@@ -20,6 +20,8 @@ interface LogEntry {
 
 /** Number of events retained per kind for slow watches. */
 const MAX_EVENTS_PER_KIND = 10_000;
+/** Number of recent changes of the contents whose events are retained. A watch that is further behind lists again. */
+const MAX_CHANGE_SETS = 4;
 /** Maximum total size of the replaced and deleted resources that each kind's watch event log keeps in memory. */
 const MAX_STALE_BYTES = 4 * 1024 * 1024;
 
@@ -36,6 +38,8 @@ export class FileStore {
   readonly #listeners = new Set<() => void>();
   readonly #staleBytes = new Map<DatastoreKind, number>();
   readonly #digests = new WeakMap<ConvertedItem, Digest>();
+  /** The revision before each retained change of the contents, oldest first. */
+  readonly #changeSets: number[] = [];
   /** The revision starts at 1, because "0" means "any revision" in a list request. */
   #revision = 1;
 
@@ -53,6 +57,7 @@ export class FileStore {
       this.#staleBytes.delete(kind);
     }
     const next = new Map<DatastoreKind, Map<string, StoredItem>>();
+    const startRevision = this.#revision;
     let changes = 0;
     for (const { item, source } of items) {
       const id = idOf(item);
@@ -85,7 +90,12 @@ export class FileStore {
     }
     this.#items.clear();
     for (const [kind, itemsById] of next) this.#items.set(kind, itemsById);
-    if (changes > 0) for (const listener of this.#listeners) listener();
+    if (changes === 0) return 0;
+    if (this.#changeSets.push(startRevision) > MAX_CHANGE_SETS) this.#changeSets.shift();
+    const [oldest = 0] = this.#changeSets;
+    for (const [kind, log] of this.#logs)
+      this.#compact(kind, log.length - 1 - log.findLastIndex(({ revision }) => revision <= oldest));
+    for (const listener of this.#listeners) listener();
     return changes;
   }
 

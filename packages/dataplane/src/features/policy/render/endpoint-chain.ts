@@ -1,4 +1,4 @@
-import { pushAll } from "@bulrush/base";
+import { memoize, pushAll } from "@bulrush/base";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
@@ -52,10 +52,10 @@ export interface EndpointChainInput {
 
 /** Rules that many endpoint chains have in common. They are cached so that a diff can compare them by identity. */
 interface CommonRules {
-  /** Cached unconditional jump rules, by target chain. */
-  readonly jumps: Map<string, RuleState>;
-  /** Cached jump rules for packets that are neither accepted nor passed yet, by target chain. */
-  readonly jumpsIfUndecided: Map<string, RuleState>;
+  /** Returns the unconditional jump to a chain. */
+  readonly jumpTo: (chain: string) => RuleState;
+  /** Returns the jump to a chain for packets that are neither accepted nor passed yet. */
+  readonly jumpIfUndecided: (chain: string) => RuleState;
   readonly established: RuleState;
   readonly invalid: RuleState;
   readonly clearVerdict: RuleState;
@@ -63,6 +63,9 @@ interface CommonRules {
   readonly returnAccepted: RuleState;
   readonly noProfile: RuleState;
 }
+
+/** Capacity of each jump rule cache, which exceeds the policy count of any realistic host. */
+const MAX_CACHED_JUMPS = 16_384;
 
 const commonRules = new WeakMap<DataplaneConfig, Map<Layer, CommonRules>>();
 
@@ -73,8 +76,8 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
   if (cached !== undefined) return cached;
   const { accept, pass } = config.marks;
   const rules: CommonRules = {
-    jumps: new Map(),
-    jumpsIfUndecided: new Map(),
+    jumpTo: memoize(MAX_CACHED_JUMPS, (name: string) => rule(jump(name))),
+    jumpIfUndecided: memoize(MAX_CACHED_JUMPS, (name: string) => rule(unmarked(accept + pass), jump(name))),
     established: rule(established(), ...allow(layer, config)),
     invalid: rule(invalid(), ...deny(layer, config)),
     clearVerdict: rule(clearMark(accept + pass)),
@@ -136,8 +139,8 @@ function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
  *     if not passed, deny
  */
 function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
-  const { accept, pass } = config.marks;
-  const { jumps, jumpsIfUndecided, returnAccepted, untrackAccepted } = getCommonRules(layer, config);
+  const { pass } = config.marks;
+  const { jumpTo, jumpIfUndecided, returnAccepted, untrackAccepted } = getCommonRules(layer, config);
   const earlyReturn = kind === "untracked" ? [untrackAccepted, returnAccepted] : [returnAccepted];
   const rules: RuleState[] = [];
   for (const { defaultAction, groups, name } of tiers) {
@@ -145,7 +148,7 @@ function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config
     for (const [i, group] of groups.entries()) {
       const target = layered(layer, groupChain(direction, group));
       if (i > 0 && i % RETURN_STRIDE === 0) pushAll(rules, earlyReturn);
-      rules.push(i === 0 ? jumpTo(target, jumps) : jumpTo(target, jumpsIfUndecided, unmarked(accept + pass)));
+      rules.push(i === 0 ? jumpTo(target) : jumpIfUndecided(target));
     }
     if (groups.length > 0) pushAll(rules, earlyReturn);
     // Untracked and pre-DNAT tiers have no default deny, because normal policy still follows.
@@ -161,20 +164,6 @@ function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config
       ]);
   }
   return rules;
-}
-
-/** Capacity of each jump rule cache, which exceeds the policy count of any realistic host. A full cache is cleared. */
-const MAX_CACHED_JUMPS = 16_384;
-
-/** Returns a cached jump rule, so that endpoints with the same policies share rule objects. */
-function jumpTo(chainName: string, cache: Map<string, RuleState>, ...condition: readonly Statement[]): RuleState {
-  let jumpRule = cache.get(chainName);
-  if (jumpRule === undefined) {
-    jumpRule = rule(...condition, jump(chainName));
-    if (cache.size >= MAX_CACHED_JUMPS) cache.clear();
-    cache.set(chainName, jumpRule);
-  }
-  return jumpRule;
 }
 
 /** Renders the rules for packets that no tier allowed or denied. */

@@ -1,3 +1,4 @@
+import { memoize } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import {
   CT_STATE,
@@ -23,17 +24,8 @@ import {
 const MAX_CACHED = 4096;
 
 /** Wraps a statement builder so that it returns the same object for the same argument. */
-function memoize<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
-  const cache = new Map<K, S>();
-  return (argument) => {
-    let statement = cache.get(argument);
-    if (statement === undefined) {
-      statement = shareStatement(build(argument));
-      if (cache.size >= MAX_CACHED) cache.clear();
-      cache.set(argument, statement);
-    }
-    return statement;
-  };
+function shared<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
+  return memoize(MAX_CACHED, (argument: K) => shareStatement(build(argument)));
 }
 
 export type Side = "src" | "dst";
@@ -44,18 +36,18 @@ export const RETURN: Verdict = { kind: "return" };
 
 export const COUNTER: Statement = shareStatement({ kind: "counter" });
 
-const plainVerdict = memoize<Verdict["kind"], Statement>((kind) => ({ kind: "verdict", verdict: { kind } as Verdict }));
+const plainVerdict = shared<Verdict["kind"], Statement>((kind) => ({ kind: "verdict", verdict: { kind } as Verdict }));
 
 export function verdict(value: Verdict): Statement {
   return "chain" in value ? { kind: "verdict", verdict: value } : plainVerdict(value.kind);
 }
 
-export const jump: (chain: string) => Statement = memoize((chain) => ({
+export const jump: (chain: string) => Statement = shared((chain) => ({
   kind: "verdict",
   verdict: { kind: "jump", chain },
 }));
 
-export const goto: (chain: string) => Statement = memoize((chain) => ({
+export const goto: (chain: string) => Statement = shared((chain) => ({
   kind: "verdict",
   verdict: { kind: "goto", chain },
 }));
@@ -129,7 +121,7 @@ const setMatches = new WeakMap<Operand, (name: string) => Statement>();
 export function inSet(left: Operand, name: string): Statement {
   let matchOf = setMatches.get(left);
   if (matchOf === undefined) {
-    matchOf = memoize((set: string) => match(left, "==", { kind: "set", name: set }));
+    matchOf = shared((set: string) => match(left, "==", { kind: "set", name: set }));
     setMatches.set(left, matchOf);
   }
   return matchOf(name);
@@ -148,10 +140,10 @@ export function notInNet(left: Operand, cidr: string): Statement {
 }
 
 /** Matches the layer 4 protocol. The argument is in the form that `protocolLiteral()` returns. */
-export const isProtocol: (protocol: Literal) => Statement = memoize((protocol) => equals(meta("l4proto"), protocol));
+export const isProtocol: (protocol: Literal) => Statement = shared((protocol) => equals(meta("l4proto"), protocol));
 
-const isSourcePort = memoize((number: number) => equals(port("src"), number));
-const isDestinationPort = memoize((number: number) => equals(port("dst"), number));
+const isSourcePort = shared((number: number) => equals(port("src"), number));
+const isDestinationPort = shared((number: number) => equals(port("dst"), number));
 
 /** Matches a single source or destination port. */
 export function isPort(side: Side, number: number): Statement {
@@ -167,18 +159,18 @@ export function icmpv6Types(types: readonly number[]): Statement[] {
 }
 
 /** Matches packets that have all of the mark bits set. */
-export const marked: (bits: number) => Statement = memoize((bits) =>
+export const marked: (bits: number) => Statement = shared((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: bits }),
 );
 
 /** Matches packets that have none of the mark bits set. */
-export const unmarked: (bits: number) => Statement = memoize((bits) =>
+export const unmarked: (bits: number) => Statement = shared((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: 0 }),
 );
 
-export const setMark: (bits: number) => Statement = memoize((bits) => ({ kind: "set-mark", mask: bits, value: bits }));
+export const setMark: (bits: number) => Statement = shared((bits) => ({ kind: "set-mark", mask: bits, value: bits }));
 
-export const clearMark: (bits: number) => Statement = memoize((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
+export const clearMark: (bits: number) => Statement = shared((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
 
 export function inInterfaces(prefix: string): Statement {
   return match(meta("iifname"), "==", { kind: "prefix", prefix });
