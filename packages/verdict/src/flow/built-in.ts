@@ -1,0 +1,118 @@
+/** The rules that the agent programs around policy. Failsafe ports are in `failsafe.ts`. */
+import type { DataplaneState } from "@bulrush/calc";
+import { standardTunnels } from "@bulrush/model";
+import type { DataplaneRule } from "@bulrush/proto";
+import { LINK_LOCAL_TYPES } from "./failsafe.ts";
+import type { SideVerdict } from "./flow.ts";
+import type { Hop } from "./hops.ts";
+import { inNets } from "./match-rule.ts";
+import type { NodeSettings } from "./node-settings.ts";
+import { protocolNumber, type ResolvedFlow } from "./packet.ts";
+import { isWireguard, tunnelDrop } from "./tunnel-verdict.ts";
+
+/** The verdicts that take the place of a workload's policy. A node that drops a packet of another machine is `ingress`. */
+export interface BuiltInVerdicts {
+  readonly egress?: SideVerdict | undefined;
+  readonly ingress?: SideVerdict | undefined;
+  readonly note?: string;
+}
+
+/** The ICMPv6 types that a workload may always send to its host (RFC 4861, RFC 2710). */
+const NEIGHBOR_DISCOVERY: ReadonlySet<number | undefined> = new Set([130, 131, 132, 133, 135, 136]);
+
+export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops: readonly Hop[]): BuiltInVerdicts {
+  for (const hop of hops) {
+    const packets = tunnelDrop(state, hop) ?? serviceLoop(state, hop);
+    if (packets === undefined) continue;
+    return { [hop.from === "workload" ? "egress" : "ingress"]: builtIn("deny", `a built-in rule drops ${packets}`) };
+  }
+  const [hop] = hops;
+  if (hop === undefined || hops.length > 1) return {};
+  if (hop.from === "host" && hop.to === "workload")
+    return { ingress: builtIn("allow", "traffic from a node to its own workloads is always allowed") };
+  if (hop.from === "workload" && hop.to === "host") return toOwnNode(hop, flow.source.workload?.id.orchestrator);
+  const { workload } = flow.source;
+  const { source, destination } = hop.packet;
+  if (workload?.endpoint.state !== "active" || workload !== flow.destination.workload || !source || !destination)
+    return {};
+  const hairpin = builtIn("allow", "traffic from a workload to itself, including through a service, is always allowed");
+  return { egress: hairpin, ingress: hairpin };
+}
+
+/**
+ * Returns rules that mention every protocol, port, ICMP type and network that a built-in rule tests, so that an analysis
+ * can tell which packets they treat alike. The actions mean nothing.
+ *
+ * @param nodes The settings of the nodes that are an end of the flow or have host endpoint policy for it.
+ */
+export function builtInMatches(state: DataplaneState, nodes: Iterable<NodeSettings>): DataplaneRule[] {
+  const rule = (fields: Partial<DataplaneRule>): DataplaneRule => ({
+    action: "allow",
+    ip_version: "ANY",
+    rule_id: "",
+    ...fields,
+  });
+  const single = (port: number | undefined) => (port === undefined ? [] : [{ first: port, last: port }]);
+  const traffic = (number: number, port?: number): DataplaneRule =>
+    rule({ protocol: { number }, dst_ports: single(port) });
+  const networks = (nets: readonly string[]): DataplaneRule[] =>
+    nets.length > 0 ? [rule({ src_net: nets, dst_net: nets })] : [];
+  return [
+    ...networks(serviceCidrs(state)),
+    ...[...new Set(nodes)].flatMap((settings) => [
+      ...[...settings.FailsafeInboundHostPorts, ...settings.FailsafeOutboundHostPorts].flatMap(
+        ({ protocol, port, net }) => [
+          traffic(protocolNumber(protocol) ?? 0, port),
+          ...networks(net === undefined ? [] : [net]),
+        ],
+      ),
+      ...[...LINK_LOCAL_TYPES].map((type) => rule({ icmp: { type } })),
+      ...standardTunnels(settings).map(({ protocol, port }) => traffic(protocol, port)),
+      ...[settings.WireguardListeningPort, settings.WireguardListeningPortV6].map((port) => traffic(17, port)),
+      ...networks(settings.ExternalNodesCIDRList),
+    ]),
+  ];
+}
+
+function serviceCidrs({ globalBgpConfig: bgp }: DataplaneState): string[] {
+  return bgp ? [...bgp.service_cluster_cidrs, ...bgp.service_external_cidrs, ...bgp.service_loadbalancer_cidrs] : [];
+}
+
+/** Returns the verdict of a rule that belongs to no policy. */
+export function builtIn(verdict: "allow" | "deny", why: string): SideVerdict {
+  const rule = { tier: "", policy: "", rule: null, why };
+  return { verdict, ...rule, steps: [{ ...rule, outcome: "ended", action: verdict }] };
+}
+
+function toOwnNode(hop: Hop, orchestrator: string | undefined): BuiltInVerdicts {
+  const service = hostService(hop, orchestrator);
+  if (service !== undefined)
+    return { egress: builtIn("allow", `${service} from a workload to its node is always allowed`) };
+  const action = hop.settings.DefaultEndpointToHostAction;
+  if (action === undefined)
+    return {
+      note: "assuming that DefaultEndpointToHostAction is ACCEPT on the node, as the Helm chart sets it; an agent that is started without the setting drops this traffic",
+    };
+  if (action !== "DROP") return {};
+  return {
+    ingress: builtIn("deny", "DefaultEndpointToHostAction is DROP, so a node drops traffic from its workloads"),
+  };
+}
+
+/** Names the traffic that a node accepts from its workloads before their egress policy applies. */
+function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
+  const { ipVersion, protocol, icmp, port, sourcePort } = hop.packet;
+  if (isWireguard(hop)) return "WireGuard";
+  if (ipVersion === 6 && protocol === 58 && NEIGHBOR_DISCOVERY.has(icmp?.type)) return "neighbor discovery";
+  if (orchestrator !== "openstack" || protocol !== 17) return undefined;
+  const [client, server] = ipVersion === 4 ? [68, 67] : [546, 547];
+  if (sourcePort === client && port === server) return "DHCP";
+  return port === 53 ? "DNS" : undefined;
+}
+
+function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {
+  if (from === "host" || to !== "network" || settings.ServiceLoopPrevention === "Disabled") return undefined;
+  return inNets(serviceCidrs(state), packet.destination)
+    ? "packets to a Service CIDR that no Service translates"
+    : undefined;
+}
