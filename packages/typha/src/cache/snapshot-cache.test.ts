@@ -10,6 +10,7 @@ import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { createFrameEncoder, MAX_FRAME_BYTES } from "./frames.ts";
 import { type PublishResult, SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
+import { EMPTY_TRIE } from "./trie.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
@@ -35,6 +36,13 @@ function publish(cache: SnapshotCache, values: Readonly<Record<string, unknown>>
 function manyKeys(count: number, value: unknown): Record<string, unknown> {
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, structuredClone(value)]));
 }
+
+test("deleted keys leave no trie nodes behind", () => {
+  const cache = createCache();
+  publish(cache, manyKeys(100, "a"));
+  publish(cache, manyKeys(100, undefined));
+  assert.ok(cache.head.snapshot.root === EMPTY_TRIE);
+});
 
 for (const name of readdirSync(DIRECTORY)) {
   test(`SnapshotCache behaves as in ${name}`, () => {
