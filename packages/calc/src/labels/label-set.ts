@@ -20,16 +20,14 @@ const sets = new InternPool<LabelSet>(1 << 15, sameLabels);
 /** Converts a label map to a label set. Equal maps usually get the same instance. */
 export function makeLabelSet(labels: LabelMap): LabelSet {
   if (labels.size === 0) return NO_LABELS;
-  // An array grown with push() would have spare capacity.
-  const set = new Array<string>(2 * labels.size);
-  let length = 0;
+  const set: string[] = [];
   let hash = 0;
   for (const [name, value] of labels) {
-    set[length++] = internLabel(name);
-    set[length++] = internLabel(value);
+    set.push(internLabel(name), internLabel(value));
     hash = hashSuffix(hash, value);
   }
-  return sets.intern(hash, set);
+  // The copy has no spare capacity.
+  return sets.intern(hash, set.slice());
 }
 
 /** Returns true if both sets have the same labels in the same order. Reordered labels only cause a redundant update. */

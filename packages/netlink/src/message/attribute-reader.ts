@@ -8,7 +8,7 @@ import { align4, NLA_TYPE_MASK } from "./header.ts";
  */
 const STRING_CACHE_SLOTS = 4096;
 const MAX_CACHED_LENGTH = 128;
-const stringCache = weakCache(() => new Array<string | undefined>(STRING_CACHE_SLOTS));
+const stringCache = weakCache(() => Array.from<string | undefined>({ length: STRING_CACHE_SLOTS }));
 
 /**
  * Iterates over the netlink attributes in a buffer range: `while (reader.next()) switch (reader.type) ...`. Accessors

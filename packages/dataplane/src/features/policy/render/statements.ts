@@ -28,6 +28,16 @@ function shared<K, S extends Statement>(build: (argument: K) => S): (argument: K
   return memoize(MAX_CACHED, (argument: K) => shareStatement(build(argument)));
 }
 
+/** Like {@link shared}, for arguments that have few possible values. Its statements survive garbage collections. */
+function permanent<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
+  const cache = new Map<K, S>();
+  return (argument) => {
+    let statement = cache.get(argument);
+    if (statement === undefined) cache.set(argument, (statement = shareStatement(build(argument))));
+    return statement;
+  };
+}
+
 export type Side = "src" | "dst";
 
 export const ACCEPT: Verdict = { kind: "accept" };
@@ -36,7 +46,10 @@ export const RETURN: Verdict = { kind: "return" };
 
 export const COUNTER: Statement = shareStatement({ kind: "counter" });
 
-const plainVerdict = shared<Verdict["kind"], Statement>((kind) => ({ kind: "verdict", verdict: { kind } as Verdict }));
+const plainVerdict = permanent<Verdict["kind"], Statement>((kind) => ({
+  kind: "verdict",
+  verdict: { kind } as Verdict,
+}));
 
 export function verdict(value: Verdict): Statement {
   return "chain" in value ? { kind: "verdict", verdict: value } : plainVerdict(value.kind);
@@ -140,7 +153,7 @@ export function notInNet(left: Operand, cidr: string): Statement {
 }
 
 /** Matches the layer 4 protocol. The argument is in the form that `protocolLiteral()` returns. */
-export const isProtocol: (protocol: Literal) => Statement = shared((protocol) => equals(meta("l4proto"), protocol));
+export const isProtocol: (protocol: Literal) => Statement = permanent((protocol) => equals(meta("l4proto"), protocol));
 
 const isSourcePort = shared((number: number) => equals(port("src"), number));
 const isDestinationPort = shared((number: number) => equals(port("dst"), number));
@@ -159,18 +172,22 @@ export function icmpv6Types(types: readonly number[]): Statement[] {
 }
 
 /** Matches packets that have all of the mark bits set. */
-export const marked: (bits: number) => Statement = shared((bits) =>
+export const marked: (bits: number) => Statement = permanent((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: bits }),
 );
 
 /** Matches packets that have none of the mark bits set. */
-export const unmarked: (bits: number) => Statement = shared((bits) =>
+export const unmarked: (bits: number) => Statement = permanent((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: 0 }),
 );
 
-export const setMark: (bits: number) => Statement = shared((bits) => ({ kind: "set-mark", mask: bits, value: bits }));
+export const setMark: (bits: number) => Statement = permanent((bits) => ({
+  kind: "set-mark",
+  mask: bits,
+  value: bits,
+}));
 
-export const clearMark: (bits: number) => Statement = shared((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
+export const clearMark: (bits: number) => Statement = permanent((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
 
 export function inInterfaces(prefix: string): Statement {
   return match(meta("iifname"), "==", { kind: "prefix", prefix });
