@@ -3,6 +3,7 @@ export { CalcGraph, type CalcGraphOptions, type IpSetDescription } from "./graph
 export type { CalcMessage } from "./graph/message.ts";
 export { type CalcGraphConfig } from "./graph/config.ts";
 export { probeGraphConfig, probeSettings } from "./graph/probe-config.ts";
+export { labelMatcher } from "./labels/label-matcher.ts";
 export { compareOrders, compareTiers } from "./policy/tier-lists.ts";
 export { DataplaneState, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
@@ -11,5 +12,6 @@ export { Dispatcher } from "./graph/dispatcher.ts";
 export type { Rejection } from "./policy/policy-state.ts";
 export { isPodOf } from "./graph/local-sandboxes.ts";
 export { podCidrsOf } from "./passthrough/node-metadata.ts";
-export { hostNets, nodeNets, workloadNets } from "./sets/nets.ts";
+export type { LabeledItem } from "./sets/member-index.ts";
+export { hostNets, workloadNets } from "./sets/nets.ts";
 export { ipSetsOfRule } from "./state/references.ts";

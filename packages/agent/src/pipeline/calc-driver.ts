@@ -5,7 +5,6 @@ import {
   type CalcGraphOptions,
   type CalcMessage,
   holderOf,
-  type IpSetDescription,
   type Rejection,
 } from "@bulrush/calc";
 import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
@@ -36,7 +35,10 @@ export interface GraphSetup {
 /** The subset of `CalcGraph` that `CalcDriver` uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
   Partial<
-    Pick<CalcGraph, "describeIpSet" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders">
+    Pick<
+      CalcGraph,
+      "describeIpSet" | "itemsAt" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders"
+    >
   >;
 
 export interface CalcDriverEvents {
@@ -153,8 +155,12 @@ export class CalcDriver implements SourceCallbacks {
     return this.#graph?.rejections?.() ?? [];
   }
 
-  describeIpSet(id: string): IpSetDescription | undefined {
-    return this.#graph?.describeIpSet?.(id);
+  /** The lookups in the current graph that an explanation needs. */
+  get lookups(): Pick<CalcGraph, "describeIpSet" | "itemsAt"> {
+    return {
+      describeIpSet: (id) => this.#graph?.describeIpSet?.(id),
+      itemsAt: (address, kind) => this.#graph?.itemsAt?.(address, kind) ?? [],
+    };
   }
 
   /** The number of datastore keys that are buffered until the calculation graph is built. */

@@ -30,6 +30,15 @@ export function makeLabelSet(labels: LabelMap): LabelSet {
   return sets.intern(hash, set.slice());
 }
 
+/** Merges label sets into a map, in which the first value of a name wins. */
+export function mergeLabelSets(labelSets: readonly LabelSet[]): LabelMap {
+  const labels = new Map<string, string>();
+  for (const set of labelSets)
+    for (let i = 0; i < set.length; i += 2)
+      if (!labels.has(set[i] as string)) labels.set(set[i] as string, set[i + 1] as string);
+  return labels;
+}
+
 /** Returns true if both sets have the same labels in the same order. Reordered labels only cause a redundant update. */
 export function sameLabels(a: LabelSet, b: LabelSet): boolean {
   if (a === b) return true;

@@ -1,10 +1,10 @@
 import { assert, hashSuffix, InternPool, must } from "@bulrush/base";
-import { formatAddress, parseCidr } from "@bulrush/ip";
-import { type EndpointPort, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
+import { type Address, cidrOf, containsAddress, formatAddress, formatCidr, parseCidr } from "@bulrush/ip";
+import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
-import type { LabelSet } from "../labels/label-set.ts";
+import { type LabelSet, mergeLabelSets } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 import type { NamedPortSetSpec } from "./ip-set-spec.ts";
@@ -19,6 +19,14 @@ const MAX_PENDING = 100_000;
 interface Contribution {
   readonly nets: readonly string[];
   readonly ports: readonly EndpointPort[];
+}
+
+/** An endpoint, network set or Node that selectors can match. */
+export interface LabeledItem {
+  /** The datastore key path. */
+  readonly path: string;
+  /** The item's own and inherited labels. */
+  readonly labels: LabelMap;
 }
 
 /** A selector and the IP sets derived from it, which hold either addresses or named ports. */
@@ -90,6 +98,23 @@ export class MemberIndex {
   /** The endpoints and network sets, by key path. */
   get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "nets" | "uidHash">>> {
     return this.#items;
+  }
+
+  /** Returns the first `limit` items that have an address. Scans all items. */
+  itemsAt(address: Address, limit: number): LabeledItem[] {
+    const host = formatCidr(cidrOf(address));
+    const hostLength = host.slice(host.indexOf("/"));
+    // Nets are canonical, so the many single addresses need no parsing.
+    const covers = (net: string): boolean => {
+      const cidr = net.endsWith(hostLength) ? undefined : parseCidr(net);
+      return cidr === undefined ? net === host : containsAddress(cidr, address);
+    };
+    return this.#items
+      .entries()
+      .filter(([, { nets }]) => nets.some(covers))
+      .take(limit)
+      .map(([path, item]) => ({ path, labels: mergeLabelSets([item, ...item.parents].map(({ labels }) => labels)) }))
+      .toArray();
   }
 
   get itemCount(): number {
