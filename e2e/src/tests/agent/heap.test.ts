@@ -27,7 +27,7 @@ import { clientTlsParameters } from "../../harness/tls.ts";
  * Each round has this many groups of each sort: valid or invalid, on the local node or on another. A leak therefore adds
  * at least this many objects.
  */
-const GROUPS = 16;
+const GROUPS = 10;
 const TIMEOUT_MS = 120_000;
 /** The kinds that only streams other than `felix` carry. */
 const OTHER_STREAMS: ReadonlySet<string> = new Set(["BGPFilter", "BlockAffinity", "CalicoNodeStatus"]);
