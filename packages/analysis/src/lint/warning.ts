@@ -55,8 +55,13 @@ export const WARNING_CODES = [
   "address-request-denied",
 ] as const;
 
-/** All the warning codes that `validate` reports: also those of the schemas and of the cost checks. */
-export const ALL_WARNING_CODES: readonly string[] = [...WARNING_CODES, "incorrect-case", "node-limit"];
+/** All the warning codes that `validate` reports: also those of the schemas, the cost checks and the reader. */
+export const ALL_WARNING_CODES: readonly string[] = [
+  ...WARNING_CODES,
+  "incorrect-case",
+  "node-limit",
+  "duplicate-definition",
+];
 
 export type WarningCode = (typeof WARNING_CODES)[number];
 

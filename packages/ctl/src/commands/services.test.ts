@@ -56,6 +56,30 @@ test("a rule that names a Service matches the pods and target ports that the Ser
   assert.equal(await verdictOf(path, "shop/web", "shop/cache", 5432), "deny");
 });
 
+test("explain and test resolve a Service's DNS name and cluster IP", async () => {
+  const path = write(...APP, service());
+  for (const to of ["db.shop.svc.cluster.local", "10.96.7.7"]) {
+    const { out } = await runCli([
+      "explain",
+      "-f",
+      path,
+      "--from",
+      "shop/web",
+      "--to",
+      to,
+      "--port",
+      "80",
+      "-o",
+      "json",
+    ]);
+    const expected = { verdict: "allow", service: "shop/db", egress: { policy: "NetworkPolicy/shop/to-db" } };
+    assert.partialDeepStrictEqual(JSON.parse(out), expected);
+    const tests = join(root, "tests.yaml");
+    writeFileSync(tests, JSON.stringify({ tests: [{ from: "shop/web", to, port: 80, expect: "deny" }] }));
+    assert.equal((await runCli(["test", tests, "-f", path])).code, 1);
+  }
+});
+
 test("malformed Services and pods are reported and get no backends", async () => {
   for (const bad of [7, [null], { a: 1 }]) {
     const pod = object("v1", "Pod", "bad", { spec: { containers: bad }, status: { podIPs: bad } }, { app: "db" });
@@ -87,7 +111,8 @@ test("diff follows a change to a Service's selector, its target port or a pod's 
     for (const [change, code] of [
       [service(), 0],
       [deployment("db"), 0],
-      [service({ selector: { name: "db" } }), 0],
+      // The known pods have both labels, but another pod may have only one.
+      [service({ selector: { name: "db" } }), 1],
       [service({ selector: { app: "cache" } }), 1],
       [service({ ports: [{ port: 80 }] }), 1],
       [deployment("cache", "db"), 1],

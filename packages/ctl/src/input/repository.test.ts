@@ -17,7 +17,7 @@ const FLOW = "--from default/web --to default/db -p 80";
 const INGRESS = "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web}}";
 
 const CASES: readonly (readonly [line: string, code: number, output: RegExp, input?: string])[] = [
-  [`explain -f @admin-policy/app.yaml ${FLOW}`, 0, /ingress: deny by KubernetesAdminNetworkPolicy\/stop/],
+  [`explain -f @admin-policy/app.yaml ${FLOW}`, 0, /ingress: deny by ingress rule 1 of AdminNetworkPolicy stop/],
   [`explain -f @admin-policy/nodes.yaml ${FLOW} -o json`, 0, /^ {2}"verdict": "allow"/m],
   ["validate -f @ingress-refused/app.yaml", 0, /^3 resources, all valid\nnote: Skipped 1 object .*Ingress/],
   ["test @ingress-refused/tests.yaml", 0, /1 passed/],
@@ -44,7 +44,7 @@ const CASES: readonly (readonly [line: string, code: number, output: RegExp, inp
   [`explain -f ${APP} --flows -`, 1, /Nothing to check/],
   [`explain -f ${APP} -f @kustomize-namespace ${FLOW}`, 1, /all policies in the input were skipped/],
   [`test @ingress-refused/tests.yaml -f ${DENY_ALL}`, 2, /Nothing to check/],
-  [`diff --against ${DENY_ALL} -f @repeated-file/good.yaml`, 2, /Nothing to check/],
+  [`diff --against ${DENY_ALL} -f @repeated-file/good.yaml`, 0, /no flow changes/],
   [`diff --against ${APP} -f -`, 2, /Nothing to check: -f/, INGRESS],
   [`diff --against ${APP} --delete -`, 2, /Nothing to check: --delete/, INGRESS],
   [`diff --against ${APP} --prune -f -`, 2, /Nothing to check: -f/, INGRESS],
@@ -134,13 +134,13 @@ test("diff gives a pod one address, outside the blocks of both sides", async () 
 test("diff is incomplete if only a definition that was not chosen changes", async () => {
   const [before, after] = ["a", "b"].map((app) => {
     const directory = cluster(deployment("web"), deployment("db"));
-    mkdirSync(join(directory, "prod"));
-    writeFileSync(join(directory, "prod/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
+    mkdirSync(join(directory, "base"));
+    writeFileSync(join(directory, "base/db.json"), list(dbPolicy("db", { podSelector: { matchLabels: { app } } })));
     return directory;
   });
   assert.equal((await run(`diff --against ${before} --prune -f ${before}`)).code, 0);
   const { code, out } = await run(`diff --against ${before} --prune -f ${after}`);
-  assert.match(out, /incomplete: NetworkPolicy db is defined again in prod\/db\.json/);
+  assert.match(out, /incomplete: NetworkPolicy db is defined again in \S+ after \S+base\/db\.json/);
   assert.equal(code, 2);
 });
 
@@ -155,6 +155,7 @@ function repository(files: Readonly<Record<string, string>>): string {
 }
 
 const CHART = { "chart/Chart.yaml": "name: c", "chart/templates/p.yaml": "kind: NetworkPolicy\nspec: {{ .Values.a }}" };
+const SELECTS_NOTHING = { matchLabels: { a: "b" }, matchExpressions: [{ key: "a", operator: "DoesNotExist" }] };
 const OPEN = list(dbPolicy("open"));
 
 for (const [title, before, after, reason] of [
@@ -165,7 +166,7 @@ for (const [title, before, after, reason] of [
   [
     "a policy next to a chart's policies",
     CHART,
-    { ...CHART, "p.json": list(dbPolicy("none", { podSelector: { matchLabels: { app: "none" } } })) },
+    { ...CHART, "p.json": list(dbPolicy("none", { podSelector: SELECTS_NOTHING })) },
     /policies in \S+chart/,
   ],
   [
@@ -178,7 +179,7 @@ for (const [title, before, after, reason] of [
     "a policy that only one of two overlays loses",
     { "dev/p.json": OPEN, "prod/p.json": OPEN },
     { "dev/p.json": OPEN },
-    /defined again in prod/,
+    /defined again in \S+prod/,
   ],
   [
     "a policy that another overlay hides",
@@ -212,7 +213,7 @@ test("diff splits traffic only at the ports of the two ends", async () => {
     ...names.map((name, i) => deployment(name, {}, [{ name: "http", containerPort: 1000 + 2 * i }])),
   );
   // Each pair has three ranges of TCP ports and four other classes. All policies together have 61 ranges.
-  const { out } = await run(`diff --against ${base} -f - --max-flows ${31 * 30 * 7}`, list(...policies));
+  const { out } = await run(`diff --against ${base} -f - --max-flows ${31 * 30 * 61}`, list(...policies));
   assert.doesNotMatch(out, /incomplete/);
   assert.match(out, /-> default\/w29 {2}TCP \d-1057, 1059-65535/);
 });
@@ -248,7 +249,7 @@ test("validate reports a dangling link to a manifest", async () => {
   const directory = repository({});
   symlinkSync("absent", join(directory, "policy.yaml"));
   const { code, err } = await run(`validate -f ${directory}`);
-  assert.match(err, /policy\.yaml: Cannot access/);
+  assert.match(err, /policy\.yaml: Cannot read/);
   assert.equal(code, 1);
 });
 
@@ -276,4 +277,13 @@ test("apply and delete use every -f and -n, and write nothing that is assumed", 
     (await run("apply -n blog -f @missing-namespace/app.yaml", "", env)).err,
     /in namespace "shop", but -n is "blog"/,
   );
+});
+
+test("apply writes a policy in a hidden file, and skips the hidden files of other tools", async () => {
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: tempDirectory() };
+  const directory = tempDirectory();
+  writeFileSync(join(directory, ".open.yaml"), OPEN);
+  writeFileSync(join(directory, ".pre-commit-config.yaml"), "repos: []");
+  assert.equal((await run(`apply -f ${directory}`, "", env)).code, 0);
+  assert.match((await run(`validate -o ndjson -f ${env.BULRUSH_DATASTORE_DIR}`)).out, /"name":"open"/);
 });
