@@ -129,7 +129,7 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
     ),
     ...BACKEND_PODS.map(({ name, node = "", addresses: ips }) => {
       const ports = SERVICE_PORTS.map(({ protocol, targetPort }) => ({ protocol, containerPort: targetPort }));
-      const labels = randomLabels(choices, POD_LABELS);
+      const labels = { ...randomLabels(choices, POD_LABELS), backend: "" };
       return runningPod({ namespace: "red", name: name.slice("red/".length), labels, node, ips, ports });
     }),
     ...POD_CIDRS.map((cidr, i) =>
@@ -143,6 +143,7 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
       }),
     ),
     calico("Tier", "hosts", { order: 0.5, defaultAction: choices.pick(["Pass", "Pass", "Deny"]) }),
+    backendPolicy(choices),
     ...stages.flatMap((stage) => (stage === "untracked" || choices.chance(0.7) ? hostPolicy(choices, stage) : [])),
     calico("FelixConfiguration", "default", {
       ...randomSettings(choices),
@@ -153,6 +154,17 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
       ? [calico("FelixConfiguration", `node.${choices.pick(NODES).name}`, randomSettings(choices))]
       : []),
   ];
+}
+
+/** Generates a policy whose verdict depends on whether a connection was masqueraded. */
+function backendPolicy(choices: Choices): Resource {
+  const ingress = [0, 1].map((i) => {
+    const nodes = ["192.0.2.0/30", "2001:db8::/126"][i];
+    const source = { [choices.pick(["nets", "notNets"])]: [choices.pick([nodes, POD_CIDRS[i]])] };
+    return { action: "Deny", protocol: choices.pick(["TCP", "UDP"]), source };
+  });
+  const spec = { tier: "hosts", selector: "has(backend)", ingress: [...ingress, { action: "Pass" }] };
+  return calico("GlobalNetworkPolicy", "backends", spec);
 }
 
 function hostPolicy(choices: Choices, stage: keyof typeof STAGES): Resource {
