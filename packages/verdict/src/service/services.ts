@@ -188,9 +188,16 @@ export class Services {
       const where = backends.size > 0 ? " on the node that receives the flow, and its traffic policy is Local" : "";
       return { problem: `Service "${service}" has no ${which}${where}` };
     }
-    if (stored !== undefined && !stored.some(isAssumedSlice)) return { service, flows };
-    const note = `Service ${service} has no EndpointSlice in the ${stored ? "manifests" : "datastore"}; the pods that it selects are assumed to be its backends`;
-    return { service, flows, note };
+    const notes = [];
+    if (stored?.some(isAssumedSlice) ?? true)
+      notes.push(
+        `Service ${service} has no EndpointSlice in the ${stored ? "manifests" : "datastore"}; the pods that it selects are assumed to be its backends`,
+      );
+    if (target.frontend !== "cluster-ip" && nodes.length < 2 && resource.spec?.externalTrafficPolicy !== "Local")
+      notes.push(
+        "The input has only one node; another node would masquerade the connection, so that policy sees that node as the source",
+      );
+    return { service, flows, ...(notes.length > 0 && { note: notes.join(". ") }) };
   }
 
   /** Returns the IP version that the flow gives, or else the first that the source and a backend have. */
