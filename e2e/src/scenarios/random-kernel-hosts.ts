@@ -58,7 +58,7 @@ async function prepare({ cluster: { network, prober } }: LabSession): Promise<vo
   for (const [i, cidr] of lab.EXTERNAL_CIDRS.entries()) {
     const via = lab.NODES[0]?.addresses[i] ?? "";
     const device = /dev (\S+)/.exec(execaSync`ip route get ${via}`.stdout)?.[1] ?? "";
-    execaSync`ip route add ${cidr} via ${via} dev ${device} onlink`;
+    execaSync("ip", ["route", "add", cidr, "via", via, "dev", device, "onlink"]);
   }
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "red" } };
   const resources = [namespace, ...hostResources(), ...lab.serviceResources()];

@@ -43,13 +43,13 @@ export const EXTERNAL_CIDRS = ["203.0.113.0/24", "2001:db8:113::/64"] as const;
 export const VXLAN_PORT = 4789;
 
 /** The ports of every Service. The nodes, the outside host and the backend pods listen on the target ports. */
-export const SERVICE_PORTS = [
+export const SERVICE_PORTS: readonly { name: string; protocol: "TCP" | "UDP"; port: number; targetPort: number }[] = [
   { name: "web", protocol: "TCP", port: 443, targetPort: 80 },
   { name: "alt", protocol: "TCP", port: 80, targetPort: 81 },
   { name: "dns", protocol: "UDP", port: 53, targetPort: 80 },
   { name: "log", protocol: "UDP", port: 80, targetPort: 81 },
   { name: "tunnel", protocol: "UDP", port: 4000, targetPort: VXLAN_PORT },
-] as const;
+];
 
 export interface LabService {
   readonly name: string;

@@ -12,6 +12,7 @@ import {
   validateResource,
 } from "@bulrush/model";
 import { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "@bulrush/verdict";
+import { objectAt } from "./object-at.ts";
 import type { RepositoryResource } from "./repository.ts";
 
 /** Adds assumed EndpointSlices for each Service that has a selector and no slices. Replaces earlier assumed slices. */
@@ -37,6 +38,7 @@ export function withAssumedBackends(all: readonly RepositoryResource[]): Reposit
 function selectablePod(pod: PodResource): SelectablePod[] {
   if (isFinishedPod(pod)) return [];
   const { metadata, spec, status } = pod;
+  const { hostname } = objectAt(spec);
   const addresses = status?.podIPs?.length ? status.podIPs.map(({ ip }) => ip) : [status?.podIP ?? ""];
   const ports = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].flatMap((each) => each.ports ?? []);
   return [
@@ -50,7 +52,7 @@ function selectablePod(pod: PodResource): SelectablePod[] {
         protocol: port.protocol || "TCP",
         port: port.containerPort,
       })),
-      hostname: spec?.hostname || undefined,
+      hostname: typeof hostname === "string" ? hostname : undefined,
     },
   ];
 }

@@ -47,7 +47,6 @@ export const podSpec = object({
   /** A pod on the host's network has no endpoint. */
   hostNetwork: boolean,
   serviceAccountName: string(),
-  hostname: string(),
   containers: list(container),
   initContainers: list(container),
 });
