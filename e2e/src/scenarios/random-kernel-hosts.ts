@@ -82,10 +82,11 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, { oneWay, withUntracked })).flatMap(
     (flow) => (flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) }),
   );
-  const probeOf = ({ from, address, protocol, port }: HostFlow, expect: boolean): Probe => {
+  const probeOf = ({ from, address, protocol, port, text }: HostFlow, expect: boolean): Probe => {
     const { namespace } = must(network.pod(from.name) ?? network.host(from.name), from.name);
     return {
       from: namespace,
+      source: parseAddress(String(text.from)),
       to: addressOf(address),
       protocol,
       port,

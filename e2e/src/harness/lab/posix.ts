@@ -88,7 +88,7 @@ function sockaddr(family: 4 | 6, address: Address | undefined, port: number): Bu
 }
 
 /** Binds a socket to a port on the wildcard address. An IPv6 socket also accepts IPv4. */
-export function bindAny(fd: number, family: 4 | 6, port: number): void {
+export function bindAny(fd: number, family: 4 | 6, port: number, only?: Address): void {
   // Set SO_REUSEPORT, because a probe's source port may be a port that its pod listens on.
   const on = Buffer.from([1, 0, 0, 0]);
   check("setsockopt", sysSetsockopt(fd, SOL_SOCKET, SO_REUSEPORT, on, 4) as number);
@@ -96,7 +96,7 @@ export function bindAny(fd: number, family: 4 | 6, port: number): void {
     const off = Buffer.alloc(4);
     check("setsockopt", sysSetsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, off, 4) as number);
   }
-  const address = sockaddr(family, undefined, port);
+  const address = sockaddr(family, only, port);
   check("bind", sysBind(fd, address, address.length) as number);
 }
 

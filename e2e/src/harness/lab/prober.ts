@@ -41,6 +41,8 @@ export interface Probe {
   readonly port: number;
   /** Source port. By default UDP cycles through {@link UDP_PORTS} and TCP uses an ephemeral port. */
   readonly sourcePort?: number;
+  /** The source address of a probe with a source port. By default the kernel chooses it. */
+  readonly source?: Address | undefined;
   /** UDP or ICMP payload size; 13 bytes is the default and minimum. Use a size above the MTU to test fragments. */
   readonly payloadBytes?: number;
   /**
@@ -303,12 +305,12 @@ function toPollEntry({ fd, probe, nextSendMs }: Attempt): PollEntry {
 }
 
 /** Opens a probe's sending socket. Must be called in the source's network namespace. */
-function openProbeSocket({ protocol, sourcePort, to }: Probe): number {
+function openProbeSocket({ protocol, source, sourcePort, to }: Probe): number {
   const { family } = to;
   if (protocol === "ICMP") return openSocket(family, "raw", family === 4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
   if (protocol === "SCTP") return openSocket(family, "raw", IPPROTO_SCTP);
   const fd = openTransportSocket(family, protocol);
-  if (sourcePort !== undefined) bindAny(fd, family, sourcePort);
+  if (sourcePort !== undefined) bindAny(fd, family, sourcePort, source);
   return fd;
 }
 

@@ -144,6 +144,7 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
     ),
     calico("Tier", "hosts", { order: 0.5, defaultAction: choices.pick(["Pass", "Pass", "Deny"]) }),
     backendPolicy(choices),
+    ...(withOverlay && choices.chance(0.6) ? [outerPacketPolicy(choices)] : []),
     ...stages.flatMap((stage) => (stage === "untracked" || choices.chance(0.7) ? hostPolicy(choices, stage) : [])),
     calico("FelixConfiguration", "default", {
       ...randomSettings(choices),
@@ -165,6 +166,24 @@ function backendPolicy(choices: Choices): Resource {
   });
   const spec = { tier: "hosts", selector: "has(backend)", ingress: [...ingress, { action: "Pass" }] };
   return calico("GlobalNetworkPolicy", "backends", spec);
+}
+
+/** Generates a policy that closes the overlay in one direction and IP family. */
+function outerPacketPolicy(choices: Choices): Resource {
+  const rule = {
+    action: "Deny",
+    ipVersion: choices.pick([4, 6]),
+    protocol: "UDP",
+    destination: { ports: [OVERLAY_PORT] },
+  };
+  const selector = `host == '${choices.pick(NODES).name}'`;
+  return calico("GlobalNetworkPolicy", "outer", {
+    tier: "hosts",
+    order: 1,
+    selector,
+    ingress: [rule],
+    ...STAGES["pre-dnat"],
+  });
 }
 
 function hostPolicy(choices: Choices, stage: keyof typeof STAGES): Resource {
