@@ -1,5 +1,6 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import { sameValue } from "@bulrush/model";
+import { nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
@@ -73,7 +74,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
         for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
     }
     if (table.isEmpty && before.hasAllNodes !== true)
-      incomplete.push(...dependsOnOtherNodes(cluster, possible.movedPods(known.workloads).length > 0));
+      pushAll(incomplete, dependsOnOtherNodes(cluster, possible.movedPods(known.workloads).length > 0));
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
@@ -127,7 +128,7 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
 function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string[] {
   const [old, next] = states.map(({ state, explainer }) => [
     [state.ipamPools, state.encapsulation, [...state.wireguard.keys(), ...state.wireguardV6.keys()].sort()],
-    new Map([...state.hostMetadata.keys()].map((name) => [name, { ...explainer.nodeOf(name), metadata: undefined }])),
+    new Map([...state.hostMetadata.keys()].map((name) => [name, layoutOf(explainer.nodeOf(name))])),
   ]);
   const has = (stages: readonly (typeof HOST_STAGES)[number][]): boolean =>
     states.some(({ everyPolicy }) => stages.some((stage) => everyPolicy[stage].length > 0));
@@ -137,4 +138,8 @@ function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string
   if (hasMovedPods && has(HOST_STAGES.filter((stage) => stage !== "tiers")))
     return [`a pod moves to another node, whose host endpoints may filter its traffic differently: ${advice}`];
   return [];
+}
+
+function layoutOf(node: NodeResource | undefined): unknown {
+  return node && [nodeAddresses(node), node.status?.podCIDRs, node.metadata.annotations];
 }

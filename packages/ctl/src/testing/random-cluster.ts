@@ -8,7 +8,14 @@ export const NODES: readonly string[] = ["n0", "n1", "n2"];
 const NETS = ["10.0.0.0/24", "10.0.1.0/24", "10.0.0.0/8", "192.0.2.0/24", "198.51.100.0/24", "0.0.0.0/0"];
 /** The kinds that a repository may lack although the cluster has them. */
 export const PEER_KINDS: readonly string[] = [
-  ...["Pod", "Namespace", "ServiceAccount", "Service", "Node", "HostEndpoint", "NetworkSet", "GlobalNetworkSet"],
+  "Pod",
+  "Namespace",
+  "ServiceAccount",
+  "Service",
+  "Node",
+  "HostEndpoint",
+  "NetworkSet",
+  "GlobalNetworkSet",
 ];
 
 /** Returns one generator for each object of a cluster. Each call of a generator gives a new version of its object. */
