@@ -446,6 +446,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
@@ -464,6 +467,9 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/verdict':
+        specifier: workspace:*
+        version: link:../verdict
       dns-packet:
         specifier: 5.6.1
         version: 5.6.1

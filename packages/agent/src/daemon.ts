@@ -1,7 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
-import { readTrackedFlows } from "@bulrush/dataplane";
+import { dataplaneConfig, stagedConnections } from "@bulrush/dataplane";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -98,7 +98,6 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
 
-  const netlink = () => ({ timeoutMs: Math.max(0, settings.current.values.NetlinkTimeoutSecs * 1000) });
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, clock, logger });
   shutdown.onStop("metrics server", () => metricsServer.close());
@@ -129,7 +128,8 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       report: () => agent.dataplane?.report(),
       rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
-      staged: () => agent.dataplane?.staged(readTrackedFlows(netlink())),
+      staged: () =>
+        agent.dataplane && stagedConnections(agent.dataplane.state, dataplaneConfig(settings.current.values)),
     });
     shutdown.onStop("admin socket", closeSocket);
   }

@@ -5,7 +5,7 @@ export { busiest, readRuleCounters, type RuleCounter } from "./features/policy/r
 export type { DriftItem, DriftReport } from "./api/drift-report.ts";
 export { statusDirectory } from "./features/endpoint-status/status-files.ts";
 export type { FlowBatch, FlowRecord } from "./api/flow-record.ts";
-export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierReport } from "./api/host-report.ts";
+export type { EndpointReport, HostReport, StagedConnections, TierReport } from "./api/host-report.ts";
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
 export {
   POD_NOTICE_KINDS,
@@ -26,9 +26,9 @@ export { VXLAN_DEVICE } from "./kernel/interface-names.ts";
 export { inspectKernel, type KernelInspection } from "./preflight/inspect-kernel.ts";
 export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
-export { readTrackedFlows, type TrackedFlow } from "./features/flow-recheck/tracked-flows.ts";
 export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
 export { shadowConnections } from "./features/shadow/shadow-connections.ts";
+export { stagedConnections } from "./features/shadow/staged-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
 export { type LearnedAddress, readLearnedAddresses } from "./features/domain-names/learned-addresses.ts";
 export { ACCEPTED_ROUTES, type ControlAddress } from "./api/control-address.ts";

@@ -22,7 +22,7 @@ export type { Neighbor } from "./route/neighbor.ts";
 export { openRouteConnection } from "./route/open-route-connection.ts";
 export { openRouteMonitor } from "./route/open-route-monitor.ts";
 export type { RouteOperation } from "./route/operation.ts";
-export type { Route } from "./route/route.ts";
+export type { Route, RouteQuery } from "./route/route.ts";
 export type { RoutingRule } from "./route/rule.ts";
 export type { OperationFailure, RouteConnection } from "./route/route-connection.ts";
 export type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route/route-monitor.ts";

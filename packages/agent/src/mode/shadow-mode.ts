@@ -67,7 +67,7 @@ class ShadowReporter {
     const problem = this.#agent.syncProblem();
     if (problem !== undefined || dataplane?.report().phase !== "shadow")
       return { problem: `The agent is not in sync: ${problem ?? "calculating policy"}` };
-    return shadowConnections(dataplane.desiredState(), dataplaneConfig(this.#context.settings.current.values));
+    return shadowConnections(dataplane.state, dataplaneConfig(this.#context.settings.current.values));
   }
 
   #schedule(): void {

@@ -10,13 +10,10 @@ import type {
   HostReport,
   PodNotice,
   Protection,
-  StagedConnections,
-  TrackedFlow,
 } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
-import { stagedConnections } from "../report/staged-connections.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { replay } from "./replay.ts";
@@ -167,14 +164,9 @@ export class LiveDataplane implements DataplaneHandle {
     }
   }
 
-  /** Returns the tracked connections whose verdict would change if staged policies were enforced. */
-  staged(tracked: Iterable<TrackedFlow>): Promise<StagedConnections> {
-    return stagedConnections(this.#state, tracked, () => new Promise((resolve) => setImmediate(resolve)));
-  }
-
-  /** Returns the messages that recreate the desired state. Consume them before yielding to the event loop. */
-  desiredState(): Iterable<ToDataplane> {
-    return replay(this.#state);
+  /** The desired state. Callers must not modify it. */
+  get state(): DataplaneState {
+    return this.#state;
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {

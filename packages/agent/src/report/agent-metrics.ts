@@ -171,6 +171,11 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   counter("felix_nft_calls", "Non-empty nftables transactions", (c) => c.nftTransactions);
   counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", (c) => c.nftReads);
   counter("bulrush_route_writes", "Routes and neighbor entries written or removed", (c) => c.routeWrites);
+  counter(
+    "bulrush_agent_uncertain_connections",
+    "Times that revocation or a recheck kept a connection because its verdict was uncertain",
+    (c) => c.uncertainFlows,
+  );
   gauge(
     "felix_int_dataplane_apply_time_seconds",
     "Duration of the last apply, in seconds",

@@ -17,6 +17,7 @@ export class FakeKernel {
             vethPeer: () => undefined,
             addresses: () => [],
             routes: () => [],
+            lookupRoute: () => undefined,
             neighbors: () => [],
             rules: () => [],
             qdiscs: () => [],

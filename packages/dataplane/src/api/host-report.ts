@@ -46,7 +46,7 @@ export interface TierReport {
 export interface StagedConnections {
   /** Number of distinct connections evaluated. */
   readonly evaluated: number;
-  /** Number of connections that were not evaluated against staged policies, because there were too many. */
+  /** Number of connections that were not evaluated, because there were too many or a verdict was uncertain. */
   readonly skipped: number;
   readonly changes: readonly StagedChange[];
 }

@@ -5,7 +5,7 @@
 export interface ShadowReport {
   /** Number of connections that got a verdict. */
   readonly evaluated: number;
-  /** Number of conntrack entries without a verdict, because there were too many or a rule could not be evaluated. */
+  /** Number of conntrack entries without a verdict, because there were too many or the verdict was uncertain. */
   readonly skipped: number;
   readonly denied: readonly DeniedConnection[];
   /** Number of denied connections that did not fit in `denied`. */

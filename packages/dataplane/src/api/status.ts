@@ -44,6 +44,8 @@ export interface DataplaneCounters {
   /** Number of full reads of the nftables state. */
   nftReads: number;
   routeWrites: number;
+  /** Number of times that a recheck kept a connection because its verdict was uncertain. */
+  uncertainFlows: number;
   /** Number of drifted kernel objects found after the initial sync, by kind. */
   drift: Record<DriftKind, number>;
   chains: { readonly ip: number; readonly ip6: number };
@@ -67,6 +69,7 @@ export function zeroCounters(): DataplaneCounters {
     nftTransactions: 0,
     nftReads: 0,
     routeWrites: 0,
+    uncertainFlows: 0,
     drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
     chains: { ip: 0, ip6: 0 },
     rules: { ip: 0, ip6: 0 },

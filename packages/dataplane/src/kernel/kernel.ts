@@ -23,6 +23,7 @@ export type RouteAccess = Pick<
   | "vethPeer"
   | "addresses"
   | "routes"
+  | "lookupRoute"
   | "neighbors"
   | "rules"
   | "qdiscs"

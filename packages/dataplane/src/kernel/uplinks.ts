@@ -12,9 +12,11 @@ export function transmits({ isDummy, name }: Interface): boolean {
   return name !== LOOPBACK && isDummy !== true;
 }
 
-/** Returns the indexes of the devices that have a default route in the main table. Throws if routes cannot be listed. */
-export function defaultRouteDevices(access: Pick<RouteAccess, "routes">, family: Family): number[] {
-  const defaults = access.routes({ family }).filter(({ destination }) => destination.endsWith("/0"));
+/** Returns the indexes of the devices that have a default route in the main table, or in any. Throws if routes cannot be listed. */
+export function defaultRouteDevices(access: Pick<RouteAccess, "routes">, family: Family, table?: "all"): number[] {
+  const defaults = access
+    .routes({ family, ...(table && { table }) })
+    .filter(({ destination }) => destination.endsWith("/0"));
   return defaults.flatMap((route) => route.hops ?? [route]).flatMap(({ device }) => device ?? []);
 }
 

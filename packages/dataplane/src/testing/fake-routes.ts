@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { containsCidr, parseCidr } from "@bulrush/ip";
 import {
   type Filter,
   type InterfaceAddress,
@@ -12,6 +13,7 @@ import {
   type RouteMonitor,
   type RouteMonitorOptions,
   type RouteOperation,
+  type RouteQuery,
   type RoutingRule,
   type VxlanLink,
 } from "@bulrush/netlink";
@@ -80,6 +82,20 @@ export class FakeRoutes implements RouteAccess {
         (filter.family === undefined || destination.includes(":") === (filter.family === 6)) &&
         (filter.device === undefined || device === filter.device),
     );
+  }
+
+  /** Returns the longest matching route of the local and main tables. Routing rules are tested on the real kernel. */
+  lookupRoute({ destination, outputDevice }: RouteQuery): Route | undefined {
+    const host = parseCidr(destination);
+    const lengthOf = (route: Route): number => parseCidr(route.destination)?.prefixLength ?? 0;
+    const [best] = [...this.#routes.values()]
+      .filter(({ device, table = MAIN_TABLE }) => table >= MAIN_TABLE && (outputDevice ?? device) === device)
+      .filter((route) => {
+        const cidr = parseCidr(route.destination);
+        return cidr !== undefined && host !== undefined && containsCidr(cidr, host);
+      })
+      .sort((a, b) => lengthOf(b) - lengthOf(a) || (a.metric ?? 0) - (b.metric ?? 0));
+    return best?.device === undefined ? undefined : best;
   }
 
   neighbors(filter: { readonly device?: number; readonly forwarding?: boolean } = {}): Neighbor[] {

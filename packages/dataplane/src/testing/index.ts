@@ -1,3 +1,3 @@
 export { createDataplane } from "../loop/dataplane.ts";
-export { PacketEvaluator } from "../features/flow-recheck/packet-evaluator.ts";
-export type { FirstPacket } from "../features/flow-recheck/packet-evaluator.ts";
+export { PacketEvaluator } from "./packet-evaluator.ts";
+export type { FirstPacket } from "./packet-evaluator.ts";

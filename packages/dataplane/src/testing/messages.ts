@@ -1,3 +1,4 @@
+import { DataplaneState } from "@bulrush/calc";
 import type {
   DataplaneHostEndpoint,
   DataplanePolicy,
@@ -178,3 +179,10 @@ export function hostEndpoint(id: string, fields: Partial<DataplaneHostEndpoint> 
 }
 
 export const IN_SYNC: ToDataplane = { msg: "InSync" };
+
+/** Returns the state that results from `messages`, which must list each object before those that use it. */
+export function stateOf(messages: readonly ToDataplane[]): DataplaneState {
+  const state = new DataplaneState();
+  for (const message of messages) state.apply(message);
+  return state;
+}

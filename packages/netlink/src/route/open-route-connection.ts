@@ -16,9 +16,9 @@ import { decodeNeighbor, writeNeighborFilter } from "./neighbor-codec.ts";
 import type { Neighbor } from "./neighbor.ts";
 import { describeRouteOperation, writeOperation } from "./operation-codec.ts";
 import type { RouteOperation } from "./operation.ts";
-import { decodeRoute, writeRouteFilter } from "./route-codec.ts";
+import { decodeRoute, writeRouteFilter, writeRouteQuery } from "./route-codec.ts";
 import type { OperationFailure, RouteConnection } from "./route-connection.ts";
-import type { Route } from "./route.ts";
+import type { Route, RouteQuery } from "./route.ts";
 import { decodeRule, writeRuleFilter } from "./rule-codec.ts";
 import type { RoutingRule } from "./rule.ts";
 import { kernelFamily } from "./text-codec.ts";
@@ -31,6 +31,8 @@ const OPERATIONS_PER_WRITE = 200;
 /** A pod with NET_ADMIN can give itself any number of addresses, so only the first ones are read. */
 const MAX_PEER_ADDRESSES = 256;
 const RT_TABLE_MAIN = 254;
+/** The errors of a lookup without a route, with an unreachable, prohibit or blackhole route, or with a refused source. */
+const UNROUTABLE = ["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL", "EXDEV", "ENODEV"];
 
 /** Opens an rtnetlink connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openRouteConnection(options: ConnectionOptions = {}): RouteConnection {
@@ -120,6 +122,24 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
       if (hasErrno(error, "ENOENT", "ENODEV")) return [];
       throw error;
     }
+  }
+
+  function lookupRoute(query: RouteQuery): Route | undefined {
+    let found: Route | undefined;
+    try {
+      socket.request(
+        "Look up route",
+        RTM.GETROUTE,
+        0,
+        (writer) => writeRouteQuery(writer, query),
+        (message) => {
+          if (message.type === RTM.NEWROUTE) found = decodeRoute(message);
+        },
+      );
+    } catch (error) {
+      if (!hasErrno(error, ...UNROUTABLE)) throw error;
+    }
+    return found;
   }
 
   function neighbors(filter: NonNullable<Parameters<RouteConnection["neighbors"]>[0]> = {}): Neighbor[] {
@@ -231,6 +251,7 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
     vethPeer,
     addresses,
     routes,
+    lookupRoute,
     neighbors,
     rules,
     qdiscs,

@@ -6,13 +6,15 @@ import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import type { RouteScope } from "./address.ts";
 import { AF_INET, AF_INET6, ROUTE_BODY_BYTES } from "./constants.ts";
-import type { NextHop, Route, RouteType } from "./route.ts";
+import type { NextHop, Route, RouteQuery, RouteType } from "./route.ts";
 import { scopeName, scopeNumber } from "./scope.ts";
 import { addressBytesOf, addressText, badArgument, kernelFamily, mustAddress, mustCidr } from "./text-codec.ts";
 
 /** Route attribute types (linux/rtnetlink.h). */
 const RTA = {
   DST: 1,
+  SRC: 2,
+  IIF: 3,
   OIF: 4,
   GATEWAY: 5,
   PRIORITY: 6,
@@ -20,9 +22,12 @@ const RTA = {
   METRICS: 8,
   MULTIPATH: 9,
   TABLE: 15,
+  MARK: 16,
   VIA: 18,
   ENCAP_TYPE: 21,
   ENCAP: 22,
+  IP_PROTO: 27,
+  DPORT: 29,
 } as const;
 /** LWTUNNEL_ENCAP_IP and LWTUNNEL_ENCAP_IP6, and the attribute that holds their destination (linux/lwtunnel.h). */
 const IP_ENCAPSULATIONS = [2, 4];
@@ -32,6 +37,8 @@ const RTNH_F_ONLINK = 4;
 const RTNH_BYTES = 8;
 /** Flag that marks a route cache entry, as opposed to a configured route. */
 const RTM_F_CLONED = 0x200;
+/** Flag that requests the configured route, instead of the one next hop that it selects. */
+const RTM_F_FIB_MATCH = 0x2000;
 const RT_TABLE_MAIN = 254;
 const RTPROT_BOOT = 3;
 
@@ -66,6 +73,27 @@ export function writeRouteFilter(
   writer.u32(0);
   if (filter.table !== 0) writer.attrU32(RTA.TABLE, filter.table);
   if (filter.device !== 0) writer.attrU32(RTA.OIF, filter.device);
+}
+
+/** Encodes a route lookup. */
+export function writeRouteQuery(writer: MessageWriter, query: RouteQuery): void {
+  const { inputDevice, mark, outputDevice, source, transport } = query;
+  const destination = mustAddress(query.destination);
+  const bits = destination.family === 4 ? 32 : 128;
+  writer.u8(kernelFamily(destination.family));
+  writer.u8(bits);
+  writer.u8(source === undefined ? 0 : bits);
+  writer.u8(0);
+  writer.u32(0);
+  writer.u32(RTM_F_FIB_MATCH);
+  writer.attrBytes(RTA.DST, addressBytes(destination));
+  if (source !== undefined) writer.attrBytes(RTA.SRC, addressBytesOf(source));
+  if (inputDevice !== undefined) writer.attrU32(RTA.IIF, inputDevice);
+  if (outputDevice !== undefined) writer.attrU32(RTA.OIF, outputDevice);
+  if (mark !== undefined) writer.attrU32(RTA.MARK, mark);
+  if (transport === undefined) return;
+  writer.attrBytes(RTA.IP_PROTO, Uint8Array.of(transport.protocol));
+  writer.attrBytes(RTA.DPORT, Uint8Array.of(transport.port >> 8, transport.port));
 }
 
 /** Encodes a route to add or replace. */

@@ -4,7 +4,7 @@ import type { Link, VethPeer } from "./link.ts";
 import type { Neighbor } from "./neighbor.ts";
 import type { RouteOperation } from "./operation.ts";
 import type { Filter, Qdisc } from "../tc/qdisc.ts";
-import type { Route } from "./route.ts";
+import type { Route, RouteQuery } from "./route.ts";
 import type { RoutingRule } from "./rule.ts";
 
 /** An operation that the kernel rejected or that could not be encoded. Later operations were still attempted. */
@@ -37,6 +37,11 @@ export interface RouteConnection {
     readonly device?: number;
     readonly protocol?: number;
   }): Route[];
+  /**
+   * Returns the route that the kernel selects for a packet, with all its next hops. Returns `undefined` if the kernel
+   * would not deliver the packet, for example because of a blackhole route or a reverse path filter.
+   */
+  lookupRoute(query: RouteQuery): Route | undefined;
   /** Lists ARP and NDP entries, or bridge FDB entries if `forwarding` is true. */
   neighbors(filter?: { readonly family?: 4 | 6; readonly device?: number; readonly forwarding?: boolean }): Neighbor[];
   /** Lists the routing rules that look up a table. Omits rules that match on destination or interface. */

@@ -23,6 +23,19 @@ export interface NextHop {
   readonly weight?: number;
 }
 
+/** A packet to route, as for `ip route get`. Routing rules can match on every field. */
+export interface RouteQuery {
+  readonly destination: string;
+  readonly source?: string;
+  /** Index of the interface on which the packet arrives. If unset, this host sends the packet. */
+  readonly inputDevice?: number;
+  /** Considers only routes through the interface with this index, in the table of its VRF if it has one. */
+  readonly outputDevice?: number;
+  readonly mark?: number;
+  /** The destination port, and the number of its protocol, which must be TCP or UDP. */
+  readonly transport?: { readonly protocol: number; readonly port: number };
+}
+
 /** A kernel route, used for both reads and writes. `destination` determines the IP family. */
 export interface Route {
   /** Canonical CIDR; "0.0.0.0/0" and "::/0" for the default route. */

@@ -1,5 +1,5 @@
 import { formatList } from "@bulrush/base";
-import { isStaged, policyIdText } from "@bulrush/calc";
+import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import type { ExplainStep, Outcome } from "./flow.ts";
 import { type MatchContext, matchRule } from "./match-rule.ts";

@@ -122,7 +122,7 @@ function localAddressNotes(
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
   const { packet, source, destination } = resolved;
   const { describeIpSet, describeMember } = details;
-  const context: MatchContext = { state, packet, describeIpSet, describeMember };
+  const context = { state, packet, describeIpSet, describeMember };
   const isHairpin = source.workload !== undefined && source.workload === destination.workload;
   const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
   const dropped = tunnelDrop(state, resolved, details.tunnels);

@@ -1,4 +1,5 @@
 import { assert, pushAll } from "@bulrush/base";
+import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { Decision, HostVerdict } from "./flow.ts";
@@ -43,7 +44,7 @@ interface HostOptions {
  * Traffic within one host traverses no other host endpoint.
  */
 export function evaluateHosts(
-  context: MatchContext,
+  context: MatchContext & { readonly state: DataplaneState },
   { packet, source, destination }: ResolvedFlow,
   options: HostOptions,
 ): HostPath {
@@ -150,7 +151,7 @@ function sameHostNotes(source: ResolvedEnd, destination: ResolvedEnd): string[] 
  * Evaluates one stage of a host endpoint's policy, such as pre-DNAT. Returns undefined if the stage has no policies.
  * The "normal" stage always has a verdict, even without policies.
  */
-function evaluateStage(
+export function evaluateStage(
   context: MatchContext,
   { id, endpoint }: HostEndpointMatch,
   direction: Direction,
@@ -173,7 +174,12 @@ function evaluateStage(
   return { ...base, ...result, ...(whatIf === true && evaluateWhatIfs(context, lists, result, replacedByStaged)) };
 }
 
-function listsOf(endpoint: DataplaneHostEndpoint, direction: Direction, stage: HostVerdict["stage"]): PolicyLists {
+/** Returns the tiers and profiles of one stage of a host endpoint's policy. */
+export function listsOf(
+  endpoint: DataplaneHostEndpoint,
+  direction: Direction,
+  stage: HostVerdict["stage"],
+): PolicyLists {
   switch (stage) {
     case "untracked":
       return { direction, tiers: endpoint.untracked_tiers, profiles: [], defaults: "none" };

@@ -1,15 +1,37 @@
-import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
-import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
+import type { IpSetDescription } from "@bulrush/calc";
+import { type Address, formatAddress } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
-import { type DataplaneRule, type IcmpMatch, isNodeSet, type PortRange, type RuleProtocol } from "@bulrush/proto";
+import {
+  type DataplaneProfile,
+  type DataplaneRule,
+  type IcmpMatch,
+  isNodeSet,
+  type PortRange,
+  type RuleProtocol,
+} from "@bulrush/proto";
+import { inNets, netList } from "./net-list.ts";
 import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 
 export type RuleResult =
   | { readonly outcome: "matched" }
   | { readonly outcome: "not-matched" | "omitted"; readonly why: string };
 
+/** The rules and IP sets that an evaluation reads. A `DataplaneState` is one. */
+export interface PolicyState {
+  /** Keyed by `policyIdText`. */
+  readonly policies: { get(id: string): { readonly policy: DataplaneProfile } | undefined };
+  readonly profiles: { get(name: string): DataplaneProfile | undefined };
+  readonly ipSets: { get(id: string): IpSetLookup | undefined };
+}
+
+/** Each method returns the member that matches, or `undefined`. */
+export interface IpSetLookup {
+  findAddress(address: Address): string | undefined;
+  findPort(address: Address, protocol: string, port: number): string | undefined;
+}
+
 export interface MatchContext {
-  readonly state: DataplaneState;
+  readonly state: PolicyState;
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
   /**
@@ -17,8 +39,10 @@ export interface MatchContext {
    * the selector terms that they do not match. Returns "" if there is no further detail.
    */
   readonly describeMember?: ((set: IpSetDescription, address: Address) => string) | undefined;
-  /** If set, `nodes` peers match the destination as if it were this address. */
-  readonly destinationAsNode?: Address;
+  /** If set, `nodes` peers also match the destination as if it were this address. */
+  readonly destinationAsNode?: Address | undefined;
+  /** Returns whether the source has resolved the destination address for a domain name pattern. Defaults to false. */
+  readonly isResolved?: (pattern: string) => boolean;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
@@ -31,7 +55,7 @@ export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResul
     protocolMismatch(rule, context.packet) ??
     sideMismatch("source", sourceOf(rule, context.packet), context) ??
     sideMismatch("destination", destinationOf(rule, context.packet), context) ??
-    domainMismatch(rule, context.packet) ??
+    domainMismatch(rule, context) ??
     servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
 }
@@ -46,9 +70,9 @@ function omissionReason(rule: DataplaneRule, version: 4 | 6): string | undefined
     ["excluded destination networks", rule.not_dst_net, true],
   ] as const) {
     if (nets === undefined || nets.length === 0) continue;
-    const ofFamily = nets.filter((net) => net.includes(":") === (version === 6));
-    if (ofFamily.length === 0) return `the rule has no IPv${version} ${label}`;
-    if (negated && ofFamily.some((net) => net.endsWith("/0"))) return `the rule's ${label} cover all of IPv${version}`;
+    const ofFamily = netList(nets)[version];
+    if (ofFamily === undefined) return `the rule has no IPv${version} ${label}`;
+    if (negated && ofFamily.isEverything) return `the rule's ${label} cover all of IPv${version}`;
   }
   return undefined;
 }
@@ -124,10 +148,10 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
   const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
-  const coversName = (net: string): boolean =>
-    side.domain !== undefined && net.endsWith("/0") && net.includes(":") === (context.packet.ipVersion === 6);
-  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !side.nets.some(coversName))
-    return `${label} ${text} is not in ${side.nets.join(", ")}`;
+  const coversName = (nets: readonly string[]): boolean =>
+    side.domain !== undefined && netList(nets)[context.packet.ipVersion]?.isEverything === true;
+  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !coversName(side.nets))
+    return `${label} ${text} is not in ${netList(side.nets).text}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
       return `${label} ${text} is not in ${setText(id, context)}${memberText(id, side.address, context)}`;
@@ -144,7 +168,7 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
     }
   }
   if (isNonEmpty(side.notNets) && inNets(side.notNets, side.address))
-    return `${label} ${text} is in ${side.notNets.join(", ")}, which is excluded`;
+    return `${label} ${text} is in ${netList(side.notNets).text}, which is excluded`;
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
       return `${label} ${text} is in ${setText(id, context)}, which is excluded${memberText(id, side.address, context)}`;
@@ -156,8 +180,12 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
   return undefined;
 }
 
-function domainMismatch({ dst_domains: patterns }: DataplaneRule, { domain }: Packet): string | undefined {
-  if (patterns === undefined) return undefined;
+function domainMismatch(
+  { dst_domains: patterns }: DataplaneRule,
+  { isResolved, packet }: MatchContext,
+): string | undefined {
+  if (patterns === undefined || patterns.some((pattern) => isResolved?.(pattern))) return undefined;
+  const { domain } = packet;
   if (domain === undefined)
     return `the rule matches only addresses that the source has resolved for ${patterns.join(", ")}`;
   const isMatch = patternsMatching(domain).some((pattern) => patterns.includes(pattern));
@@ -196,17 +224,10 @@ function icmpText(icmp: IcmpMatch): string {
   return icmp.code === undefined ? `${icmp.type}` : `${icmp.type} code ${icmp.code}`;
 }
 
-function inNets(nets: readonly string[], address: Address | undefined): boolean {
-  if (address === undefined) return false;
-  return nets.some((net) => {
-    const cidr = parseCidr(net);
-    return cidr !== undefined && containsAddress(cidr, address);
-  });
-}
-
 function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
-  const member = isNodeSet(id) ? (context.destinationAsNode ?? address) : address;
-  return member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
+  const has = (member: Address | undefined): boolean =>
+    member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
+  return has(address) || (isNodeSet(id) && has(context.destinationAsNode));
 }
 
 function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {

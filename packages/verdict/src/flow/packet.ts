@@ -1,4 +1,5 @@
-import { type DataplaneState, workloadIdText } from "@bulrush/calc";
+import type { DataplaneState } from "@bulrush/calc";
+import { workloadIdText } from "@bulrush/calc/id-text";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
 import type { Flow, FlowEnd } from "./flow.ts";

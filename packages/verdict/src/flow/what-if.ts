@@ -1,4 +1,4 @@
-import { isStaged, policyIdText } from "@bulrush/calc";
+import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { Outcome } from "./flow.ts";
 import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";

@@ -5,7 +5,7 @@ import { type Answer, encode } from "dns-packet";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
-import { PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
+import { PacketEvaluator } from "../../testing/packet-evaluator.ts";
 import { domainSet, matchDomainNames } from "../policy/render/rule/domain-match.ts";
 import { ACCEPT, DROP, equals, meta, port, verdict } from "../policy/render/statements.ts";
 import { parseQuery, parseReply } from "./dns-message.ts";

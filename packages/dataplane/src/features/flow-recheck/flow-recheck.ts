@@ -2,11 +2,12 @@ import type { Flow, FlowEntry } from "@bulrush/netlink";
 import type { NftOperation } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
-import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { createFlowEvaluator, isOpenConnection, type RecheckInputs } from "./denied-flows.ts";
+import { decideAction, type FlowAction, isOpenConnection } from "./denied-flows.ts";
+import { EnforcedPolicy } from "./enforced-policy.ts";
 import { FlowBlocklist } from "./flow-blocklist.ts";
+import { FlowEvaluator, type FlowInputs } from "./flow-evaluator.ts";
 import { RevocationScope } from "./revocation-scope.ts";
 
 const MAX_ATTEMPTS = 4;
@@ -14,6 +15,10 @@ const MAX_ATTEMPTS = 4;
 const REVOCATION_PACE = { idleRatio: 4, minPauseMs: 250 } as const;
 /** Interval at which a postponed revocation checks whether the agent has left its saved state. */
 const STALE_POLL_MS = 500;
+/** Minimum time between warnings about uncertain connections, which every recheck under churn would repeat. */
+const WARNING_INTERVAL_MS = 10_000;
+/** Maximum number of connections that such a warning lists. */
+const MAX_EXAMPLES = 5;
 
 /**
  * Rechecks established connections after policy rules were missing from the kernel, and terminates those that policy
@@ -25,30 +30,26 @@ const STALE_POLL_MS = 500;
  */
 export class FlowRecheck implements Reconciler {
   readonly #host: Host;
-  readonly #ruleset: RulesetManagers;
+  readonly #policy: EnforcedPolicy;
   readonly #pacer = new ReadBackPacer();
   readonly #blocklist: FlowBlocklist;
   readonly #revocationPacer = new ReadBackPacer(REVOCATION_PACE);
   /** Undefined unless revocation is enabled. */
   readonly #scope: RevocationScope | undefined;
   readonly #isInputStale: () => boolean;
-  readonly #isResolved: RecheckInputs["isResolved"];
   #hasCurrentInput = false;
   #isAdopted = false;
   #isDue = false;
   #attempts = 0;
   /** The value of the nftables transaction counter when the blocked flows were last evaluated against policy. */
   #generation = -1;
+  #warnedAtMs = -Infinity;
+  /** The connections that were kept without a verdict since the last warning. */
+  #uncertain = { flows: 0, examples: [] as string[] };
 
-  constructor(
-    host: Host,
-    ruleset: RulesetManagers,
-    isInputStale: () => boolean,
-    isResolved: RecheckInputs["isResolved"],
-  ) {
-    this.#isResolved = isResolved;
+  constructor(host: Host, ruleset: RulesetManagers, isInputStale: () => boolean, isResolved: FlowInputs["isResolved"]) {
     this.#host = host;
-    this.#ruleset = ruleset;
+    this.#policy = new EnforcedPolicy(host, ruleset, isResolved);
     this.#isInputStale = isInputStale;
     this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections });
     this.#scope = host.config.TerminateDeniedConnections ? new RevocationScope() : undefined;
@@ -59,6 +60,7 @@ export class FlowRecheck implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
+    this.#policy.onUpdate(message);
     this.#scope?.onUpdate(message);
   }
 
@@ -75,6 +77,7 @@ export class FlowRecheck implements Reconciler {
   apply(context: ApplyContext): void {
     const { clock, counters } = this.#host;
     this.#writeBlocklist(context);
+    this.#warnOfUncertain(context);
     if (this.#scope?.isEmpty === false) {
       this.#revoke(this.#scope, context);
       context.delaysMark = !this.#scope.isEmpty;
@@ -92,11 +95,12 @@ export class FlowRecheck implements Reconciler {
 
   /**
    * Deletes the `entries` that policy denies. Only open connections are blocked, because rewriting the blocklist drops
-   * the packets that wait in a queue. Throws if routes cannot be listed or an entry cannot be deleted.
+   * the packets that wait in a queue. Throws if a route lookup fails or an entry cannot be deleted.
    */
   deleteDenied(context: ApplyContext, entries: readonly FlowEntry[]): void {
-    const evaluate = createFlowEvaluator(this.#inputs());
-    const denied = entries.filter(({ flow }) => evaluate(flow) !== "keep");
+    const evaluator = new FlowEvaluator(this.#policy.inputs());
+    const denied = entries.filter(({ flow }) => this.#decide(flow, evaluator) !== "keep");
+    this.#warnOfUncertain(context);
     this.#blocklist.add(denied.map(({ flow }) => flow).filter(isOpenConnection), context.nowMs);
     this.#writeBlocklist(context);
     for (const entry of denied) entry.delete();
@@ -129,21 +133,22 @@ export class FlowRecheck implements Reconciler {
 
   /**
    * Terminates the denied flows that satisfy `isInScope`, and unblocks flows that are allowed again. Returns the number
-   * of conntrack entries deleted. Throws if flows or routes cannot be listed, or an entry cannot be deleted.
+   * of conntrack entries deleted. Throws if flows cannot be listed, a route lookup fails or an entry cannot be deleted.
    */
   #terminateDenied(context: ApplyContext, isInScope: (flow: Flow) => boolean): number {
-    const evaluate = createFlowEvaluator(this.#inputs());
-    this.#blocklist.unblockAllowed((flow) => evaluate(flow) === "block");
+    const evaluator = new FlowEvaluator(this.#policy.inputs());
+    this.#blocklist.unblockAllowed((flow) => decideAction(flow, evaluator) === "block");
     let overflow = 0;
     const deleted = context.kernel.conntrack.deleteFlowsWhere(
       (flow) => {
-        const action = isInScope(flow) ? evaluate(flow) : "keep";
+        const action = isInScope(flow) ? this.#decide(flow, evaluator) : "keep";
         if (action === "block") overflow += this.#blocklist.add([flow], context.nowMs);
         return action !== "keep";
       },
       // Block the denied flows before deleting their conntrack entries. Otherwise a packet could recreate an entry.
       () => this.#writeBlocklist(context),
     );
+    this.#warnOfUncertain(context);
     if (overflow > 0)
       context.log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
     return deleted;
@@ -167,26 +172,34 @@ export class FlowRecheck implements Reconciler {
   /** Unblocks flows that are no longer denied, because policy changed or another pod now owns the address. */
   #unblockAllowed(context: ApplyContext): void {
     try {
-      const evaluate = createFlowEvaluator(this.#inputs());
-      this.#blocklist.unblockAllowed((flow) => evaluate(flow) === "block");
+      const evaluator = new FlowEvaluator(this.#policy.inputs());
+      this.#blocklist.unblockAllowed((flow) => decideAction(flow, evaluator) === "block");
       this.#writeBlocklist(context);
     } catch (error) {
       context.fail("reevaluate blocked flows", error);
     }
   }
 
-  #inputs(): RecheckInputs {
-    const { config, interfaces, kernel } = this.#host;
-    const { pods, tables } = this.#ruleset;
-    const tunnels = tunnelDevices(config);
-    return {
-      routes: kernel.routes,
-      interfaces,
-      isResolved: this.#isResolved,
-      isUplink: (name) => !pods.isPodInterface(name) && (config.MTUIfacePattern.test(name) || tunnels.has(name)),
-      isWorkload: (name) => isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodInterface(name),
-      tables: new Map([...tables].map(([family, table]) => [family, table.state()])),
-    };
+  /** Decides what to do with a flow. A flow with an uncertain verdict is kept and counted. */
+  #decide(flow: Flow, evaluator: FlowEvaluator): FlowAction {
+    const action = decideAction(flow, evaluator);
+    if (typeof action === "string") return action;
+    const { original, protocol, reply } = flow;
+    this.#host.counters.uncertainFlows++;
+    if (this.#uncertain.flows++ < MAX_EXAMPLES)
+      this.#uncertain.examples.push(
+        `${original.source} to ${reply.source}, protocol ${protocol}, port ${reply.sourcePort ?? "none"}: ${action.uncertainty}`,
+      );
+    return "keep";
+  }
+
+  #warnOfUncertain(context: ApplyContext): void {
+    if (this.#uncertain.flows === 0) return;
+    const dueMs = this.#warnedAtMs + WARNING_INTERVAL_MS;
+    if (context.nowMs < dueMs) return context.requeueAt(dueMs);
+    context.log("warn", "Kept connections that policy may deny, because their verdict is uncertain", this.#uncertain);
+    this.#warnedAtMs = context.nowMs;
+    this.#uncertain = { flows: 0, examples: [] };
   }
 
   #writeBlocklist(context: ApplyContext): void {

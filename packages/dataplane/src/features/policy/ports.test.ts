@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { DataplaneRule } from "@bulrush/proto";
 import { testConfig } from "../../testing/config.ts";
 import { ipSet, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
-import { type FirstPacket, PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
+import { type FirstPacket, PacketEvaluator } from "../../testing/packet-evaluator.ts";
 import { renderRuleset } from "./render-ruleset.ts";
 
 const P = policyId("np/default/p");

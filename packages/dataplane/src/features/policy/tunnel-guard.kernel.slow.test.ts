@@ -3,7 +3,7 @@ import { it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
-import { encapsulation, IN_SYNC, tunnelEndpoint } from "../../testing/messages.ts";
+import { encapsulation, IN_SYNC, tunnelEndpoint, stateOf } from "../../testing/messages.ts";
 import { ipv4Packet } from "../../testing/raw-packets.ts";
 import { IP, node, NODES, type Probe, sendDatagram, TunnelLab } from "../../testing/tunnel-lab.ts";
 import { shadowConnections } from "../shadow/shadow-connections.ts";
@@ -313,7 +313,7 @@ kernelTests(import.meta.filename, () => {
       [pod, elm, 8472, "forwarded"],
     ]);
     const denied = async (messages = NODES): Promise<string[]> => {
-      const report = await shadowConnections([...messages, IN_SYNC], testConfig({ FelixHostname: "oak" }));
+      const report = await shadowConnections(stateOf([...messages, IN_SYNC]), testConfig({ FelixHostname: "oak" }));
       assert.equal(report.skipped, 0);
       return report.denied.filter(({ port }) => port === 8472).map(({ by, from }) => `${from}: ${by}`);
     };

@@ -18,6 +18,7 @@ import {
   policyId,
   profile,
   rule,
+  stateOf,
   tier,
   workload,
 } from "../../testing/messages.ts";
@@ -103,7 +104,7 @@ async function ping(name: string, address: string): Promise<void> {
 kernelTests(import.meta.filename, () => {
   const options = { timeout: 120_000 };
   const lab = new KernelLab();
-  const shadow = (state = STATE) => shadowConnections(state, testConfig(SETTINGS));
+  const shadow = (state = STATE) => shadowConnections(stateOf(state), testConfig(SETTINGS));
   const flush = (): void => {
     const conntrack = openConntrack();
     conntrack.deleteFlowsWhere(() => true);
@@ -146,7 +147,10 @@ kernelTests(import.meta.filename, () => {
 
   test("names the endpoint and its policy when the deny action is REJECT", options, async () => {
     await lab.connect("web", "10.65.0.2", 81);
-    const { denied } = await shadowConnections(STATE, testConfig({ ...SETTINGS, NftablesFilterDenyAction: "REJECT" }));
+    const { denied } = await shadowConnections(
+      stateOf(STATE),
+      testConfig({ ...SETTINGS, NftablesFilterDenyAction: "REJECT" }),
+    );
     assert.deepEqual(denied.map(describe), [DB_ISOLATED]);
   });
 
@@ -192,7 +196,10 @@ kernelTests(import.meta.filename, () => {
   test("counts the connections beyond its limits", options, async () => {
     for (const address of ["10.65.0.2", "fd65::2"])
       for (const port of [22, 81, 82, 65_000]) await lab.connect("web", address, port);
-    const { denied, ...counts } = await shadowConnections(STATE, testConfig(SETTINGS), { evaluated: 7, listed: 2 });
+    const { denied, ...counts } = await shadowConnections(stateOf(STATE), testConfig(SETTINGS), {
+      evaluated: 7,
+      listed: 2,
+    });
     assert.deepEqual([denied.length, counts], [2, { evaluated: 7, skipped: 1, omitted: 5 }]);
   });
 

@@ -133,6 +133,11 @@ export class DesiredTable {
     return this.#failures.values();
   }
 
+  /** Returns true if the chain with this full name uses its fallback rules. */
+  hasFailed(name: string): boolean {
+    return this.#failures.has(chainKey(name));
+  }
+
   /**
    * Handles chains and sets that the kernel rejected. A chain that was rejected, or that uses a rejected set, switches
    * to its fail-closed fallback rules if it has any. It keeps them until it is registered again or {@link retryFailed}

@@ -176,6 +176,11 @@ export class FixedChainsManager implements Manager {
     }
   }
 
+  /** The tunnel devices that exist on the host. */
+  get tunnelDevices(): readonly TunnelDevice[] {
+    return this.#devices;
+  }
+
   setTunnelDevices(devices: readonly TunnelDevice[]): void {
     this.#devicesStale ||= !isDeepStrictEqual(devices, this.#devices);
     this.#devices = devices;

@@ -1,7 +1,8 @@
 import { must } from "@bulrush/base";
-import { CidrTrie, type Family, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalCidr, CidrTrie, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
 import { type IPSetType, isNodeSet, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
+import type { IpSetLookup } from "@bulrush/verdict/node";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredSet } from "../../../kernel/nftables/desired-set.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
@@ -148,6 +149,27 @@ export class IpSetsManager implements Manager {
       if (selectsLocalNode(id, set)) return { names: [main.name], localName: setName(family, LOCAL_ADDRESS_SET) };
       if (net === undefined || net.size === 0) return { names: [main.name] };
       return { names: main.size === 0 ? [net.name] : [main.name, net.name] };
+    };
+  }
+
+  /** Returns a view of an IP set's members that is valid until they change, or `undefined` for an unknown ID. */
+  members(id: string): IpSetLookup | undefined {
+    const kernelSets = this.#sets.get(id)?.kernelSets;
+    if (kernelSets === undefined) return undefined;
+    const lengths = new Set<string>();
+    for (const { net } of kernelSets.values())
+      for (const cidr of net?.elements ?? []) lengths.add(cidr.slice(cidr.indexOf("/")));
+    return {
+      findAddress(address) {
+        const { main, net } = kernelSets.get(address.family) ?? {};
+        const text = formatAddress(address);
+        if (main?.has(text)) return text;
+        return [...lengths].map((length) => canonicalCidr(text + length)).find((cidr) => cidr && net?.has(cidr));
+      },
+      findPort(address, protocol, port) {
+        const element = `${formatAddress(address)} . ${protocol} . ${port}`;
+        return kernelSets.get(address.family)?.main.has(element) ? element : undefined;
+      },
     };
   }
 

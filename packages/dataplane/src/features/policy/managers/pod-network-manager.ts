@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -71,9 +72,15 @@ export class PodNetworkManager implements Manager {
     return { discoveredPods: cidrs.length + interfaces.length > 0, podBridges: bridges.length > 0 };
   }
 
-  /** Whether the interface is a discovered veth or bridge that carries only pods. */
-  isPodInterface(name: string): boolean {
-    return this.#network.interfaces.includes(name);
+  /** Returns true if the rules treat an address behind an interface without a workload prefix as a local pod's. */
+  isPodTraffic(interfaceName: string, text: string): boolean {
+    const { cidrs, external, interfaces } = this.#network;
+    if (interfaces.includes(interfaceName)) return true;
+    const address = external.includes(interfaceName) ? undefined : parseAddress(text);
+    return (
+      address !== undefined &&
+      cidrs.flatMap((cidr) => parseCidr(cidr) ?? []).some((net) => containsAddress(net, address))
+    );
   }
 
   /**

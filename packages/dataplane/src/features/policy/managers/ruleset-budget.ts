@@ -20,7 +20,7 @@ const SET_COST = 80;
  */
 const DISCOUNTED_UNITS = 32;
 
-type PolicyUpdate = Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>;
+type PolicyUpdate = Pick<Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>, "id" | "policy">;
 
 interface Cost {
   /** The cost of programming a policy's rules, CIDRs and ports. One nftables set element costs 1. */

@@ -92,6 +92,10 @@ export class RulesetManagers implements Manager {
     return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable, this.holdTable];
   }
 
+  get tunnelDevices(): readonly TunnelDevice[] {
+    return this.#fixed.tunnelDevices;
+  }
+
   /** Replaces the host's tunnel devices, which the rules restrict to their peers. */
   setTunnelDevices(devices: readonly TunnelDevice[]): void {
     this.#fixed.setTunnelDevices(devices);

@@ -1,7 +1,7 @@
 import { unreachable } from "@bulrush/base";
 import { containsAddress, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import { CT_STATE, type Literal, type Operand, type Right, type Statement, type TableState } from "@bulrush/nftables";
-import { protocolLiteral } from "../policy/render/rule/protocol.ts";
+import { protocolLiteral } from "../features/policy/render/rule/protocol.ts";
 import { SetContents } from "./set-contents.ts";
 
 /** The fields of a flow's first packet that rules can match on. */

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DataplaneState } from "@bulrush/calc";
-import type { TrackedFlow } from "@bulrush/dataplane";
+import type { Flow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
+import { testConfig } from "../../testing/config.ts";
+import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { stagedConnections } from "./staged-connections.ts";
 
 const ENFORCED = { kind: "NetworkPolicy", namespace: "shop", name: "open" };
@@ -37,13 +39,7 @@ function pod(): DataplaneState {
 }
 
 /** Returns a conntrack entry for a TCP connection from `source` to `to`, with optional DNAT to `backend`. */
-function tracked(
-  source: string,
-  to: string,
-  port: number,
-  backend: string = to,
-  backendPort: number = port,
-): TrackedFlow {
+function tracked(source: string, to: string, port: number, backend: string = to, backendPort: number = port): Flow {
   return {
     family: source.includes(":") ? 6 : 4,
     protocol: 6,
@@ -55,20 +51,26 @@ function tracked(
   };
 }
 
-const yieldToEventLoop = (): Promise<void> => Promise.resolve();
+/** Runs the report on a node with the address 192.0.2.1 that tracks `flows`. */
+function report(state: DataplaneState, flows: readonly Flow[]) {
+  const routes = new FakeRoutes();
+  routes.setLink(2, "eth0");
+  routes.setLink(5, "calia");
+  routes.addAddress(2, "192.0.2.1/24");
+  for (const destination of ["0.0.0.0/0", "::/0"]) routes.putRoute({ destination, device: 2 });
+  for (const destination of ["10.0.0.9/32", "fd00::9/128"]) routes.putRoute({ destination, device: 5 });
+  const forEachFlow = (visit: (flow: Flow) => void): void => flows.forEach(visit);
+  return stagedConnections(state, testConfig(), { routes, forEachFlow, learnedAddresses: () => [] });
+}
 
 test("stagedConnections() lists the connections that staged policies would deny, using post-DNAT destinations", async () => {
-  const result = await stagedConnections(
-    pod(),
-    [
-      tracked("10.0.0.1", "10.0.0.9", 80),
-      tracked("10.0.0.1", "10.96.0.1", 80, "10.0.0.9", 5432),
-      tracked("10.0.0.1", "10.0.0.9", 5432),
-      tracked("fd00::1", "fd00::9", 22),
-      tracked("10.0.0.1", "10.0.0.2", 5432),
-    ],
-    yieldToEventLoop,
-  );
+  const result = await report(pod(), [
+    tracked("10.0.0.1", "10.0.0.9", 80),
+    tracked("10.0.0.1", "10.96.0.1", 80, "10.0.0.9", 5432),
+    tracked("10.0.0.1", "10.0.0.9", 5432),
+    tracked("fd00::1", "fd00::9", 22),
+    tracked("10.0.0.1", "10.0.0.2", 5432),
+  ]);
   const change = {
     protocol: 6,
     toPod: "shop/db",
@@ -87,13 +89,15 @@ test("stagedConnections() lists the connections that staged policies would deny,
 });
 
 test("stagedConnections() evaluates at most 10,000 connections and counts the remainder", async () => {
-  let yieldCount = 0;
   const flows = Array.from({ length: 10_005 }, (_, i) =>
     tracked(`10.1.${Math.floor(i / 250)}.${i % 250}`, "10.0.0.9", 80),
   );
-  const { changes, evaluated, skipped } = await stagedConnections(pod(), flows, () =>
-    Promise.resolve(void yieldCount++),
-  );
+  let yieldCount = 0;
+  let turn = setImmediate(function count() {
+    yieldCount++;
+    turn = setImmediate(count);
+  });
+  const { changes, evaluated, skipped } = await report(pod(), flows).finally(() => clearImmediate(turn));
   assert.deepEqual([changes.length, evaluated, skipped], [0, 10_000, 5]);
   assert.ok(yieldCount >= 100);
 });
@@ -105,12 +109,20 @@ test("stagedConnections() evaluates ICMP connections and skips connections witho
     original: { source: "10.0.0.1", destination: "10.0.0.9" },
     reply: { source: "10.0.0.9", destination: "10.0.0.1" },
   };
-  const { changes, evaluated } = await stagedConnections(pod(), [icmpFlow], yieldToEventLoop);
+  const { changes, evaluated } = await report(pod(), [icmpFlow]);
   assert.equal(evaluated, 1);
   // The staged policy allows only TCP, so it would deny a ping.
   assert.deepEqual(
     changes.map(({ staged }) => staged),
     ["deny"],
   );
-  assert.deepEqual((await stagedConnections(new DataplaneState(), [icmpFlow], yieldToEventLoop)).evaluated, 0);
+  assert.deepEqual((await report(new DataplaneState(), [icmpFlow])).evaluated, 0);
+});
+
+test("stagedConnections() does not list a node's connection to its own pod, such as a kubelet probe", async () => {
+  const { changes } = await report(pod(), [tracked("192.0.2.1", "10.0.0.9", 22), tracked("192.0.2.2", "10.0.0.9", 22)]);
+  assert.deepEqual(
+    changes.map(({ from }) => from),
+    ["192.0.2.2"],
+  );
 });

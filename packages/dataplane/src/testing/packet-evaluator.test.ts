@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
-import { testConfig } from "../../testing/config.ts";
-import { hostEndpoint, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
-import { renderRuleset } from "../policy/render-ruleset.ts";
+import { testConfig } from "./config.ts";
+import { hostEndpoint, ipSet, policy, policyId, profile, rule, tier, workload } from "./messages.ts";
+import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { type FirstPacket, type Outcome, PacketEvaluator } from "./packet-evaluator.ts";
 
 const P = policyId("np/default/p");

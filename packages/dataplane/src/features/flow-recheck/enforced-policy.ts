@@ -1,0 +1,121 @@
+import { policyIdText } from "@bulrush/calc/id-text";
+import type { Family } from "@bulrush/ip";
+import type {
+  DataplaneHostEndpoint,
+  DataplaneProfile,
+  DataplaneRule,
+  Encapsulation,
+  HostMetadataUpdate,
+  IPAMPoolUpdate,
+  PolicyID,
+  ToDataplane,
+} from "@bulrush/proto";
+import type { IpSetLookup } from "@bulrush/verdict/node";
+import type { Host } from "../../core/reconciler.ts";
+import { addressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
+import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
+import { layered } from "../policy/render/layer.ts";
+import { type Direction, policyChain, profileChain } from "../policy/render/names.ts";
+import type { FlowInputs } from "./flow-evaluator.ts";
+
+/** The rules of a policy or profile that fails closed. */
+export const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
+
+/**
+ * The policy that a running dataplane enforces, as input for the evaluation of flows. It keeps references to the
+ * messages, and reads the members of IP sets from the desired ruleset instead of copying them.
+ */
+export class EnforcedPolicy {
+  readonly #host: Host;
+  readonly #ruleset: RulesetManagers;
+  readonly #isResolved: FlowInputs["isResolved"];
+  readonly #policies = new Map<string, { readonly id: PolicyID; readonly policy: DataplaneProfile }>();
+  readonly #profiles = new Map<string, DataplaneProfile>();
+  readonly #cluster = {
+    hostEndpoints: new Map<string, DataplaneHostEndpoint>(),
+    hostMetadata: new Map<string, HostMetadataUpdate>(),
+    ipamPools: new Map<string, IPAMPoolUpdate>(),
+    encapsulation: undefined as Encapsulation | undefined,
+  };
+
+  constructor(host: Host, ruleset: RulesetManagers, isResolved: FlowInputs["isResolved"]) {
+    this.#host = host;
+    this.#ruleset = ruleset;
+    this.#isResolved = isResolved;
+  }
+
+  onUpdate(message: ToDataplane): void {
+    const { hostEndpoints, hostMetadata, ipamPools } = this.#cluster;
+    if (message.msg === "ActivePolicyUpdate") this.#policies.set(policyIdText(message.id), message);
+    else if (message.msg === "ActivePolicyRemove") this.#policies.delete(policyIdText(message.id));
+    else if (message.msg === "ActiveProfileUpdate") this.#profiles.set(message.id, message.profile);
+    else if (message.msg === "ActiveProfileRemove") this.#profiles.delete(message.id);
+    else if (message.msg === "HostEndpointUpdate") hostEndpoints.set(message.id, message.endpoint);
+    else if (message.msg === "HostEndpointRemove") hostEndpoints.delete(message.id);
+    else if (message.msg === "HostMetadataUpdate") hostMetadata.set(message.hostname, message);
+    else if (message.msg === "HostMetadataRemove") hostMetadata.delete(message.hostname);
+    else if (message.msg === "IPAMPoolUpdate") ipamPools.set(message.id, message);
+    else if (message.msg === "IPAMPoolRemove") ipamPools.delete(message.id);
+    else if (message.msg === "Encapsulation") this.#cluster.encapsulation = message;
+  }
+
+  /** Returns the inputs of one pass. Call it after the rules are written. The result is valid until the next message. */
+  inputs(): FlowInputs {
+    const { config, endpoints, interfaces, kernel } = this.#host;
+    const { pods, tunnelDevices } = this.#ruleset;
+    const byAddress = new Map<string, LocalWorkload>();
+    for (const workload of endpoints.all())
+      if (interfaces.get(workload.endpoint.name)?.up)
+        for (const address of addressesOf(workload.endpoint)) byAddress.set(address, workload);
+    const bridgeOf = (workload: LocalWorkload | undefined): string | undefined =>
+      workload?.attachment?.kind === "bridged" ? workload.attachment.bridge : undefined;
+    return {
+      config,
+      interfaces,
+      routes: kernel.routes,
+      tunnelDevices,
+      isResolved: this.#isResolved,
+      ruleLists: [...this.#profiles.values(), ...this.#policies.values().map(({ policy }) => policy)],
+      stateOf: (family) => this.#stateOf(family),
+      podInterface(address) {
+        const workload = byAddress.get(address);
+        return workload && interfaces.get(bridgeOf(workload) ?? workload.endpoint.name);
+      },
+      workloadAt(name, address) {
+        const bridged = byAddress.get(address);
+        if (bridgeOf(bridged) === name) return { workload: bridged, isPodBridge: true };
+        const isWorkload = isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodTraffic(name, address);
+        return isWorkload ? { workload: endpoints.ownerOf(name) ?? "unknown" } : {};
+      },
+    };
+  }
+
+  #stateOf(family: Family): ReturnType<FlowInputs["stateOf"]> {
+    const { ipSets, tables } = this.#ruleset;
+    const table = tables.get(family);
+    const hasFailures = [...(table?.failures ?? [])].length > 0;
+    const programmed = (rules: DataplaneProfile | undefined, chainOf: (direction: Direction) => string) => {
+      if (rules === undefined) return { inbound_rules: DENY_ALL, outbound_rules: DENY_ALL };
+      if (!hasFailures) return rules;
+      const hasFailed = (direction: Direction): boolean =>
+        (["raw", "mangle", "filter"] as const).some((layer) => table?.hasFailed(layered(layer, chainOf(direction))));
+      return {
+        inbound_rules: hasFailed("ingress") ? DENY_ALL : rules.inbound_rules,
+        outbound_rules: hasFailed("egress") ? DENY_ALL : rules.outbound_rules,
+      };
+    };
+    const members = new Map<string, IpSetLookup | undefined>();
+    return {
+      ...this.#cluster,
+      policies: {
+        get: (text) => {
+          const found = this.#policies.get(text);
+          return { policy: programmed(found?.policy, (direction) => (found ? policyChain(direction, found.id) : "")) };
+        },
+      },
+      profiles: { get: (name) => programmed(this.#profiles.get(name), (direction) => profileChain(direction, name)) },
+      ipSets: { get: (id) => members.get(id) ?? members.set(id, ipSets.members(id)).get(id) },
+    };
+  }
+}

@@ -1,0 +1,186 @@
+import type { DataplaneState, StateWorkload } from "@bulrush/calc";
+import { must } from "@bulrush/base";
+import { type Family, parseAddress } from "@bulrush/ip";
+import type { Flow } from "@bulrush/netlink";
+import { type Hop, type NodeDecision, NodeEvaluator, type NodeFacts, type NodePacket } from "@bulrush/verdict/node";
+import type { Interface } from "../../kernel/interfaces.ts";
+import { type HostEndpointMatch, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
+import { FlowPaths, type Location, type PathInputs } from "./flow-paths.ts";
+import { PodRanges } from "./pod-ranges.ts";
+
+/** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
+const EXPECTED = 1;
+/** Maximum number of verdicts that one evaluator caches. */
+const MAX_CACHED_VERDICTS = 20_000;
+
+/** The policy and kernel state against which flows are evaluated. They must not change during a pass. */
+export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
+  /** Returns the policy of one IP family, in which the policies that fail closed deny everything. */
+  readonly stateOf: (family: Family) => NodeFacts["state"] & Pick<DataplaneState, "ipamPools">;
+  /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
+  readonly workloadAt: (interfaceName: string, address: string) => Pick<Hop, "workload" | "isPodBridge">;
+  /** Returns whether the flow's source resolved its destination for a domain name pattern, or `undefined` if unknown. */
+  readonly isResolved: (flow: Flow, pattern: string) => boolean | undefined;
+}
+
+/** A verdict that differs between the possibilities that the kernel leaves open. */
+export interface Uncertain {
+  readonly verdict: "uncertain";
+  /** What the verdict depends on. */
+  readonly uncertainty: string;
+}
+
+/** The verdict of a tracked flow, with the decisions on one of its possible paths. */
+type FlowVerdict = Uncertain | { readonly verdict: "allow" | "deny"; readonly decisions: readonly NodeDecision[] };
+
+const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
+
+/**
+ * Evaluates conntrack entries against policy, for one pass over the table.
+ *
+ *     conntrack entry ──> first packet ──route lookups──> possible interfaces ──NodeEvaluator──> one verdict for each
+ *
+ * Policy sees the source before SNAT and the destination after DNAT, which IPVS also records in the reply tuple.
+ * Methods throw a NetlinkError if the kernel cannot be read.
+ */
+export class FlowEvaluator {
+  readonly #inputs: FlowInputs;
+  readonly #paths: FlowPaths;
+  readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
+  readonly #hostEndpoints: HostEndpointMatch;
+  readonly #verdicts = new Map<string, FlowVerdict>();
+  #podRanges: PodRanges | undefined;
+
+  constructor(inputs: FlowInputs) {
+    this.#inputs = inputs;
+    this.#paths = new FlowPaths(inputs, ({ name }, address) => inputs.workloadAt(name, address).workload !== undefined);
+    this.#hostEndpoints = matchHostEndpoints(inputs.stateOf(4).hostEndpoints, inputs.interfaces.all());
+  }
+
+  /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
+  keyOf({ family, mark, original, protocol, reply }: Flow): string {
+    const { destination, destinationPort, icmp, source, sourcePort = 0 } = original;
+    const detail = icmp === undefined ? this.#node(family).sourcePortClass(sourcePort) : `${icmp.type}/${icmp.code}`;
+    return `${protocol} ${mark} ${source} ${detail} ${destination} ${destinationPort} ${reply.source} ${reply.sourcePort}`;
+  }
+
+  /** Returns false for a flow whose first packet no rule sees: a RELATED flow, or one in another zone or IP family. */
+  isFiltered({ family, status, zone }: Flow): boolean {
+    return zone === 0 && (status & EXPECTED) === 0 && (family === 4 || this.#inputs.config.ipv6Support);
+  }
+
+  /** Returns the local workload that has an address, or "host" for an address of this host. */
+  ownerOf(address: string): StateWorkload | "host" | undefined {
+    const location = this.#paths.locate(address);
+    if (location === "host") return location;
+    const workload = location.length === 1 ? this.#hops(location, address)[0]?.workload : undefined;
+    return workload === "unknown" ? undefined : workload;
+  }
+
+  /** Returns the verdict of a flow's first packet. With `staged`, staged policies count as enforced. */
+  evaluate(flow: Flow, staged = false): FlowVerdict {
+    if (!this.isFiltered(flow)) return UNFILTERED;
+    const key = staged ? `staged ${this.keyOf(flow)}` : this.keyOf(flow);
+    const result = this.#verdicts.get(key) ?? this.#evaluate(flow, staged);
+    if (this.#verdicts.size < MAX_CACHED_VERDICTS) this.#verdicts.set(key, result);
+    return result;
+  }
+
+  #evaluate(flow: Flow, staged: boolean): FlowVerdict {
+    let result: FlowVerdict | undefined;
+    for (const path of this.#firstPackets(flow)) {
+      let hasGuessed = false;
+      const evaluate = (guess: boolean): FlowVerdict => {
+        const isResolved = (pattern: string): boolean => {
+          const answer = this.#inputs.isResolved(flow, pattern);
+          hasGuessed ||= answer === undefined;
+          return answer ?? guess;
+        };
+        const decisions = this.#node(flow.family).evaluate({ ...path, isResolved }, staged);
+        return { verdict: decisions.at(-1)?.verdict ?? "allow", decisions };
+      };
+      const found = evaluate(true);
+      if (hasGuessed && evaluate(false).verdict !== found.verdict)
+        return { verdict: "uncertain", uncertainty: "it is not known which domain name the source resolved" };
+      result ??= found;
+      if (found.verdict !== result.verdict)
+        return { verdict: "uncertain", uncertainty: "the interfaces that it can use have different policies" };
+    }
+    return result ?? { verdict: "uncertain", uncertainty: "no interface leads to one of its ends" };
+  }
+
+  /** Turns a conntrack entry into its first packet, once for each path that policy can tell apart. */
+  #firstPackets(flow: Flow): Omit<NodePacket, "isResolved">[] {
+    const { family, original, protocol, reply } = flow;
+    const paths = this.#paths;
+    const { byInterface } = this.#hostEndpoints;
+    // Interfaces to other hosts differ only if one has a host endpoint of its own, so other nodes need fewer lookups.
+    const isAmbiguous = (location: Location, address: string): location is readonly Interface[] =>
+      byInterface.size > 0 && this.#hops(location, address).every((hop) => hop && hop.workload === undefined);
+    let from = paths.locate(original.source);
+    if (isAmbiguous(from, original.source)) from = paths.arrivals(flow, from, this.#mayBePod(original.source));
+    let to = paths.locate(reply.source);
+    // The host sends to a group through the interface that has the source address.
+    if (paths.isGroup(reply.source)) to = from === "host" ? (paths.localAddresses.get(original.source) ?? to) : "host";
+    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from);
+
+    const addressOf = (text: string) => must(parseAddress(text), "the address of a conntrack entry");
+    const { icmp, sourcePort } = original;
+    const header = { ipVersion: family, protocol, source: addressOf(original.source), sourcePort, icmp };
+    const packet = { ...header, destination: addressOf(reply.source), port: reply.sourcePort };
+    const isTranslated = original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
+    const beforeDnat = isTranslated
+      ? { ...header, destination: addressOf(original.destination), port: original.destinationPort }
+      : undefined;
+    const originalHops =
+      from === "host" && isTranslated
+        ? this.#hops(paths.locate(original.destination), original.destination)
+        : [undefined];
+    const ends = this.#hops(to, reply.source);
+    return this.#hops(from, original.source).flatMap((start) =>
+      ends.flatMap((end) =>
+        originalHops.map((hop) => ({
+          packet,
+          original: beforeDnat,
+          from: start,
+          to: end,
+          originalTo: isTranslated ? hop : end,
+        })),
+      ),
+    );
+  }
+
+  /** Describes the interfaces of a location to policy, omitting those that it treats alike. */
+  #hops(location: Location, address: string): (Hop | undefined)[] {
+    if (location === "host") return [undefined];
+    const { byInterface, wildcard } = this.#hostEndpoints;
+    const hops: Hop[] = [];
+    for (const { name } of location) {
+      const hop = { ...this.#inputs.workloadAt(name, address), hostEndpoint: byInterface.get(name) ?? wildcard };
+      if (!hops.some(({ hostEndpoint, workload }) => hostEndpoint === hop.hostEndpoint && workload === hop.workload))
+        hops.push(hop);
+    }
+    return hops;
+  }
+
+  #mayBePod(address: string): boolean {
+    if (this.#podRanges === undefined) {
+      const { hostMetadata, ipamPools } = this.#inputs.stateOf(4);
+      this.#podRanges = new PodRanges();
+      for (const message of [...hostMetadata.values(), ...ipamPools.values()]) this.#podRanges.onUpdate(message);
+    }
+    return !this.#podRanges.excludes(address);
+  }
+
+  #node(family: Family): NodeEvaluator {
+    const { config: settings, ruleLists, stateOf, tunnelDevices } = this.#inputs;
+    const { localAddresses } = this.#paths;
+    return (this.#nodes[family] ??= new NodeEvaluator({
+      state: stateOf(family),
+      settings,
+      ruleLists,
+      tunnelDevices,
+      localAddresses,
+    }));
+  }
+}
