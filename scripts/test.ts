@@ -18,8 +18,8 @@ const isUnit = (file: string): boolean =>
 /** These files need the kernel of `npm run test:vm`, so the other suites leave them out. */
 const needsVm = (file: string): boolean => file.endsWith(".vm.test.ts");
 
-/** Kernel tests that skip on a kernel without WireGuard or flowtables. The vm suite runs them too. */
-const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-offload|open-nft-connection)\.kernel\.test\.ts$/;
+/** Kernel tests that skip on a kernel without WireGuard, flowtables or VRFs. The vm suite runs them too. */
+const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-offload|flow-paths|open-nft-connection)\.kernel\.test\.ts$/;
 /** Titles of the tests in those files that need a kernel without the feature. */
 const MISSING_KERNEL_FEATURE = "on a kernel without";
 

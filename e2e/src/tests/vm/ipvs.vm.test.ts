@@ -11,6 +11,7 @@ import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { blockWorkloads } from "@bulrush/dataplane";
 import type { Resource } from "@bulrush/model";
+import { type Flow, openConntrack } from "@bulrush/netlink";
 import { openNftConnection } from "@bulrush/nftables";
 import { type ExpectedProbe, mismatches } from "../../harness/lab/cells.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -63,6 +64,9 @@ const STREAM_ALLOWED = 9000;
 const STREAM_DENIED = 9001;
 /** A port in the node port range on which a host process listens. */
 const HOST_PORT = 32_000;
+
+/** The conntrack status bit of a flow in a flowtable (linux/netfilter/nf_conntrack_common.h). */
+const IPS_OFFLOAD = 0x4000;
 
 const SERVICES = [...SERVERS, REMOTE, NODE].map((backend, i) =>
   serviceOf(backend, i + 1, [...PORTS, STREAM_ALLOWED, STREAM_DENIED]),
@@ -189,6 +193,19 @@ function defineTests(): void {
     });
   };
 
+  /**
+   * Lists the node's conntrack entries. /proc/net/nf_conntrack will not do: each read resumes at a position, so it skips
+   * a live entry for every earlier one that has expired since the previous read.
+   */
+  function trackedFlows(): Flow[] {
+    const conntrack = lab.namespaceOf(NODE).run(() => openConntrack());
+    try {
+      return conntrack.flows();
+    } finally {
+      conntrack.close();
+    }
+  }
+
   before(async () => {
     execFileSync("modprobe", ["br_netfilter"]);
     lab = new VmLab([NODE, REMOTE, OUTSIDE]);
@@ -256,8 +273,7 @@ function defineTests(): void {
         denied.push(await stream(backend, family, STREAM_DENIED));
       }
     const tracked = (port: number): number =>
-      lab.shell(NODE, "cat /proc/net/nf_conntrack").match(new RegExp(`ESTABLISHED .* sport=${port} `, "g"))?.length ??
-      0;
+      trackedFlows().filter(({ reply, tcp }) => reply.sourcePort === port && tcp?.isClosed === false).length;
     configure(POD_POLICIES);
     await waitForPodPolicies(true);
     for (const connection of [...allowed, ...denied]) connection.exchange();
@@ -328,7 +344,7 @@ function defineTests(): void {
       for (const backend of [CALI.server, REMOTE]) {
         using connection = await stream(backend, family, STREAM_ALLOWED);
         for (let i = 0; i < 10; i++) connection.exchange();
-        assert.doesNotMatch(lab.shell(NODE, "cat /proc/net/nf_conntrack"), /OFFLOAD/);
+        assert.ok(trackedFlows().every(({ status }) => (status & IPS_OFFLOAD) === 0));
       }
   });
 

@@ -15,7 +15,7 @@ export const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
 export const staged: Command = {
   usage: ["staged [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
-    "Evaluate the tracked connections of this node's pods with and without the staged policies enforced. Prints each connection whose verdict would change, with the deciding rule. Connections that differ only in source port count once. A connection to a Service is evaluated at its backend.",
+    "Evaluate the tracked connections of this node's pods and host endpoints with and without the staged policies enforced. Prints each connection whose verdict would change, with the deciding rule. Connections that differ only in source port count once. A connection to a Service is evaluated at its backend.",
     "Only current and recent connections are covered. A policy that a staged policy would delete, or would stop applying to a pod, is evaluated as it is today. Use `diff --enforce-staged` to cover those cases and all possible connections.",
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],

@@ -54,7 +54,9 @@ export class TunnelRules {
   }
 
   /** Returns true if policy does not apply to a packet from or to the node, because it belongs to the agent's tunnels. */
-  isExempt({ from, packet }: TunnelPacket): boolean {
+  isExempt({ from, original, packet }: TunnelPacket): boolean {
+    // The node's own DNATed packets meet its policy in a later hook, which has no exemptions.
+    if (from === undefined && original !== undefined) return false;
     const { wireguard, wireguardPort } = this.#facts.settings;
     const { destination, ipVersion, port, protocol, source } = packet;
     if (wireguard[ipVersion] && protocol === UDP && port === wireguardPort[ipVersion]) return true;

@@ -22,12 +22,16 @@ import type { FlowInputs } from "./flow-evaluator.ts";
 /** The rules of a policy or profile that fails closed. */
 export const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
 
+type PolicyHost = Pick<Host, "config" | "endpoints" | "interfaces"> & {
+  readonly kernel: Pick<Host["kernel"], "routes">;
+};
+
 /**
  * The policy that a running dataplane enforces, as input for the evaluation of flows. It keeps references to the
  * messages, and reads the members of IP sets from the desired ruleset instead of copying them.
  */
 export class EnforcedPolicy {
-  readonly #host: Host;
+  readonly #host: PolicyHost;
   readonly #ruleset: RulesetManagers;
   readonly #isResolved: FlowInputs["isResolved"];
   readonly #policies = new Map<string, { readonly id: PolicyID; readonly policy: DataplaneProfile }>();
@@ -39,7 +43,7 @@ export class EnforcedPolicy {
     encapsulation: undefined as Encapsulation | undefined,
   };
 
-  constructor(host: Host, ruleset: RulesetManagers, isResolved: FlowInputs["isResolved"]) {
+  constructor(host: PolicyHost, ruleset: RulesetManagers, isResolved: FlowInputs["isResolved"]) {
     this.#host = host;
     this.#ruleset = ruleset;
     this.#isResolved = isResolved;

@@ -24,7 +24,7 @@ export type Location = "host" | readonly Interface[];
 export interface PathInputs {
   readonly config: DataplaneConfig;
   readonly interfaces: Interfaces;
-  readonly routes: Pick<RouteAccess, "lookupRoute" | "neighbors" | "routes" | "rules">;
+  readonly routes: Pick<RouteAccess, "links" | "lookupRoute" | "neighbors" | "routes" | "rules">;
   readonly tunnelDevices: readonly TunnelDevice[];
   /** Returns the interface, or the bridge, of the local pod with this address, if it is known. */
   readonly podInterface: (address: string) => Interface | undefined;
@@ -42,6 +42,8 @@ export class FlowPaths {
   readonly #routes = new Map<string, Route | undefined>();
   readonly #defaults: { [F in Family]?: readonly Interface[] } = {};
   readonly #marks: { [F in Family]?: readonly number[] } = {};
+  /** The index of the VRF device of each interface that belongs to one. */
+  #vrfs: ReadonlyMap<number, number> | undefined;
   #neighbors: Map<string | undefined, { readonly device: number }[]> | undefined;
 
   /** `isWorkload` tells whether an address behind an interface counts as a workload's. */
@@ -95,7 +97,7 @@ export class FlowPaths {
       ...(isAdjacent ? [] : (this.#defaults[family] ??= this.#links(defaultRouteDevices(routes, family, "all")))),
       ...(mayBeTunneled && !isAdjacent ? tunnels.flatMap((name) => interfaces.get(name) ?? []) : []),
     ];
-    return [...new Set([...reverse, ...this.#external(others, original.source)])];
+    return this.#withVrfs([...reverse, ...this.#external(others, original.source)]);
   }
 
   /**
@@ -119,7 +121,17 @@ export class FlowPaths {
     const found = (marks.length > MAX_MARKS ? [] : marks).flatMap((mark) =>
       inputs.flatMap((input) => this.#devicesOf(this.#lookup({ ...query, ...input, mark }))),
     );
-    return this.#orAny([...new Set(found)], destination);
+    return this.#withVrfs(this.#orAny(found, destination));
+  }
+
+  /** Adds the VRF devices of interfaces, because some netfilter hooks see those instead. */
+  #withVrfs(links: readonly Interface[]): Interface[] {
+    if (this.#vrfs === undefined) {
+      const all = this.#inputs.routes.links();
+      const vrfs = new Set(all.flatMap(({ index, kind }) => (kind === "vrf" ? index : [])));
+      this.#vrfs = new Map(all.flatMap(({ index, master = 0 }) => (vrfs.has(master) ? [[index, master]] : [])));
+    }
+    return this.#links(links.flatMap(({ index }) => [index, this.#vrfs?.get(index) ?? index]));
   }
 
   #lookup(query: RouteQuery): Route | undefined {

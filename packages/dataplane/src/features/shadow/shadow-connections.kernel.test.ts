@@ -23,6 +23,7 @@ import {
   workload,
 } from "../../testing/messages.ts";
 import { shadowConnections } from "./shadow-connections.ts";
+import { stagedConnections } from "./staged-connections.ts";
 
 const SETTINGS = { FelixHostname: "oak" };
 const tcp = (port: number) => ({ protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] }) as const;
@@ -191,6 +192,26 @@ kernelTests(import.meta.filename, () => {
       ]);
     assert.deepEqual(await shadow([...STATE, allowing(8, 128)]), { evaluated: 2, skipped: 0, denied: [], omitted: 0 });
     assert.deepEqual((await shadow([...STATE, allowing(13, 129)])).denied.map(describe), [DB_ISOLATED, DB_ISOLATED]);
+  });
+
+  test("counts a connection whose verdict depends on a domain name as not evaluated", options, async () => {
+    for (const port of [80, 81]) await lab.connect("web", "192.168.7.2", port);
+    const rules = [rule("allow", { dst_domains: ["example.com"] }), rule("allow", tcp(80))];
+    assert.deepEqual(await shadow([...STATE, policy(WEB, [], rules)]), {
+      evaluated: 1,
+      skipped: 1,
+      denied: [],
+      omitted: 0,
+    });
+  });
+
+  test("a staged default deny changes the connections of other hosts, but not those of the node", options, async () => {
+    const id = policyId("snp/default/deny");
+    for (const client of [undefined, "ext"])
+      for (const address of ["10.65.0.2", "fd65::2"]) await lab.connect(client, address, 80);
+    const state = stateOf([...STATE, policy(id, []), pod("db", 2, [tier("default", [id])])]);
+    const { changes, evaluated } = await stagedConnections(state, testConfig(SETTINGS));
+    assert.deepEqual([evaluated, changes.map(({ from }) => from).sort()], [4, ["192.168.7.2", "fd07::2"]]);
   });
 
   test("counts the connections beyond its limits", options, async () => {

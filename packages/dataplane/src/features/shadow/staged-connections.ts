@@ -30,7 +30,12 @@ export async function stagedConnections(
       visit(flow, evaluator) {
         const [now, staged] = [evaluator.evaluate(flow), evaluator.evaluate(flow, true)];
         if (now.verdict === "uncertain" || staged.verdict === "uncertain") return false;
-        const [from, to, protocol, port] = [flow.original.source, flow.reply.source, flow.protocol, flow.reply.sourcePort];
+        const [from, to, protocol, port] = [
+          flow.original.source,
+          flow.reply.source,
+          flow.protocol,
+          flow.reply.sourcePort,
+        ];
         const key = `${from} ${to} ${protocol} ${port} ${now.verdict} ${staged.verdict}`;
         const isNew = distinct.size < distinct.add(key).size;
         if (!isNew || now.verdict === staged.verdict) return true;

@@ -164,7 +164,11 @@ export class IpSetsManager implements Manager {
         const { main, net } = kernelSets.get(address.family) ?? {};
         const text = formatAddress(address);
         if (main?.has(text)) return text;
-        return [...lengths].map((length) => canonicalCidr(text + length)).find((cidr) => cidr && net?.has(cidr));
+        for (const length of lengths) {
+          const cidr = canonicalCidr(text + length);
+          if (cidr !== undefined && net?.has(cidr)) return cidr;
+        }
+        return undefined;
       },
       findPort(address, protocol, port) {
         const element = `${formatAddress(address)} . ${protocol} . ${port}`;

@@ -1,0 +1,192 @@
+/** Compares the verdicts of tracked flows with those of the rendered rules, on random nodes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Flow } from "@bulrush/netlink";
+import { CT_STATUS } from "@bulrush/nftables";
+import { type DataplaneRule, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
+import { testRandom } from "@bulrush/testkit";
+import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { Interfaces } from "../../kernel/interfaces.ts";
+import { testConfig } from "../../testing/config.ts";
+import { FakeRoutes } from "../../testing/fake-routes.ts";
+import * as build from "../../testing/messages.ts";
+import { type FirstPacket, PacketEvaluator } from "../../testing/packet-evaluator.ts";
+import { node } from "../../testing/tunnel-lab.ts";
+import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
+import { EnforcedPolicy } from "./enforced-policy.ts";
+import { FlowEvaluator } from "./flow-evaluator.ts";
+
+const [OAK, BRIDGE, ELM, OUTSIDE] = ["192.168.7.1", "172.17.0.1", "192.168.7.2", "192.168.7.3"];
+/** The interface behind each address, or "" for the node's own. Pod c has no endpoint. */
+const PLACES: Readonly<Record<string, string>> = {
+  [OAK]: "",
+  [BRIDGE]: "",
+  [ELM]: "eth0",
+  [OUTSIDE]: "eth0",
+  "172.17.0.2": "docker0",
+  "10.65.0.2": "calia",
+  "10.65.0.3": "calib",
+  "10.65.0.4": "calic",
+};
+const ADDRESSES = Object.keys(PLACES);
+const PORTS = [22, 53, 67, 80, 81, 4789, 8472, 51_820];
+const SOURCE_PORTS = [22, 68, 40_000, 40_001];
+
+const pick = <T>(items: readonly T[]): T => items[Math.floor(testRandom() * items.length)] as T;
+const some = <T>(items: readonly T[], share = 0.5): T[] => items.filter(() => testRandom() < share);
+const range = (port: number) => [{ first: port, last: port }];
+
+function randomRules(isEgress: boolean): DataplaneRule[] {
+  const matches = (): Partial<DataplaneRule>[] => [
+    {},
+    { protocol: { name: pick(["tcp", "udp"]) }, dst_ports: range(pick(PORTS)) },
+    { protocol: { name: "tcp" }, src_ports: range(40_001) },
+    { protocol: { number: 1 }, icmp: { type: 8 } },
+    { src_ip_set_ids: ["nets"] },
+    { not_dst_ip_set_ids: ["nets"] },
+    { dst_net: [`${pick(ADDRESSES)}/32`] },
+    { protocol: { name: "tcp" }, dst_named_port_ip_set_ids: ["ports"] },
+    ...(isEgress ? [{ dst_ip_set_ids: ["node:x"] }, { dst_domains: [pick(["a.example", "b.example"])] }] : []),
+    // The set does not exist, so the rule's chain fails closed.
+    ...some([{ src_ip_set_ids: ["missing"] }], 0.1),
+  ];
+  return some([0, 1, 2], 0.7).map(() => build.rule(pick(["allow", "allow", "deny", "pass"]), pick(matches())));
+}
+
+function randomMessages(): ToDataplane[] {
+  const policies: ToDataplane[] = [];
+  const tiers = (fields = {}) =>
+    some(["first", "second"], 0.4).map((name) => {
+      const id = build.policyId(`${pick(["gnp", "gnp", "sgnp"])}/p${policies.length}`);
+      policies.push(build.policy(id, randomRules(false), "pre_dnat" in fields ? [] : randomRules(true), fields));
+      return build.tier(name, some([id], 0.8), "pre_dnat" in fields ? [] : some([id], 0.8), pick(["Deny", "Pass"]));
+    });
+  const endpoints = [
+    ...["a", "b"].map((name, i) =>
+      build.workload(name, {
+        ipv4_nets: [`10.65.0.${i + 2}/32`],
+        state: testRandom() < 0.05 ? "inactive" : "active",
+        profile_ids: some(["open"], 0.8),
+        tiers: tiers(),
+      }),
+    ),
+    ...some(["*", "eth0", "docker0"], 0.4).map((name) =>
+      build.hostEndpoint(name, {
+        name,
+        profile_ids: some(["open"]),
+        tiers: tiers(),
+        forward_tiers: tiers(),
+        pre_dnat_tiers: tiers({ pre_dnat: true }),
+        untracked_tiers: tiers({ untracked: true }),
+      }),
+    ),
+  ];
+  return [
+    build.encapsulation({ vxlan_enabled: testRandom() < 0.5, ipip_enabled: testRandom() < 0.5 }),
+    node("oak", OAK, "fd07::1", "10.65.0.0/24"),
+    node("elm", ELM, "fd07::2", "10.65.1.0/24"),
+    build.tunnelEndpoint("elm", `10.65.1.0, 66:00:00:00:00:0b, ${ELM}`),
+    build.ipSet("nets", "NET", ...some([`${OUTSIDE}/32`, `${OAK}/32`, "10.65.0.2/31", "172.16.0.0/12"])),
+    build.ipSet("ports", "IP_AND_PORT", ...some(ADDRESSES).map((address) => `${address},tcp:80`)),
+    build.ipSet("node:x", "NET", ...some([`${ELM}/32`, LOCAL_NODE_MEMBER])),
+    build.profile("open", [build.rule("allow")], [build.rule("allow")]),
+    ...policies,
+    ...endpoints,
+  ];
+}
+
+function randomFlow(): Flow {
+  const [source, destination, protocol] = [pick(ADDRESSES), pick(ADDRESSES), pick([6, 6, 17, 17, 1, 4])];
+  const flow = { family: 4, protocol, status: 0, mark: 0, zone: 0 } as const;
+  const reply = { source: destination, destination: source };
+  if (protocol < 6) {
+    const icmp = protocol === 1 && { icmp: { type: pick([8, 13]), code: 0 } };
+    return { ...flow, original: { source, destination, ...icmp }, reply };
+  }
+  const [sourcePort, port, isTranslated] = [pick(SOURCE_PORTS), pick(PORTS), testRandom() < 0.3];
+  const target = isTranslated ? { destination: pick([OAK, OUTSIDE]), destinationPort: 30_000 } : {};
+  return {
+    ...flow,
+    status: isTranslated ? CT_STATUS.dnat : 0,
+    original: { source, destination, sourcePort, destinationPort: port, ...target },
+    reply: { ...reply, sourcePort: port, destinationPort: sourcePort },
+  };
+}
+
+/** Walks the base chains in the order of their netfilter hooks. */
+function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status }: Flow): string {
+  const [inInterface = "", outInterface = ""] = [PLACES[original.source], PLACES[reply.source]];
+  const packet: FirstPacket = {
+    ...original,
+    family: 4,
+    protocol,
+    status,
+    inInterface,
+    outInterface,
+    sourcePort: original.sourcePort,
+    destination: reply.source,
+    destinationPort: reply.sourcePort,
+    isLocal: (address) => PLACES[address] === "",
+    isResolved: (set) => set.endsWith("a.example"),
+  };
+  const before = {
+    ...packet,
+    ...original,
+    outInterface: inInterface === "" ? (PLACES[original.destination] ?? "") : "",
+  };
+  // For a workload, the raw chain has only the reverse path check.
+  const arrival = [
+    ...(inInterface.startsWith("cali") ? [] : [["raw-PREROUTING", before] as const]),
+    ["mangle-PREROUTING", before] as const,
+  ];
+  const outcome = rules.evaluate(
+    packet,
+    inInterface === ""
+      ? [["raw-OUTPUT", before], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]
+      : outInterface === ""
+        ? [...arrival, ["filter-INPUT-EARLY"], ["filter-INPUT"]]
+        : [...arrival, ["filter-FORWARD"]],
+  );
+  return { accept: "allow", drop: "deny", unknown: "unknown" }[outcome];
+}
+
+test("a tracked flow gets the verdict of the rendered rules, unless it is reported as uncertain", {
+  timeout: 600_000,
+}, () => {
+  const counts = { allow: 0, deny: 0, uncertain: 0 };
+  for (let round = 0; round < 200; round++) {
+    const settings = {
+      FelixHostname: "oak",
+      DefaultEndpointToHostAction: pick(["DROP", "RETURN", "ACCEPT"]),
+      WireguardEnabled: pick(["true", "false"]),
+      AllowVXLANPacketsFromWorkloads: pick(["true", "false"]),
+      InterfacePrefix: pick(["cali", "cali", "cali,tap"]),
+    };
+    const [routes, interfaces, endpoints] = [new FakeRoutes(), new Interfaces(), new WorkloadEndpoints()];
+    for (const [index, name] of ["eth0", "docker0", "calia", "calib", "calic"].entries()) {
+      const addresses = new Set([OAK, BRIDGE].slice(index, index + 1));
+      interfaces.put(name, { name, index, up: true, mtu: 1500, addresses });
+      for (const address of ADDRESSES.filter((each) => PLACES[each] === name))
+        routes.putRoute({ destination: `${address}/32`, device: index });
+    }
+    const host = { config: testConfig(settings), endpoints, interfaces, kernel: { routes }, log() {} };
+    const ruleset = new RulesetManagers(host);
+    const policy = new EnforcedPolicy(host, ruleset, (_, pattern) => pattern === "a.example");
+    const messages = randomMessages();
+    for (const message of messages) for (const each of [endpoints, ruleset, policy]) each.onUpdate(message);
+    ruleset.completeDeferredWork();
+    const rules = new PacketEvaluator(ruleset.tables.get(4)?.state() ?? assert.fail());
+    const evaluator = new FlowEvaluator(policy.inputs());
+    for (const flow of Array.from({ length: 200 }, randomFlow)) {
+      const [from, to] = [PLACES[flow.original.source], PLACES[flow.reply.source]];
+      if (from === "" && to === "") continue;
+      const result = evaluator.evaluate(flow);
+      counts[result.verdict]++;
+      if (result.verdict === "uncertain") continue;
+      const expected = ruleVerdict(rules, flow);
+      if (result.verdict !== expected)
+        assert.fail(`The rules ${expected}: ${JSON.stringify({ flow, result, settings, messages })}`);
+    }
+  }
+  assert.ok(Math.min(counts.allow, counts.deny) > 10 * counts.uncertain, JSON.stringify(counts));
+});
