@@ -1,19 +1,17 @@
-import { type DataplaneState, probeSettings } from "@bulrush/calc";
-import { loadFelixConfig } from "@bulrush/config";
+import type { DataplaneState } from "@bulrush/calc";
 import {
   Explainer as FlowExplainer,
-  type ExplainerOptions,
   type Flow,
+  type FlowTargets,
   type FlowText,
   type FlowVerdict,
   type KnownEnds,
   knownEnds,
-  targetsOf,
+  Services,
 } from "@bulrush/verdict";
 import type { PodResource, Update } from "@bulrush/model";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
-import { derivedBackends } from "./derived-backends.ts";
 
 /** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
 export interface Explainer {
@@ -36,30 +34,18 @@ export interface Explainer {
   explain(flow: Flow, full?: boolean): FlowVerdict;
 }
 
-/** The resolved destinations of a flow. `note` is set if a Service's backends were derived from its selector. */
-type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
-
 /** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
 export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
-  const options: ExplainerOptions = {
-    ...agentSettingsOf(updates),
-    deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
-  };
-  const explainer = new FlowExplainer(options);
+  const explainer = new FlowExplainer({ deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)) });
   explainer.update(updates);
   const pods = resources.flatMap(({ resource }) => (resource.kind === "Pod" ? [resource as PodResource] : []));
-  const derived = derivedBackends(resources.map(({ resource }) => resource));
-  const known = [...updates, ...derived.updates];
   const assumptions = assumptionsOf(resources);
+  const ends = knownEnds(explainer.state, updates, pods);
+  let services: Services | undefined;
   return {
     updates,
-    targets(text) {
-      const targets = targetsOf(known, text);
-      if (!("service" in targets) || !derived.services.has(targets.service)) return targets;
-      const note = `Service ${targets.service} has no EndpointSlice in the manifests; the pods that it selects are assumed to be its backends`;
-      return { ...targets, note };
-    },
-    ends: knownEnds(explainer.state, updates, pods),
+    targets: (text) => (services ??= new Services(explainer.state, ends, updates)).targetsOf(text),
+    ends,
     core: explainer,
     state: explainer.state,
     explain(flow, full = false) {
@@ -82,11 +68,4 @@ function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string
     notes.set(name, `${name} ${role}, with the assumed address ${(resource as PodResource).status?.podIP}`);
   }
   return notes;
-}
-
-/** Returns the failsafe ports and tunnel settings of the global FelixConfiguration. */
-function agentSettingsOf(updates: readonly Update[]): ExplainerOptions {
-  const { values } = loadFelixConfig({ layers: probeSettings(updates, "").layers });
-  const failsafe = { inbound: values.FailsafeInboundHostPorts, outbound: values.FailsafeOutboundHostPorts };
-  return { failsafe, tunnels: values };
 }
