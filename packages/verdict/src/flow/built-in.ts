@@ -57,7 +57,7 @@ function toOwnNode(hop: Hop, orchestrator: string | undefined): BuiltInVerdicts 
 }
 
 /** Names the traffic that a node accepts from its workloads before their egress policy applies. */
-function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
+export function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
   const { ipVersion, protocol, icmp, port, sourcePort } = hop.packet;
   if (isWireguard(hop)) return "WireGuard";
   if (ipVersion === 6 && protocol === 58 && NEIGHBOR_DISCOVERY.has(icmp?.type)) return "neighbor discovery";

@@ -2,7 +2,7 @@ import { formatList } from "@bulrush/base";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import type { ExplainStep, Outcome } from "./flow.ts";
-import { type MatchContext, matchRule } from "./match-rule.ts";
+import { type RuleContext, matchRule } from "./match-rule.ts";
 
 export type Direction = "egress" | "ingress";
 
@@ -39,7 +39,7 @@ export interface ListVerdict extends Outcome {
  * Tiers, policies and rules are evaluated in order. Allow and deny are final, log continues with the next rule, and
  * pass skips to the next tier or profile. If no rule matches, `lists.defaults` selects the default action.
  */
-export function evaluatePolicies(context: MatchContext, lists: PolicyLists, options: WhatIfOptions = {}): ListVerdict {
+export function evaluatePolicies(context: RuleContext, lists: PolicyLists, options: WhatIfOptions = {}): ListVerdict {
   const steps: ExplainStep[] = [];
   const evaluation: Evaluation = { context, direction: lists.direction, options, steps };
   const toVerdict = (step: ExplainStep, why: string): ListVerdict => ({
@@ -88,7 +88,7 @@ export function evaluatePolicies(context: MatchContext, lists: PolicyLists, opti
 }
 
 interface Evaluation {
-  readonly context: MatchContext;
+  readonly context: RuleContext;
   readonly direction: Direction;
   readonly options: WhatIfOptions;
   readonly steps: ExplainStep[];

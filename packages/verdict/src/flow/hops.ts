@@ -7,6 +7,7 @@ import { addressOfHost, isNodeAddress, type ResolvedEnd } from "./host-endpoints
 import type { NodeSettings } from "./node-settings.ts";
 import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
+import type { KernelTunnels } from "./tunnel-verdict.ts";
 
 /** What a path depends on besides the dataplane state. An `Explainer` is one. */
 export interface NodeLookup {
@@ -39,6 +40,8 @@ export interface Hop {
   readonly translates: boolean;
   /** The flow of the outer packet, if `to` is a tunnel. */
   readonly outer?: Flow;
+  /** What only the node's kernel knows. Absent in an offline evaluation. */
+  readonly kernel?: KernelTunnels;
   /** Set if the node replaces the source address as the packet leaves. `source` is undefined if it is not known. */
   readonly masquerade?: { readonly source: Address | undefined };
 }

@@ -76,18 +76,18 @@ export function hostWithAddress(
 }
 
 /** Returns whether a Node lists the address, even if a workload has it too. */
-export function isNodeAddress(state: DataplaneState, address: Address): boolean {
+export function isNodeAddress(state: Pick<DataplaneState, "hostMetadata">, address: Address): boolean {
   return nodeWithAddress(state, formatAddress(address)) !== undefined;
 }
 
-function nodeWithAddress(state: DataplaneState, address: string): string | undefined {
+function nodeWithAddress(state: Pick<DataplaneState, "hostMetadata">, address: string): string | undefined {
   for (const [name, node] of state.hostMetadata)
     if (nodeAddresses(state, name).has(address) || node.other_addrs?.includes(address)) return name;
   return undefined;
 }
 
 /** Returns the primary addresses of a node in canonical form, IPv4 first. */
-function nodeAddresses(state: DataplaneState, host: string): ReadonlySet<string> {
+export function nodeAddresses(state: Pick<DataplaneState, "hostMetadata">, host: string): ReadonlySet<string> {
   const node = state.hostMetadata.get(host);
   if (node === undefined) return new Set();
   return cachedAddresses(node, [node.ipv4_addr.split("/")[0], node.ipv6_addr.split("/")[0]]);

@@ -11,11 +11,11 @@ import {
   type ResolvedEnd,
 } from "./host-endpoints.ts";
 import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
-import type { MatchContext } from "./match-rule.ts";
+import type { MatchContext, RuleContext } from "./match-rule.ts";
 import { failsafeReason } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { type ResolvedFlow, resolveFlow } from "./packet.ts";
-import { tunnelExemption } from "./tunnel-verdict.ts";
+import { type TunnelState, tunnelExemption } from "./tunnel-verdict.ts";
 import { evaluateWhatIfs } from "./what-if.ts";
 
 export interface HostPath {
@@ -169,8 +169,8 @@ function addressText({ packet }: Hop): string {
  * Evaluates one stage of a host endpoint's policy, such as pre-DNAT. Returns undefined if the stage has no policies.
  * The "normal" stage always has a verdict, even without policies.
  */
-function evaluateStage(
-  flowContext: MatchContext,
+export function evaluateStage(
+  flowContext: RuleContext & { readonly state: TunnelState },
   hop: Hop,
   { id, endpoint }: HostEndpointMatch,
   direction: Direction,
@@ -200,7 +200,12 @@ function evaluateStage(
   return { ...base, ...result, ...(whatIf === true && evaluateWhatIfs(context, lists, result, replacedByStaged)) };
 }
 
-function listsOf(endpoint: DataplaneHostEndpoint, direction: Direction, stage: HostVerdict["stage"]): PolicyLists {
+/** Returns the tiers and profiles of one stage of a host endpoint's policy. */
+export function listsOf(
+  endpoint: DataplaneHostEndpoint,
+  direction: Direction,
+  stage: HostVerdict["stage"],
+): PolicyLists {
   switch (stage) {
     case "untracked":
       return { direction, tiers: endpoint.untracked_tiers, profiles: [], defaults: "none" };

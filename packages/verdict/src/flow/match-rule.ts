@@ -1,4 +1,4 @@
-import type { IpSetDescription } from "@bulrush/calc";
+import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
 import {
@@ -30,7 +30,12 @@ export interface IpSetLookup {
   findPort(address: Address, protocol: string, port: number): string | undefined;
 }
 
-export interface MatchContext {
+export interface MatchContext extends RuleContext {
+  readonly state: DataplaneState;
+}
+
+/** A packet and what the evaluation of rules needs to know besides. */
+export interface RuleContext {
   readonly state: PolicyState;
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
@@ -48,7 +53,7 @@ export interface MatchContext {
 const MATCHED: RuleResult = { outcome: "matched" };
 
 /** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */
-export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResult {
+export function matchRule(rule: DataplaneRule, context: RuleContext): RuleResult {
   const omitted = omissionReason(rule, context.packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const why =
@@ -144,7 +149,7 @@ function destinationOf(rule: DataplaneRule, packet: Packet): Side {
   };
 }
 
-function sideMismatch(label: "source" | "destination", side: Side, context: MatchContext): string | undefined {
+function sideMismatch(label: "source" | "destination", side: Side, context: RuleContext): string | undefined {
   const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
@@ -182,7 +187,7 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
 
 function domainMismatch(
   { dst_domains: patterns }: DataplaneRule,
-  { isResolved, packet }: MatchContext,
+  { isResolved, packet }: RuleContext,
 ): string | undefined {
   if (patterns === undefined || patterns.some((pattern) => isResolved?.(pattern))) return undefined;
   const { domain } = packet;
@@ -192,7 +197,7 @@ function domainMismatch(
   return isMatch ? undefined : `destination ${domain} does not match ${patterns.join(", ")}`;
 }
 
-function servicePortMismatch(rule: DataplaneRule, context: MatchContext): string | undefined {
+function servicePortMismatch(rule: DataplaneRule, context: RuleContext): string | undefined {
   const { destination, port } = context.packet;
   for (const id of rule.dst_ip_port_set_ids ?? []) {
     if (inPortSet(id, destination, port, context)) continue;
@@ -224,13 +229,13 @@ function icmpText(icmp: IcmpMatch): string {
   return icmp.code === undefined ? `${icmp.type}` : `${icmp.type} code ${icmp.code}`;
 }
 
-function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
+function inSet(id: string, address: Address | undefined, context: RuleContext): boolean {
   const has = (member: Address | undefined): boolean =>
     member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
   return has(address) || (isNodeSet(id) && has(context.destinationAsNode));
 }
 
-function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {
+function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: RuleContext): boolean {
   if (address === undefined || port === undefined) return false;
   const protocol = protocolText(context.packet.protocol);
   return context.state.ipSets.get(id)?.findPort(address, protocol, port) !== undefined;
@@ -245,14 +250,14 @@ function rangeText(range: PortRange): string {
 }
 
 /** Returns the IP set membership details as a parenthesized suffix, or "" if there are none. */
-function memberText(id: string, address: Address | undefined, context: MatchContext): string {
+function memberText(id: string, address: Address | undefined, context: RuleContext): string {
   const description = context.describeIpSet?.(id);
   if (description === undefined || address === undefined) return "";
   const text = context.describeMember?.(description, address) ?? "";
   return text === "" ? "" : ` (${text})`;
 }
 
-function setText(id: string, context: MatchContext): string {
+function setText(id: string, context: RuleContext): string {
   const description = context.describeIpSet?.(id);
   switch (description?.kind) {
     case undefined:

@@ -1,4 +1,5 @@
-import { type DataplaneState, podNetworks } from "@bulrush/calc";
+import type { DataplaneState } from "@bulrush/calc";
+import { podNetworks } from "@bulrush/calc/pod-cidr-pools";
 import { type Address, containsAddress, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   type NodeAddresses,

@@ -1,33 +1,59 @@
 /**
- * The built-in rules for tunnel packets. The datastore does not show the tunnel devices of other programs, so this covers
- * only the standard tunnels and the agent's own devices.
+ * The built-in rules for tunnel packets. The datastore does not show the tunnel devices of other programs, so without
+ * `Hop.kernel` this covers only the standard tunnels and the agent's own devices.
  */
 import type { DataplaneState } from "@bulrush/calc";
-import type { Address } from "@bulrush/ip";
+import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { Hop } from "./hops.ts";
-import { isNodeAddress } from "./host-endpoints.ts";
+import { isNodeAddress, nodeAddresses } from "./host-endpoints.ts";
 import { inNets } from "./net-list.ts";
 
 const UDP = 17;
+const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
+
+export type TunnelState = Pick<DataplaneState, "encapsulation" | "hostMetadata">;
+
+/** A device that decapsulates packets without authenticating the sender. */
+interface TunnelDevice extends TunnelTraffic {
+  /** The IP family of the outer packets. Absent for both. */
+  readonly family?: Family;
+  /** The device's own outer address, if it has one. */
+  readonly local?: string;
+  /** The outer addresses to which the device sends, which can include multicast groups. */
+  readonly peers: readonly string[];
+}
+
+/** What a running node knows about its tunnels. Addresses are canonical. */
+export interface KernelTunnels {
+  readonly tunnelDevices: readonly TunnelDevice[];
+  /** The addresses of the node's interfaces. */
+  readonly localAddresses: Pick<ReadonlySet<string>, "has">;
+  /** Returns true if a Node lists the address. It replaces a search of all nodes for each packet. */
+  readonly isNode: (address: string) => boolean;
+}
 
 /** Returns the description of the packets that a node drops to protect a tunnel endpoint, if the hop's is one of them. */
-export function tunnelDrop(state: DataplaneState, hop: Hop): string | undefined {
+export function tunnelDrop(state: TunnelState, hop: Hop): string | undefined {
   const traffic = trafficOf(hop);
   const { from, to, packet, settings } = hop;
   if (traffic === undefined || from === "host") return undefined;
   // A named node can lack an address, as the assumed node of a repository does.
-  const isToNode = packet.destination ? isNodeAddress(state, packet.destination) : packet.domain === undefined;
+  const isToNode = packet.destination ? isTunnelEnd(state, hop, packet.destination) : packet.domain === undefined;
   if (to !== "host" && !isToNode) return undefined;
   if (from === "workload")
     return isOpenToWorkloads(traffic, settings) ? undefined : `${traffic.type} packets from workloads to nodes`;
-  if (to === "host" && !hasDevice(state, hop, traffic)) return undefined;
+  if (to === "host" && !hasDevice(state, hop, traffic) && devicesOf(hop).length === 0) return undefined;
   if (hop.translates) return `${traffic.type} packets to a node after DNAT`;
-  return isPeer(state, hop, packet.source) ? undefined : `${traffic.type} packets that are not from a peer`;
+  return (to === "host" ? isAccepted(state, hop) : isPeer(state, hop, packet.source))
+    ? undefined
+    : `${traffic.type} packets that are not from a peer`;
 }
 
 /** Returns why a packet of the agent's own tunnels is exempt from the normal policy of a host endpoint, if it is. */
-export function tunnelExemption(state: DataplaneState, hop: Hop, direction: "ingress" | "egress"): string | undefined {
+export function tunnelExemption(state: TunnelState, hop: Hop, direction: "ingress" | "egress"): string | undefined {
+  // The host's own DNATed packets meet its policy in a later hook, which has no exemptions.
+  if (hop.from === "host" && hop.translates && direction === "egress") return undefined;
   if (isWireguard(hop)) return "the packet belongs to the agent's WireGuard tunnel";
   const traffic = trafficOf(hop);
   const peer = direction === "ingress" ? hop.packet.source : hop.packet.destination;
@@ -43,18 +69,60 @@ export function isWireguard({ packet: { ipVersion, protocol, port }, settings }:
     : settings.WireguardEnabledV6 && port === settings.WireguardListeningPortV6;
 }
 
-function trafficOf({ packet, settings }: Hop): TunnelTraffic | undefined {
-  return standardTunnels(settings).find(
-    ({ port, protocol }) => protocol === packet.protocol && (port === undefined || port === packet.port),
+/** Returns the kind of tunnel that the hop's packet belongs to, if any. */
+export function trafficOf(hop: Hop): TunnelTraffic | undefined {
+  return devicesOf(hop)[0] ?? standardTunnels(hop.settings).find((traffic) => carries(traffic, hop));
+}
+
+function devicesOf(hop: Hop): TunnelDevice[] {
+  const {
+    kernel,
+    packet: { ipVersion },
+  } = hop;
+  return (
+    kernel?.tunnelDevices.filter((device) => carries(device, hop) && (device.family ?? ipVersion) === ipVersion) ?? []
   );
 }
 
-function hasDevice({ encapsulation }: DataplaneState, { packet, settings }: Hop, traffic: TunnelTraffic): boolean {
+function carries({ port, protocol }: TunnelTraffic, { packet }: Hop): boolean {
+  return protocol === packet.protocol && (port === undefined || port === packet.port);
+}
+
+function hasDevice({ encapsulation }: TunnelState, { packet, settings }: Hop, traffic: TunnelTraffic): boolean {
   if (traffic.port !== settings.VXLANPort)
     return traffic.type === "IPIP" && packet.ipVersion === 4 && encapsulation?.ipip_enabled === true;
   return (packet.ipVersion === 4 ? encapsulation?.vxlan_enabled : encapsulation?.vxlan_enabled_v6) === true;
 }
 
-function isPeer(state: DataplaneState, { settings }: Hop, address: Address | undefined): boolean {
-  return address === undefined || isNodeAddress(state, address) || inNets(settings.ExternalNodesCIDRList, address);
+function isPeer(state: TunnelState, hop: Hop, address: Address | undefined): boolean {
+  return (
+    address === undefined || isTunnelEnd(state, hop, address) || inNets(hop.settings.ExternalNodesCIDRList, address)
+  );
+}
+
+/** Returns true for the address of a node, or of a peer of a local device that receives the packet's kind of tunnel. */
+function isTunnelEnd(state: TunnelState, hop: Hop, address: Address): boolean {
+  if (hop.kernel === undefined) return isNodeAddress(state, address);
+  const text = formatAddress(address);
+  return hop.kernel.isNode(text) || devicesOf(hop).some(({ peers }) => peers.includes(text));
+}
+
+/** Returns whether the node's tunnel endpoint accepts the source of a packet that is addressed to it. */
+function isAccepted(state: TunnelState, hop: Hop): boolean {
+  const {
+    kernel,
+    node,
+    packet: { destination, ipVersion, source },
+    settings,
+  } = hop;
+  if (!kernel || !source || !destination || inNets(settings.ExternalNodesCIDRList, source))
+    return isPeer(state, hop, source);
+  const [devices, own, main] = [devicesOf(hop), state.hostMetadata.get(node), [...nodeAddresses(state, node)]];
+  const groups = devices.flatMap(({ peers }) => peers.filter((peer) => MULTICAST.test(peer)));
+  // A node's address proves the origin only at the addresses for which that node drops what it would pass on.
+  const isListed = main.some((ip) => kernel.localAddresses.has(ip) && ip.includes(":") === (ipVersion === 6));
+  const guarded = [...main, ...(own?.other_addrs ?? []), ...devices.map(({ local }) => local), ...groups];
+  if (isListed && kernel.isNode(formatAddress(source))) return guarded.includes(formatAddress(destination));
+  // Nothing lists the peers of a device that uses a multicast group, or that has no peers outside a cluster.
+  return groups.length > 0 || (!own && devices.some(({ peers }) => peers.length === 0)) || isPeer(state, hop, source);
 }

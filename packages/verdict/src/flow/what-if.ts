@@ -1,7 +1,7 @@
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { Outcome } from "./flow.ts";
 import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
-import type { MatchContext } from "./match-rule.ts";
+import type { RuleContext } from "./match-rule.ts";
 
 /**
  * Computes two hypothetical outcomes of a flow: `next`, if the rule that decided its verdict were removed, and
@@ -9,7 +9,7 @@ import type { MatchContext } from "./match-rule.ts";
  * @param replaced IDs of policies that are replaced or deleted by staged policies outside `lists`.
  */
 export function evaluateWhatIfs(
-  context: MatchContext,
+  context: RuleContext,
   lists: PolicyLists,
   decision: Outcome,
   replaced: ReadonlySet<string> = new Set(),

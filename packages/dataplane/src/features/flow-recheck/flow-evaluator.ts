@@ -2,7 +2,7 @@ import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { must } from "@bulrush/base";
 import { type Family, parseAddress } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
-import { type Hop, type NodeDecision, NodeEvaluator, type NodeFacts, type NodePacket } from "@bulrush/verdict/node";
+import { type Link, type NodeDecision, NodeEvaluator, type NodeFacts, type NodePacket } from "@bulrush/verdict/node";
 import type { Interface } from "../../kernel/interfaces.ts";
 import { type HostEndpointMatch, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
 import { FlowPaths, type Location, type PathInputs } from "./flow-paths.ts";
@@ -18,7 +18,7 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
   /** Returns the policy of one IP family, in which the policies that fail closed deny everything. */
   readonly stateOf: (family: Family) => NodeFacts["state"] & Pick<DataplaneState, "ipamPools">;
   /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
-  readonly workloadAt: (interfaceName: string, address: string) => Pick<Hop, "workload" | "isPodBridge">;
+  readonly workloadAt: (interfaceName: string, address: string) => Pick<Link, "workload" | "isPodBridge">;
   /** Returns whether the flow's source resolved its destination for a domain name pattern, or `undefined` if unknown. */
   readonly isResolved: (flow: Flow, pattern: string) => boolean | undefined;
 }
@@ -73,7 +73,7 @@ export class FlowEvaluator {
   ownerOf(address: string): StateWorkload | "host" | undefined {
     const location = this.#paths.locate(address);
     if (location === "host") return location;
-    const workload = location.length === 1 ? this.#hops(location, address)[0]?.workload : undefined;
+    const workload = location.length === 1 ? this.#links(location, address)[0]?.workload : undefined;
     return workload === "unknown" ? undefined : workload;
   }
 
@@ -116,7 +116,7 @@ export class FlowEvaluator {
     const { byInterface } = this.#hostEndpoints;
     // Interfaces to other hosts differ only if one has a host endpoint of its own, so other nodes need fewer lookups.
     const isAmbiguous = (location: Location, address: string): location is readonly Interface[] =>
-      byInterface.size > 0 && this.#hops(location, address).every((hop) => hop && hop.workload === undefined);
+      byInterface.size > 0 && this.#links(location, address).every((link) => link && link.workload === undefined);
     let from = paths.locate(original.source);
     if (isAmbiguous(from, original.source)) from = paths.arrivals(flow, from, this.#mayBePod(original.source));
     let to = paths.locate(reply.source);
@@ -132,35 +132,35 @@ export class FlowEvaluator {
     const beforeDnat = isTranslated
       ? { ...header, destination: addressOf(original.destination), port: original.destinationPort }
       : undefined;
-    const originalHops =
+    const originalLinks =
       from === "host" && isTranslated
-        ? this.#hops(paths.locate(original.destination), original.destination)
+        ? this.#links(paths.locate(original.destination), original.destination)
         : [undefined];
-    const ends = this.#hops(to, reply.source);
-    return this.#hops(from, original.source).flatMap((start) =>
+    const ends = this.#links(to, reply.source);
+    return this.#links(from, original.source).flatMap((start) =>
       ends.flatMap((end) =>
-        originalHops.map((hop) => ({
+        originalLinks.map((link) => ({
           packet,
           original: beforeDnat,
           from: start,
           to: end,
-          originalTo: isTranslated ? hop : end,
+          originalTo: isTranslated ? link : end,
         })),
       ),
     );
   }
 
   /** Describes the interfaces of a location to policy, omitting those that it treats alike. */
-  #hops(location: Location, address: string): (Hop | undefined)[] {
+  #links(location: Location, address: string): (Link | undefined)[] {
     if (location === "host") return [undefined];
     const { byInterface, wildcard } = this.#hostEndpoints;
-    const hops: Hop[] = [];
+    const links: Link[] = [];
     for (const { name } of location) {
-      const hop = { ...this.#inputs.workloadAt(name, address), hostEndpoint: byInterface.get(name) ?? wildcard };
-      if (!hops.some(({ hostEndpoint, workload }) => hostEndpoint === hop.hostEndpoint && workload === hop.workload))
-        hops.push(hop);
+      const link = { ...this.#inputs.workloadAt(name, address), hostEndpoint: byInterface.get(name) ?? wildcard };
+      if (!links.some(({ hostEndpoint, workload }) => hostEndpoint === link.hostEndpoint && workload === link.workload))
+        links.push(link);
     }
-    return hops;
+    return links;
   }
 
   #mayBePod(address: string): boolean {
