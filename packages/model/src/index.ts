@@ -22,7 +22,7 @@ export type {
 export { objectName } from "./object-name.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
-export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
+export { formatKey, parseKey } from "./v1/path.ts";
 export {
   isNumericPort,
   parsePort,
@@ -76,6 +76,8 @@ export {
   hasDisputedAddresses,
   hasEarlyAddresses,
   hasUnconfirmedAddresses,
+  ruleCounts,
+  RULE_COUNT_ANNOTATIONS,
   uidHash,
   SERVICE_NAME_LABEL,
   UNKNOWN_ORDER,
@@ -104,6 +106,7 @@ export {
   type KindInfo,
   KINDS,
 } from "./v3/kind.ts";
+export { isCalicoKind, isClusterKind, isPolicyKind, policyKeyOf } from "./v3/policy-kinds.ts";
 export type {
   EndpointSliceResource,
   KubernetesNodeResource,

@@ -40,9 +40,17 @@ test("test prints the expected verdict, actual verdict and deciding rule of a fa
         - expected ingress: allow
         + actual   ingress: deny
         - expected ingress by: shop/db-only-from-web
-        + actual   ingress by: the end of tier default
+        + actual   ingress by: NetworkPolicy shop/db-only-from-web (no rule allows it)
         egress: allow by GlobalNetworkPolicy/no-metadata, rule 1 (tier default)
-        ingress: deny by the end of tier default
+          GlobalNetworkPolicy/no-metadata rule 1 allows it
+          defined at policy.yaml:12, spec.egress[1]
+          without it: deny by the end of tier default
+        ingress: deny by NetworkPolicy shop/db-only-from-web (no rule allows it)
+          shop/db is isolated for ingress by NetworkPolicy shop/db-only-from-web, and no ingress rule allows this flow
+          NetworkPolicy shop/db-only-from-web selects it at policy.yaml:2, spec.podSelector
+          ingress rule 1 of NetworkPolicy shop/db-only-from-web allows TCP port 5432, but only from pods with app=web in namespace shop; other/guest is in namespace other and has app=guest
+          to allow it, add this rule to a NetworkPolicy that selects the pod:
+            - {from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: other}}, podSelector: {matchLabels: {app: guest}}}], ports: [{protocol: TCP, port: 5432}]}
 FAIL  an unknown pod
       shop/wbe -> shop/db  TCP 5432
         cannot be evaluated: Unknown pod "shop/wbe"; did you mean "shop/web"?
@@ -131,6 +139,11 @@ const INVALID_TEST_FILES: readonly (readonly [title: string, tests: string, err:
   ["an unknown field", webToDb("expct: allow"), /tests\.yaml:1: unknown field "expct"; did you mean "expect"\?/],
   ["a test without expectations", webToDb("protocol: tcp"), /the test expects nothing/],
   ["an invalid verdict", webToDb("expect: maybe"), /"maybe" is neither allow nor deny/],
+  [
+    "an invalid field on a later line",
+    "tests:\n- from: a/b\n  to: a/b\n  ingress:\n    by: 7",
+    /tests\.yaml:5: .* \(at tests\[0\]\.ingress\.by\)/,
+  ],
   ["a missing destination", "tests: [{ from: a/b, expect: deny }]", /missing required field "to"/],
   ["both port and ports", webToDb("ports: [1], expect: allow"), /"port" and "ports"/],
   ["a file without tests", "manifests: [x]", /no tests/],

@@ -1,0 +1,71 @@
+import { type FieldPath, isClusterKind, isObject } from "@bulrush/model";
+import type { LintContext } from "../context.ts";
+import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
+import type { Warning } from "../warning.ts";
+
+/** Warns about mistakes within a policy: types that do not match the rules, log-only rules and unreachable rules. */
+export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
+  for (const policy of policies) {
+    const { entry, directions, v1 } = policy;
+    const hasRules = directions.some(({ rules }) => rules.length > 0);
+    const endsInDeny = (inventory.tiers.get(v1.tier)?.defaultAction ?? "Deny") === "Deny";
+    for (const view of directions) {
+      const { direction, isInTypes, rules } = view;
+      if (!isInTypes && rules.length > 0) {
+        const message = `These rules have no effect: ${typeOf(view)} is not among the policy's types`;
+        yield { code: "rules-without-type", entry, path: ["spec", direction], message };
+        continue;
+      }
+      // Do not warn about a policy that has no rules at all, because that is the usual way to write a default deny.
+      if (isInTypes && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
+        const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied unless another policy allows or passes it`;
+        yield { code: "type-without-rules", entry, path: typesField(policy), message };
+      }
+      if (!isInTypes) continue;
+      yield* logWarnings(policy, view, endsInDeny);
+      yield* unreachableWarnings(policy, view);
+    }
+  }
+}
+
+function typeOf({ direction }: DirectionView): string {
+  return direction === "ingress" ? "Ingress" : "Egress";
+}
+
+function typesField({ isCalico }: PolicyView): FieldPath {
+  return isCalico ? ["spec", "types"] : ["spec", "policyTypes"];
+}
+
+/**
+ * Returns whether an explicit policy type without rules denies traffic. This is never true for a ClusterNetworkPolicy,
+ * whose types follow from its rules, or in a tier whose default action is Pass.
+ */
+function deniesWithoutRules({ key, spec, isCalico }: PolicyView, endsInDeny: boolean): boolean {
+  if (isClusterKind(key.kind) || !endsInDeny) return false;
+  return Array.isArray(spec[isCalico ? "types" : "policyTypes"]);
+}
+
+function* logWarnings(
+  { entry, isCalico, v1 }: PolicyView,
+  view: DirectionView,
+  endsInDeny: boolean,
+): Iterable<Warning> {
+  const { direction, rules } = view;
+  const actions = rules.flatMap((rule) => rule.v1).map(actionOf);
+  if (!isCalico || actions.length === 0 || actions.some((action) => action !== "log")) return;
+  const consequence = endsInDeny
+    ? `a Log rule does not allow traffic, so all ${direction} is denied at the end of the tier "${v1.tier}" unless another policy allows or passes it`
+    : "a Log rule does not allow traffic";
+  yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${consequence}` };
+}
+
+function* unreachableWarnings({ entry }: PolicyView, { rules }: DirectionView): Iterable<Warning> {
+  const last = rules.findIndex(({ v1 }) => v1.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule)));
+  const next = last < 0 ? undefined : rules[last + 1];
+  if (next === undefined) return;
+  const unreachableCount = rules.length - last - 1;
+  const subject =
+    unreachableCount === 1 ? "This rule is" : `This rule and all later rules (${unreachableCount} rules) are`;
+  const message = `${subject} unreachable because rule ${last} matches all traffic`;
+  if (isObject(next.original)) yield { code: "unreachable-rule", entry, path: next.path, message };
+}
