@@ -7,7 +7,7 @@ import { addressOfHost, isNodeAddress, type ResolvedEnd } from "./host-endpoints
 import type { NodeSettings } from "./node-settings.ts";
 import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
-import type { KernelTunnels } from "./tunnel-verdict.ts";
+import type { KernelTunnels } from "./kernel-tunnels.ts";
 
 /** What a path depends on besides the dataplane state. An `Explainer` is one. */
 export interface NodeLookup {

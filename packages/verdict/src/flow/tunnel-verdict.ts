@@ -3,35 +3,17 @@
  * `Hop.kernel` this covers only the standard tunnels and the agent's own devices.
  */
 import type { DataplaneState } from "@bulrush/calc";
-import { type Address, type Family, formatAddress } from "@bulrush/ip";
+import { type Address, formatAddress } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { Hop } from "./hops.ts";
 import { isNodeAddress, nodeAddresses } from "./host-endpoints.ts";
+import type { TunnelDevice } from "./kernel-tunnels.ts";
 import { inNets } from "./net-list.ts";
 
 const UDP = 17;
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff[0-9a-f]{2}:)/;
 
 export type TunnelState = Pick<DataplaneState, "encapsulation" | "hostMetadata">;
-
-/** A device that decapsulates packets without authenticating the sender. */
-interface TunnelDevice extends TunnelTraffic {
-  /** The IP family of the outer packets. Absent for both. */
-  readonly family?: Family;
-  /** The device's own outer address, if it has one. */
-  readonly local?: string;
-  /** The outer addresses to which the device sends, which can include multicast groups. */
-  readonly peers: readonly string[];
-}
-
-/** What a running node knows about its tunnels. Addresses are canonical. */
-export interface KernelTunnels {
-  readonly tunnelDevices: readonly TunnelDevice[];
-  /** The addresses of the node's interfaces. */
-  readonly localAddresses: Pick<ReadonlySet<string>, "has">;
-  /** Returns true if a Node lists the address. It replaces a search of all nodes for each packet. */
-  readonly isNode: (address: string) => boolean;
-}
 
 /** Returns the description of the packets that a node drops to protect a tunnel endpoint, if the hop's is one of them. */
 export function tunnelDrop(state: TunnelState, hop: Hop): string | undefined {

@@ -8,10 +8,11 @@ import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
 import { nodeAddresses } from "../flow/host-endpoints.ts";
 import { evaluateStage, listsOf } from "../flow/host-path.ts";
+import type { KernelTunnels } from "../flow/kernel-tunnels.ts";
 import type { PolicyState, RuleContext } from "../flow/match-rule.ts";
 import type { NodeSettings } from "../flow/node-settings.ts";
 import type { Packet } from "../flow/packet.ts";
-import { type KernelTunnels, trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
+import { trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
 import { evaluateWhatIfs } from "../flow/what-if.ts";
 
 export type { IpSetLookup } from "../flow/match-rule.ts";
