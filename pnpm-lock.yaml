@@ -364,9 +364,6 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      quick-lru:
-        specifier: 8.0.0
-        version: 8.0.0
 
   packages/ctl:
     dependencies:
@@ -522,9 +519,6 @@ importers:
       protobufjs:
         specifier: 8.8.1
         version: 8.8.1
-      yaml:
-        specifier: 2.9.1
-        version: 2.9.1
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

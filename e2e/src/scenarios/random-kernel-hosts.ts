@@ -58,7 +58,7 @@ async function prepare({ cluster: { network, prober } }: LabSession): Promise<vo
   for (const [i, cidr] of lab.EXTERNAL_CIDRS.entries()) {
     const via = lab.NODES[0]?.addresses[i] ?? "";
     const device = /dev (\S+)/.exec(execaSync`ip route get ${via}`.stdout)?.[1] ?? "";
-    execaSync`ip route add ${cidr} via ${via} dev ${device} onlink`;
+    execaSync("ip", ["route", "add", cidr, "via", via, "dev", device, "onlink"]);
   }
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "red" } };
   const resources = [namespace, ...hostResources(), ...lab.serviceResources()];
@@ -82,10 +82,11 @@ async function checkSeed(run: HostRun, seed: number): Promise<string[][]> {
   const flows = Array.from({ length: FLOWS }, () => pickHostFlow(choices, pods, { oneWay, withUntracked })).flatMap(
     (flow) => (flow === undefined ? [] : { flow, verdict: explainHostFlow(evaluator, flow) }),
   );
-  const probeOf = ({ from, address, protocol, port }: HostFlow, expect: boolean): Probe => {
+  const probeOf = ({ from, address, protocol, port, text }: HostFlow, expect: boolean): Probe => {
     const { namespace } = must(network.pod(from.name) ?? network.host(from.name), from.name);
     return {
       from: namespace,
+      source: parseAddress(String(text.from)),
       to: addressOf(address),
       protocol,
       port,

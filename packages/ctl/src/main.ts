@@ -1,16 +1,18 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import { withKubeconfigOptions } from "./cli/cluster-options.ts";
-import type { CommandIo } from "./cli/io.ts";
-import { commandFirst, parseCommandLine, PROGRAM } from "./cli/program.ts";
+import type { CommandIo, ProcessIo } from "./cli/io.ts";
+import { parseCommandLine, PROGRAM } from "./cli/program.ts";
+import { splitCommand } from "./cli/split-command.ts";
 import { COMMANDS } from "./commands/table.ts";
-import { isOperational } from "./errors.ts";
+import { inputError, isOperational } from "./errors.ts";
 
 /**
  * Runs a command line (without the program name) and returns the exit code. Usage and input errors are printed to
  * standard error. Any other error is a bug and is thrown.
  */
-export async function main(argv: readonly string[], io: CommandIo): Promise<number> {
+export async function main(argv: readonly string[], io: ProcessIo): Promise<number> {
   let failureCode = 1;
+  let failure: string | undefined;
   try {
     const invocation = await parseCommandLine(argv, COMMANDS);
     let code = 0;
@@ -19,26 +21,32 @@ export async function main(argv: readonly string[], io: CommandIo): Promise<numb
     } else {
       const { name, command, args } = invocation;
       failureCode = command.failureCode ?? 1;
-      const commandIo = { ...io, env: withKubeconfigOptions(args, io.env) };
+      const commandIo: CommandIo = {
+        ...io,
+        env: withKubeconfigOptions(args, io.env),
+        failAtExit: (reason) => (failure = reason),
+      };
       code =
         command.nodeArguments !== undefined && args.has("node")
           ? await (await import("./cluster/run-on-node.ts")).runOnNode(name, command, args, commandIo)
           : await command.run(args, commandIo);
+      if (code === 0 && failure !== undefined) throw inputError(failure);
     }
     await io.out.flush();
     await io.err.flush();
     return code;
   } catch (error) {
-    if (hasCode(error, "CTL_OUTPUT_CLOSED")) return 0;
+    if (hasCode(error, "CTL_OUTPUT_CLOSED")) return failure === undefined ? 0 : failureCode;
     if (!isOperational(error)) throw error;
     await io.out.flush().catch(() => {});
     await io.err.write(`${io.err.style("red", "error:")} ${messageOf(error)}\n`);
-    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(commandFirst(argv)[0])}\n`);
+    if (hasCode(error, "CTL_USAGE")) await io.err.write(`Try ${helpHint(argv)}\n`);
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;
   }
 }
 
-function helpHint(name: string | undefined): string {
-  return COMMANDS.some((command) => command.name === name) ? `${PROGRAM} ${name} --help` : `${PROGRAM} --help`;
+function helpHint(argv: readonly string[]): string {
+  const isKnown = (word: string): boolean => word === "debug" || COMMANDS.some(({ name }) => name === word);
+  return [PROGRAM, ...splitCommand(argv).path.filter(isKnown), "--help"].join(" ");
 }

@@ -43,13 +43,13 @@ export const EXTERNAL_CIDRS = ["203.0.113.0/24", "2001:db8:113::/64"] as const;
 export const VXLAN_PORT = 4789;
 
 /** The ports of every Service. The nodes, the outside host and the backend pods listen on the target ports. */
-export const SERVICE_PORTS = [
+export const SERVICE_PORTS: readonly { name: string; protocol: "TCP" | "UDP"; port: number; targetPort: number }[] = [
   { name: "web", protocol: "TCP", port: 443, targetPort: 80 },
   { name: "alt", protocol: "TCP", port: 80, targetPort: 81 },
   { name: "dns", protocol: "UDP", port: 53, targetPort: 80 },
   { name: "log", protocol: "UDP", port: 80, targetPort: 81 },
   { name: "tunnel", protocol: "UDP", port: 4000, targetPort: VXLAN_PORT },
-] as const;
+];
 
 export interface LabService {
   readonly name: string;
@@ -129,7 +129,7 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
     ),
     ...BACKEND_PODS.map(({ name, node = "", addresses: ips }) => {
       const ports = SERVICE_PORTS.map(({ protocol, targetPort }) => ({ protocol, containerPort: targetPort }));
-      const labels = randomLabels(choices, POD_LABELS);
+      const labels = { ...randomLabels(choices, POD_LABELS), backend: "" };
       return runningPod({ namespace: "red", name: name.slice("red/".length), labels, node, ips, ports });
     }),
     ...POD_CIDRS.map((cidr, i) =>
@@ -143,6 +143,8 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
       }),
     ),
     calico("Tier", "hosts", { order: 0.5, defaultAction: choices.pick(["Pass", "Pass", "Deny"]) }),
+    backendPolicy(choices),
+    ...(withOverlay && choices.chance(0.6) ? [outerPacketPolicy(choices)] : []),
     ...stages.flatMap((stage) => (stage === "untracked" || choices.chance(0.7) ? hostPolicy(choices, stage) : [])),
     calico("FelixConfiguration", "default", {
       ...randomSettings(choices),
@@ -153,6 +155,35 @@ export function randomHostResources(choices: Choices, withUntracked: boolean, wi
       ? [calico("FelixConfiguration", `node.${choices.pick(NODES).name}`, randomSettings(choices))]
       : []),
   ];
+}
+
+/** Generates a policy whose verdict depends on whether a connection was masqueraded. */
+function backendPolicy(choices: Choices): Resource {
+  const ingress = [0, 1].map((i) => {
+    const nodes = ["192.0.2.0/30", "2001:db8::/126"][i];
+    const source = { [choices.pick(["nets", "notNets"])]: [choices.pick([nodes, POD_CIDRS[i]])] };
+    return { action: "Deny", protocol: choices.pick(["TCP", "UDP"]), source };
+  });
+  const spec = { tier: "hosts", selector: "has(backend)", ingress: [...ingress, { action: "Pass" }] };
+  return calico("GlobalNetworkPolicy", "backends", spec);
+}
+
+/** Generates a policy that closes the overlay in one direction and IP family. */
+function outerPacketPolicy(choices: Choices): Resource {
+  const rule = {
+    action: "Deny",
+    ipVersion: choices.pick([4, 6]),
+    protocol: "UDP",
+    destination: { ports: [OVERLAY_PORT] },
+  };
+  const selector = `host == '${choices.pick(NODES).name}'`;
+  return calico("GlobalNetworkPolicy", "outer", {
+    tier: "hosts",
+    order: 1,
+    selector,
+    ingress: [rule],
+    ...STAGES["pre-dnat"],
+  });
 }
 
 function hostPolicy(choices: Choices, stage: keyof typeof STAGES): Resource {

@@ -16,7 +16,7 @@ import {
 } from "@bulrush/model";
 import type { Address } from "@bulrush/ip";
 import type { Sandbox } from "@bulrush/proto";
-import { LabelKeys } from "../labels/label-set.ts";
+import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
@@ -24,7 +24,6 @@ import { Passthrough } from "../passthrough/passthrough.ts";
 import { ProfileDecoder } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
-import { AMBIENT_SET, EndpointDataResolver } from "../policy/endpoint-data.ts";
 import { NamespaceBudget } from "../policy/namespace-budget.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
 import type { Rejection } from "../policy/policy-state.ts";
@@ -98,12 +97,9 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                                                                      |
  *       |  local endpoints, policies, profiles            tiers                |
  *       +----------------> ActiveRules ---- dirty -----> PolicyResolver <------+  (gated)
- *       |                      |            endpoints        ^    |            |
- *       |        rules in use, |    local BGP peers, mesh,   |    |            |
- *       |        sets in use   |    live migrations          |    |            |
- *       +----------------------|--> EndpointDataResolver ----+    |            |
- *       |                      v          (gated)                 |            |
- *       |                  IpSetRegistry                             |            |
+ *       |        rules in use, |            endpoints             |            |
+ *       |        sets in use   v                                  |            |
+ *       |                  IpSetRegistry                          |            |
  *       |  endpoints,       |      |                              |            |
  *       |  sets, Nodes      v      v                              |            |
  *       +------------> MemberIndex ServiceIndex <-- slices        |            |
@@ -136,12 +132,11 @@ export class CalcGraph {
   readonly #unorderedTiers = new UnorderedTiers((update) => this.#sandboxes.onUpdate(update));
   readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
-  readonly #keys = new LabelKeys();
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
   /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
-  readonly #nodes = new MemberIndex(this.#keys, new ProfileLabels());
+  readonly #nodes = new MemberIndex(new ProfileLabels());
   readonly #releases = new AddressReleases((path) => this.#members.items.get(path));
   readonly #services: ServiceIndex;
   /** Updates whose processing threw an error, by key path. */
@@ -149,7 +144,6 @@ export class CalcGraph {
   readonly #sets: IpSetRegistry;
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
-  readonly #endpointData: EndpointDataResolver;
   readonly #passthrough: Passthrough;
   readonly #profiles: ProfileDecoder;
   readonly #encapsulation: EncapsulationResolver;
@@ -167,13 +161,12 @@ export class CalcGraph {
     this.#sink = options.sink;
     this.#hostname = options.hostname;
     this.#sequencer = new EventSequencer(options.sink);
-    this.#members = new MemberIndex(this.#keys, this.#profileLabels);
+    this.#members = new MemberIndex(this.#profileLabels);
     this.#services = new ServiceIndex(config.limits.serviceMembers);
     const indexes = { members: this.#members, nodes: this.#nodes, services: this.#services };
     this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
-      this.#keys,
       this.#profileLabels,
       this.#services,
       this.#sets,
@@ -190,8 +183,6 @@ export class CalcGraph {
             createBudget: (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
           },
     );
-    this.#endpointData = new EndpointDataResolver(this.#keys, options.hostname, config.istioAmbient);
-    if (config.istioAmbient) this.#sets.retain(AMBIENT_SET);
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#profiles = new ProfileDecoder(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
@@ -256,7 +247,6 @@ export class CalcGraph {
     this.#routes?.flush();
     this.#vteps?.flush();
     if (this.#inSync) {
-      this.#endpointData.flush(this.#rules, this.#resolver);
       this.#resolver.flush(this.#rules);
       this.#encapsulation.flush();
       this.#config.flush();
@@ -373,8 +363,8 @@ export class CalcGraph {
   #wireMembers(): void {
     const members = this.#members;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
+      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
+      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       const holder = holderOf({ path, value });
       this.#releases.onChange(holder);
       if (value === undefined) {
@@ -386,8 +376,8 @@ export class CalcGraph {
         this.#stats.onWorkload(key.hostname, 1);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
+      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
+      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onHostEndpoint(key.hostname, -1);
         return;
@@ -402,7 +392,7 @@ export class CalcGraph {
         const nets = maskedNets(value.nets ?? []);
         members.setItem(
           path,
-          this.#keys.makeSet(value.labels ?? EMPTY_MAP),
+          makeLabelSet(value.labels ?? EMPTY_MAP),
           value.profile_ids ?? NO_PROFILES,
           nets,
           NO_PORTS,
@@ -412,15 +402,10 @@ export class CalcGraph {
     this.#dispatcher.on("Resource", (key, value, path) => this.#onResource(key, value, path));
   }
 
-  #setLocalEndpoint(...[path, key, value, labels]: Parameters<ActiveRules["setEndpoint"]>): void {
-    this.#rules.setEndpoint(path, key, value, labels);
-    this.#endpointData.onEndpointsChanged();
-  }
-
   #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
-      const labels = this.#keys.makeSet(new Map(Object.entries(node.metadata.labels ?? {})));
+      const labels = makeLabelSet(new Map(Object.entries(node.metadata.labels ?? {})));
       this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node, name === this.#hostname), NO_PORTS);
     }
   }
@@ -430,11 +415,10 @@ export class CalcGraph {
     switch (kind) {
       case "Profile": {
         const map = profileLabels(value as ProfileResource | undefined);
-        const change = this.#profileLabels.set(name, map && this.#keys.makeSet(map));
+        const change = this.#profileLabels.set(name, map && makeLabelSet(map));
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         this.#members.onProfileChanged(name, () => this.#limitPending());
-        this.#endpointData.onEndpointsChanged();
         this.#profiles.setProfile(name, map);
         return;
       }
@@ -451,14 +435,8 @@ export class CalcGraph {
         this.#pools.setNode(name, value as NodeResource | undefined);
         this.#routes?.setNode(path, name, value as NodeResource | undefined);
         this.#vteps?.setNode(name, value as NodeResource | undefined);
-        if (name === this.#hostname) {
-          const labels = value && new Map(Object.entries(value.metadata.labels ?? {}));
-          this.#config.setNodeLabels(labels);
-          this.#endpointData.setNodeLabels(labels);
-        }
-        return;
-      case "BGPPeer":
-        this.#endpointData.setPeer(name, value);
+        if (name === this.#hostname)
+          this.#config.setNodeLabels(value && new Map(Object.entries(value.metadata.labels ?? {})));
         return;
       case "BGPConfiguration":
         if (name === "default") this.#passthrough.setBgpConfiguration(value as BGPConfigurationResource | undefined);
@@ -466,9 +444,7 @@ export class CalcGraph {
       case "FelixConfiguration":
         this.#config.setScoped(name, value as FelixConfigurationResource | undefined);
         return;
-      case "LiveMigration":
-        this.#endpointData.setMigration(path, value);
-        return;
+      case "BGPPeer":
       case "BGPFilter":
       case "CalicoNodeStatus":
     }

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Policy, Rule } from "@bulrush/model";
-import { LabelKeys, labelValue } from "../labels/label-set.ts";
-import { AMBIENT_SET } from "../policy/endpoint-data.ts";
 import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type NamespaceLimits } from "./config.ts";
@@ -265,25 +263,4 @@ test("reports an update that throws and applies the others", () => {
   const { rejected, rules } = run([[broken, namespaced("shop", "later", [{}])]]);
   assert.match(rejected.join(), /broken$/);
   assert.equal(rules("later").length, 1);
-});
-
-test("bounds the number of interned label names", () => {
-  const keys = new LabelKeys();
-  const labels = keys.makeSet(new Map(times(70_000, (i) => [`k${i}`, `v${i}`])));
-  assert.equal(keys.size, 65_536);
-  assert.deepEqual(
-    ["k1", "k69999", "none"].map((name) => labelValue(labels, keys.idOf(name))),
-    ["v1", "v69999", undefined],
-  );
-});
-
-test("populates the ambient mesh IP set when a rule has the same selector", () => {
-  const labels = labelMap({ "projectcalico.org/orchestrator": "k8s", "istio.io/dataplane-mode": "ambient" });
-  const { text } = AMBIENT_SET.selector;
-  const state = [
-    workload("mesh", { labels, ipv4_nets: ["10.9.0.1/32"] }),
-    namespaced("guest", "p", [{ src_selector: text }]),
-  ];
-  const { initialMembers } = run([state], { istioAmbient: true });
-  for (const id of [AMBIENT_SET.id, setId.selector(text)]) assert.deepEqual(initialMembers(id), ["10.9.0.1/32"]);
 });

@@ -208,7 +208,7 @@ test("without an allocation, a live pod outranks a terminating or finished one, 
   const reboot = contest({ day: 2 }, { day: 1 }, "a");
   assert.deepEqual([reboot.owners, hasDisputedAddresses(reboot.endpoint("a"))], [[], false]);
   const labels = { "vm.kubevirt.io/name": "db" };
-  assert.deepEqual(contest({ labels }, { labels }).owners, ["a", "b"]);
+  assert.deepEqual(contest({ labels }, { labels }).owners, [], "a label does not let pods share an address");
 });
 
 test("an annotation never displaces a status, a declared endpoint or another annotation", () => {
@@ -306,6 +306,22 @@ test("a node cannot take another node's VXLAN MAC address or an older node's Wir
   const set = { WireguardPublicKey: `${"A".repeat(43)}=` };
   const result = decide([node("a", { set, day: 1 }), node("x", { set, day: 2 })]);
   assert.deepEqual([result.mentions("a", "AAAA"), result.mentions("x", "AAAA")], [true, false]);
+});
+
+test("two nodes never keep the same WireGuard key or VXLAN MAC address, which the dataplane relies on", () => {
+  const [key, mac] = [`${"B".repeat(42)}A=`, "66:00:00:00:00:0a"];
+  for (const [set, text] of [
+    [{ WireguardPublicKey: key }, key],
+    [{ WireguardPublicKeyV6: key }, key],
+    [{ VXLANTunnelMACAddr: mac }, mac],
+    [{ VXLANTunnelMACAddrV6: mac }, mac],
+  ] as const) {
+    assert.ok(decide([node("a", { set })]).mentions("a", text));
+    for (const age of [{}, { day: 1 }, { day: 2 }]) {
+      const result = decide([node("a", { set, day: 1 }), node("x", { set, ...age })]);
+      assert.equal(result.mentions("x", text), false, JSON.stringify([set, age]));
+    }
+  }
 });
 
 const someNode = fc.constantFrom("a", "b", "c");

@@ -9,15 +9,15 @@ const FORMATS = ["ndjson", "json", "yaml"] as const;
 export const convert: Command = {
   usage: ["convert -f PATH [-o FORMAT]"],
   description: [
-    "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, and its fail-closed fallback is printed.",
+    "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, its fail-closed fallback is printed, and the exit code is 1.",
     "FELIX_INTERFACEPREFIX sets the prefix of pod interface names, as it does for Typha. Default: cali.",
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "ndjson")],
   examples: [
-    { description: "Show the internal form of a policy", command: "bulrushctl convert -f policy.yaml -o yaml" },
+    { description: "Show the internal form of a policy", command: "bulrushctl debug convert -f policy.yaml -o yaml" },
     {
       description: "Pipe the result into the calculation graph",
-      command: "bulrushctl convert -f cluster/ | bulrushctl calc --stream --hostname node-1",
+      command: "bulrushctl debug convert -f cluster/ | bulrushctl debug calc --stream --hostname node-1",
     },
   ],
   run: runConvert,

@@ -1,11 +1,19 @@
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
-import { readManifests } from "../input/manifests.ts";
+import { readManifestPaths } from "../input/manifests.ts";
 import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
+import { checkFeatures } from "./features.ts";
 import { type Checks, type Finding, notChecked, once } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
-import { type NodeContainer, type PolicyInput, readDatastore, readEnvs, readNodeContainers } from "./read-cluster.ts";
+import {
+  type NodeContainer,
+  type PolicyInput,
+  readDatastore,
+  readEnvs,
+  readMigrations,
+  readNodeContainers,
+} from "./read-cluster.ts";
 import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
 
 const onEachNode = (): readonly Finding[] =>
@@ -14,7 +22,7 @@ const onEachNode = (): readonly Finding[] =>
 /** Returns the checks of the manifests at `paths`, or of the configured datastore if there are none. */
 export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
   const config = paths.length > 0 ? undefined : datastoreConfigFromEnvironment(io.env);
-  const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifests(paths, io)));
+  const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifestPaths(paths, io)));
   const containers = once(() => (config?.type === "kubernetes" ? readNodeContainers(config) : []));
   const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
   const agentEnvs = once(async () => readEnvs(await containers(), "bulrush-agent"));
@@ -35,6 +43,12 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     ),
     ebpf: async () => checkEbpf(await input(), await calicoEnvs()),
     bgp: async () => checkBgp(await input(), await calicoEnvs()),
+    features: async () =>
+      checkFeatures(
+        await input(),
+        await calicoEnvs(),
+        config?.type === "kubernetes" ? await readMigrations(config) : [],
+      ),
     "cluster-routes": async () =>
       checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),

@@ -284,7 +284,6 @@ const DECLARATIONS = declare({
     status: passThrough(controllersStatus),
     crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig"] },
   },
-  LiveMigration: { plural: "livemigrations", optional: true, namespaced: true },
   NetworkPolicy: {
     plural: "networkpolicies",
     aliases: ["np", "policy", "policies"],
@@ -393,7 +392,7 @@ const DECLARATIONS = declare({
   KubernetesNetworkPolicy: {
     plural: "networkpolicies",
     apiVersion: "networking.k8s.io/v1",
-    aliases: ["knp"],
+    aliases: ["knp", "netpol"],
     namespaced: true,
     strict: true,
     spec: kubernetesNetworkPolicySpec,
