@@ -5,7 +5,7 @@ import type { DataplaneRule } from "@bulrush/proto";
 import { LINK_LOCAL_TYPES } from "./failsafe.ts";
 import type { SideVerdict } from "./flow.ts";
 import type { Hop } from "./hops.ts";
-import { inNets } from "./match-rule.ts";
+import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { protocolNumber, type ResolvedFlow } from "./packet.ts";
 import { isWireguard, tunnelDrop } from "./tunnel-verdict.ts";
@@ -100,7 +100,7 @@ function toOwnNode(hop: Hop, orchestrator: string | undefined): BuiltInVerdicts 
 }
 
 /** Names the traffic that a node accepts from its workloads before their egress policy applies. */
-function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
+export function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
   const { ipVersion, protocol, icmp, port, sourcePort } = hop.packet;
   if (isWireguard(hop)) return "WireGuard";
   if (ipVersion === 6 && protocol === 58 && NEIGHBOR_DISCOVERY.has(icmp?.type)) return "neighbor discovery";

@@ -1,8 +1,8 @@
 import { formatList } from "@bulrush/base";
-import type { DataplaneState } from "@bulrush/calc";
 import { NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
 import type { ExplainStep, SideVerdict } from "./flow.ts";
+import type { PolicyState } from "./match-rule.ts";
 
 type Direction = "egress" | "ingress";
 type RuleId = Pick<ExplainStep, "policy" | "rule">;
@@ -20,7 +20,7 @@ export function policyName(id: string): string {
 }
 
 /** Returns the zero-based position in the manifest of a converted rule, or null if the step is not a rule. */
-export function ruleIndex(state: DataplaneState, direction: Direction, { policy, rule }: RuleId): number | null {
+export function ruleIndex(state: PolicyState, direction: Direction, { policy, rule }: RuleId): number | null {
   if (rule === null) return null;
   let end = 0;
   return (
@@ -29,7 +29,7 @@ export function ruleIndex(state: DataplaneState, direction: Direction, { policy,
 }
 
 /** Names a rule of a Kubernetes policy, counting from 1: `ingress rule 2 ("name") of ClusterNetworkPolicy p`. */
-export function ruleName(state: DataplaneState, direction: Direction, id: RuleId): string {
+export function ruleName(state: PolicyState, direction: Direction, id: RuleId): string {
   const rules = state.policies.get(id.policy)?.policy[direction === "ingress" ? "inbound_rules" : "outbound_rules"];
   const name = rules?.[id.rule ?? 0]?.metadata?.annotations.get("name");
   const number = (ruleIndex(state, direction, id) ?? 0) + 1;
@@ -43,7 +43,7 @@ export function ruleName(state: DataplaneState, direction: Direction, id: RuleId
  * @param enforced Returns the IDs of a tier's policies that apply to the pod.
  */
 export function kubernetesCause(
-  state: DataplaneState,
+  state: PolicyState,
   {
     pod,
     direction,
@@ -70,7 +70,7 @@ export function kubernetesCause(
   const namespace = pod.slice(0, pod.indexOf("/"));
   if (step.policy !== `profile/${NAMESPACE_PROFILE_PREFIX}${namespace}`) return {};
   if (step.action === "deny")
-    return state.namespaces.has(namespace)
+    return state.namespaces?.has(namespace) !== false
       ? {}
       : { by: "default (the namespace is unknown)", why: `${pod} is in namespace ${namespace}, which does not exist` };
   if (tiers.flatMap(enforced).some((id) => NETWORK_POLICY.test(id) || !isKubernetesPolicy(id)))

@@ -1,7 +1,16 @@
 import type { CalcGraph, IpSetDescription, DataplaneState } from "@bulrush/calc";
-import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
+import { type Address, formatAddress } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
-import { type DataplaneRule, type IcmpMatch, isNodeSet, type PortRange, type RuleProtocol } from "@bulrush/proto";
+import {
+  type DataplanePolicy,
+  type DataplaneProfile,
+  type DataplaneRule,
+  type IcmpMatch,
+  isNodeSet,
+  type PortRange,
+  type RuleProtocol,
+} from "@bulrush/proto";
+import { inNets, netList } from "./net-list.ts";
 import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 import { itemName, mismatchText } from "./selector-text.ts";
 
@@ -9,27 +18,50 @@ export type RuleResult =
   | { readonly outcome: "matched" }
   | { readonly outcome: "not-matched" | "omitted"; readonly why: string };
 
-export interface MatchContext {
+/** The rules and IP sets that an evaluation reads. A `DataplaneState` is one. */
+export interface PolicyState {
+  /** Keyed by `policyIdText`. */
+  readonly policies: { get(id: string): { readonly policy: DataplaneProfile & Partial<DataplanePolicy> } | undefined };
+  readonly profiles: { get(name: string): DataplaneProfile | undefined };
+  readonly ipSets: { get(id: string): IpSetLookup | undefined };
+  /** Used only in explanations. */
+  readonly namespaces?: { has(name: string): boolean };
+}
+
+/** Each method returns the member that matches, or `undefined`. */
+export interface IpSetLookup {
+  findAddress(address: Address): string | undefined;
+  findPort(address: Address, protocol: string, port: number): string | undefined;
+}
+
+export interface MatchContext extends RuleContext {
   readonly state: DataplaneState;
+}
+
+/** A packet and what the evaluation of rules needs to know besides. */
+export interface RuleContext {
+  readonly state: PolicyState;
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
   /** Looks up the labels of whatever has an address. If set, reasons name the labels that do not match. */
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
-  /** If set, `nodes` peers match the destination as if it were this address. */
-  readonly destinationAsNode?: Address;
+  /** If set, `nodes` peers also match the destination as if it were this address. */
+  readonly destinationAsNode?: Address | undefined;
+  /** Returns whether the source has resolved the destination address for a domain name pattern. Defaults to false. */
+  readonly isResolved?: (pattern: string) => boolean;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
 
 /** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */
-export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResult {
+export function matchRule(rule: DataplaneRule, context: RuleContext): RuleResult {
   const omitted = omissionReason(rule, context.packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const why =
     protocolMismatch(rule, context.packet) ??
     sideMismatch(rule, "source", sourceOf(rule, context.packet), context) ??
     sideMismatch(rule, "destination", destinationOf(rule, context.packet), context) ??
-    domainMismatch(rule, context.packet) ??
+    domainMismatch(rule, context) ??
     servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
 }
@@ -44,9 +76,9 @@ function omissionReason(rule: DataplaneRule, version: 4 | 6): string | undefined
     ["excluded destination networks", rule.not_dst_net, true],
   ] as const) {
     if (nets === undefined || nets.length === 0) continue;
-    const ofFamily = nets.filter((net) => net.includes(":") === (version === 6));
-    if (ofFamily.length === 0) return `the rule has no IPv${version} ${label}`;
-    if (negated && ofFamily.some((net) => net.endsWith("/0"))) return `the rule's ${label} cover all of IPv${version}`;
+    const ofFamily = netList(nets)[version];
+    if (ofFamily === undefined) return `the rule has no IPv${version} ${label}`;
+    if (negated && ofFamily.isEverything) return `the rule's ${label} cover all of IPv${version}`;
   }
   return undefined;
 }
@@ -137,17 +169,17 @@ function sideMismatch(
   rule: DataplaneRule,
   label: "source" | "destination",
   side: Side,
-  context: MatchContext,
+  context: RuleContext,
 ): string | undefined {
   const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
   const named = (id: string): string =>
-    setText(id, context, writtenSelectors(rule, label === "source" ? "src" : "dst"));
+    setText(id, context, context.describeIpSet && writtenSelectors(rule, label === "source" ? "src" : "dst"));
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
-  const coversName = (net: string): boolean =>
-    side.domain !== undefined && net.endsWith("/0") && net.includes(":") === (context.packet.ipVersion === 6);
-  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !side.nets.some(coversName))
-    return `${label} ${text} is not in ${side.nets.join(", ")}`;
+  const coversName = (nets: readonly string[]): boolean =>
+    side.domain !== undefined && netList(nets)[context.packet.ipVersion]?.isEverything === true;
+  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !coversName(side.nets))
+    return `${label} ${text} is not in ${netList(side.nets).text}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
       return `${label} ${text} is not in ${named(id)}${memberText(id, side.address, context)}`;
@@ -161,7 +193,7 @@ function sideMismatch(
     }
   }
   if (isNonEmpty(side.notNets) && inNets(side.notNets, side.address))
-    return `${label} ${text} is in ${side.notNets.join(", ")}, which is excluded`;
+    return `${label} ${text} is in ${netList(side.notNets).text}, which is excluded`;
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
       return `${label} ${text} is in ${named(id)}, which is excluded${memberText(id, side.address, context)}`;
@@ -173,15 +205,19 @@ function sideMismatch(
   return undefined;
 }
 
-function domainMismatch({ dst_domains: patterns }: DataplaneRule, { domain }: Packet): string | undefined {
-  if (patterns === undefined) return undefined;
+function domainMismatch(
+  { dst_domains: patterns }: DataplaneRule,
+  { isResolved, packet }: RuleContext,
+): string | undefined {
+  if (patterns === undefined || patterns.some((pattern) => isResolved?.(pattern))) return undefined;
+  const { domain } = packet;
   if (domain === undefined)
     return `the rule matches only addresses that the source has resolved for ${patterns.join(", ")}`;
   const isMatch = patternsMatching(domain).some((pattern) => patterns.includes(pattern));
   return isMatch ? undefined : `destination ${domain} does not match ${patterns.join(", ")}`;
 }
 
-function servicePortMismatch(rule: DataplaneRule, context: MatchContext): string | undefined {
+function servicePortMismatch(rule: DataplaneRule, context: RuleContext): string | undefined {
   const { destination, port } = context.packet;
   for (const id of rule.dst_ip_port_set_ids ?? []) {
     if (inPortSet(id, destination, port, context)) continue;
@@ -213,22 +249,14 @@ function icmpText(icmp: IcmpMatch): string {
   return icmp.code === undefined ? `${icmp.type}` : `${icmp.type} code ${icmp.code}`;
 }
 
-/** Returns whether a known address is in one of the CIDRs. */
-export function inNets(nets: readonly string[], address: Address | undefined): boolean {
-  if (address === undefined) return false;
-  return nets.some((net) => {
-    const cidr = parseCidr(net);
-    return cidr !== undefined && containsAddress(cidr, address);
-  });
-}
-
-function inSet(id: string, address: Address | undefined, context: MatchContext): boolean {
-  const member = isNodeSet(id) ? (context.destinationAsNode ?? address) : address;
-  if (member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined) return true;
+function inSet(id: string, address: Address | undefined, context: RuleContext): boolean {
+  const has = (member: Address | undefined): boolean =>
+    member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
+  if (has(address) || (isNodeSet(id) && has(context.destinationAsNode))) return true;
   return context.packet.isMember?.(id, address) === true;
 }
 
-function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: MatchContext): boolean {
+function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: RuleContext): boolean {
   if (context.packet.isMember?.(id, address) === true) return true;
   if (address === undefined || port === undefined) return false;
   const protocol = protocolText(context.packet.protocol);
@@ -244,7 +272,7 @@ export function rangeText(range: PortRange): string {
 }
 
 /** Returns the IP set membership details as a parenthesized suffix, or "" if there are none. */
-function memberText(id: string, address: Address | undefined, context: MatchContext): string {
+function memberText(id: string, address: Address | undefined, context: RuleContext): string {
   const description = context.describeIpSet?.(id);
   if (description === undefined || description.kind === "service" || !address || !context.itemsAt) return "";
   const isNode = description.kind === "node";
@@ -255,7 +283,7 @@ function memberText(id: string, address: Address | undefined, context: MatchCont
 }
 
 /** Describes an IP set. `written` replaces its selector, which also has the terms that conversion adds. */
-function setText(id: string, context: MatchContext, written = ""): string {
+function setText(id: string, context: RuleContext, written = ""): string {
   const description = context.describeIpSet?.(id);
   const authored = written && `{${written}}`;
   switch (description?.kind) {
