@@ -2,4 +2,3 @@ export { isAllTraffic, samplePacket, type Traffic, trafficText, unionOf } from "
 export { CONNECTIVITY_LIMITS, computeConnectivity } from "./connectivity/compute-connectivity.ts";
 export type { Connection, Connectivity, ConnectivityOptions, Listing, Peer } from "./connectivity/connectivity.ts";
 export { networkPeer } from "./connectivity/peers.ts";
-export { withPossiblePeers } from "./connectivity/possible-peers.ts";

@@ -1,12 +1,7 @@
 import { nearestName } from "@bulrush/base";
 import { isFinishedPod } from "@bulrush/convert";
-import {
-  computeConnectivity,
-  type Listing,
-  CONNECTIVITY_LIMITS,
-  type ConnectivityOptions,
-  withPossiblePeers,
-} from "@bulrush/analysis";
+import { computeConnectivity, type Listing, CONNECTIVITY_LIMITS, type ConnectivityOptions } from "@bulrush/analysis";
+import { withPossiblePeers } from "@bulrush/analysis/diff";
 import type { Explainer } from "@bulrush/verdict";
 import { isBlocking, type PodResource, validateResource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
