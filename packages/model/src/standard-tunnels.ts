@@ -9,7 +9,7 @@ export interface TunnelTraffic {
 }
 
 /** The agent settings that determine which tunnel packets workloads may send. */
-export interface TunnelSettings {
+interface TunnelSettings {
   readonly VXLANPort: number;
   readonly AllowVXLANPacketsFromWorkloads: boolean;
   readonly AllowIPIPPacketsFromWorkloads: boolean;

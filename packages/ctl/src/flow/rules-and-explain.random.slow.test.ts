@@ -30,8 +30,7 @@ const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const SETTINGS = new Map([
   ["FailsafeInboundHostPorts", "none"],
   ["FailsafeOutboundHostPorts", "none"],
-  // The verdict of `bulrushctl explain` ignores DefaultEndpointToHostAction, so that setting must not drop packets in
-  // this test.
+  // Without a FelixConfiguration, a verdict assumes the value that the Helm chart sets.
   ["DefaultEndpointToHostAction", "ACCEPT"],
 ]);
 
@@ -51,7 +50,7 @@ function createFixture(random: () => number, layout: HostEndpointLayout): Fixtur
   }));
   const { updates, problems } = convertResources(resources);
   assert.deepEqual(problems, []);
-  const explainer = new Explainer();
+  const explainer = new Explainer({ failsafe: { inbound: [], outbound: [] } });
   explainer.update(updates);
   const messages: CalcMessage[] = [];
   createSyncedGraph(updates, "host", (message) => messages.push(message));

@@ -1,4 +1,4 @@
-/** Parses the names of the Kubernetes DNS specification (https://github.com/kubernetes/dns/blob/master/docs/specification.md). */
+/** Parses the names of the Kubernetes DNS specification (https://github.com/kubernetes/dns). */
 import { canonicalDomain } from "@bulrush/model";
 
 /** A Service as `namespace/name`, and the hostname of one of its pods if the name has one. */
