@@ -20,6 +20,7 @@ export type RouteAccess = Pick<
   | "vethPeer"
   | "addresses"
   | "routes"
+  | "lookupRoute"
   | "neighbors"
   | "rules"
   | "qdiscs"

@@ -2,7 +2,7 @@ import type { FailsafePort } from "@bulrush/config";
 import type { Address } from "@bulrush/ip";
 import type { HostVerdict } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
-import { inNets } from "./match-rule.ts";
+import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { type Packet, protocolText } from "./packet.ts";
 

@@ -18,10 +18,12 @@ import {
   policyId,
   profile,
   rule,
+  stateOf,
   tier,
   workload,
 } from "../../testing/messages.ts";
 import { shadowConnections } from "./shadow-connections.ts";
+import { stagedConnections } from "./staged-connections.ts";
 
 const SETTINGS = { FelixHostname: "oak" };
 const tcp = (port: number) => ({ protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] }) as const;
@@ -103,7 +105,7 @@ async function ping(name: string, address: string): Promise<void> {
 kernelTests(import.meta.filename, () => {
   const options = { timeout: 120_000 };
   const lab = new KernelLab();
-  const shadow = (state = STATE) => shadowConnections(state, testConfig(SETTINGS));
+  const shadow = (state = STATE) => shadowConnections(stateOf(state), testConfig(SETTINGS));
   const flush = (): void => {
     const conntrack = openConntrack();
     conntrack.deleteFlowsWhere(() => true);
@@ -146,7 +148,10 @@ kernelTests(import.meta.filename, () => {
 
   test("names the endpoint and its policy when the deny action is REJECT", options, async () => {
     await lab.connect("web", "10.65.0.2", 81);
-    const { denied } = await shadowConnections(STATE, testConfig({ ...SETTINGS, NftablesFilterDenyAction: "REJECT" }));
+    const { denied } = await shadowConnections(
+      stateOf(STATE),
+      testConfig({ ...SETTINGS, NftablesFilterDenyAction: "REJECT" }),
+    );
     assert.deepEqual(denied.map(describe), [DB_ISOLATED]);
   });
 
@@ -189,10 +194,33 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual((await shadow([...STATE, allowing(13, 129)])).denied.map(describe), [DB_ISOLATED, DB_ISOLATED]);
   });
 
+  test("counts a connection whose verdict depends on a domain name as not evaluated", options, async () => {
+    for (const port of [80, 81]) await lab.connect("web", "192.168.7.2", port);
+    const rules = [rule("allow", { dst_domains: ["example.com"] }), rule("allow", tcp(80))];
+    assert.deepEqual(await shadow([...STATE, policy(WEB, [], rules)]), {
+      evaluated: 1,
+      skipped: 1,
+      denied: [],
+      omitted: 0,
+    });
+  });
+
+  test("a staged default deny changes the connections of other hosts, but not those of the node", options, async () => {
+    const id = policyId("snp/default/deny");
+    for (const client of [undefined, "ext"])
+      for (const address of ["10.65.0.2", "fd65::2"]) await lab.connect(client, address, 80);
+    const state = stateOf([...STATE, policy(id, []), pod("db", 2, [tier("default", [id])])]);
+    const { changes, evaluated } = await stagedConnections(state, testConfig(SETTINGS));
+    assert.deepEqual([evaluated, changes.map(({ from }) => from).sort()], [4, ["192.168.7.2", "fd07::2"]]);
+  });
+
   test("counts the connections beyond its limits", options, async () => {
     for (const address of ["10.65.0.2", "fd65::2"])
       for (const port of [22, 81, 82, 65_000]) await lab.connect("web", address, port);
-    const { denied, ...counts } = await shadowConnections(STATE, testConfig(SETTINGS), { evaluated: 7, listed: 2 });
+    const { denied, ...counts } = await shadowConnections(stateOf(STATE), testConfig(SETTINGS), {
+      evaluated: 7,
+      listed: 2,
+    });
     assert.deepEqual([denied.length, counts], [2, { evaluated: 7, skipped: 1, omitted: 5 }]);
   });
 
