@@ -1,20 +1,19 @@
 import { printable } from "@bulrush/base";
 import type { DriftItem, DriftReport } from "@bulrush/dataplane";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
-
-export const drift: Command = {
+export const drift: Command = withOutputFormat({
   usage: ["drift [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "Compare the nftables rules, routes and neighbors in this node's kernel with the agent's desired state. This command does not repair drift. The agent repairs drift automatically when the kernel reports a change and at its refresh intervals.",
     "Recent repairs are also listed, with the time, the affected objects and, if known, the process that changed nftables.",
   ],
-  options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
+  options: [SOCKET_OPTION],
+  formats: ["text", "json", "yaml"],
   examples: [
     { description: "Check whether another process is changing the agent's rules", command: "bulrushctl debug drift" },
     {
@@ -23,16 +22,13 @@ export const drift: Command = {
     },
   ],
   nodeArguments: [],
-  run: runDrift,
-};
-
-async function runDrift(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const report = await queryAgent<DriftReport>(args, "/api/v1/drift");
-  if (format === "text") await printReport(report, io);
-  else await printValue(io.out, format, report);
-  return 0;
-}
+  async run(args, io, format) {
+    const report = await queryAgent<DriftReport>(args, "/api/v1/drift");
+    if (format === "text") await printReport(report, io);
+    else await printValue(io.out, format, report);
+    return 0;
+  },
+});
 
 async function printReport(report: DriftReport, { out }: CommandIo): Promise<void> {
   for (const problem of report.problems) await out.write(`Failed to read kernel state: ${printable(problem)}\n`);

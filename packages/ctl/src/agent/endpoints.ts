@@ -1,15 +1,13 @@
 import { printable } from "@bulrush/base";
 import type { EndpointReport, HostReport } from "@bulrush/dataplane";
 import { degradedIdentitySummary, problemText } from "@bulrush/proto";
-import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo, Output } from "../cli/io.ts";
+import type { Command } from "../cli/command.ts";
+import type { Output } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
-
-export const endpoints: Command = {
+export const endpoints: Command = withOutputFormat({
   usage: ["endpoints [NAME...] [-n NAMESPACE] [--node NAME | --socket PATH] [-o FORMAT]"],
   description: [
     "List the local agent's pods and host endpoints with their interface, addresses, status and policies in evaluation order. A pod is down if its interface is missing, down or not yet configured. A host endpoint is down if its interface is down, and in error if it matches no interface. The first line shows the dataplane state: in-sync when the kernel is up to date, or retrying after a failed write.",
@@ -25,8 +23,8 @@ export const endpoints: Command = {
     },
     { name: "all-namespaces", short: "A", doc: "List all endpoints. This is the default." },
     SOCKET_OPTION,
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "yaml"],
   examples: [
     { description: "Show the policies that apply to a pod", command: "bulrushctl debug endpoints shop/web" },
     {
@@ -35,37 +33,34 @@ export const endpoints: Command = {
     },
   ],
   nodeArguments: [],
-  run: runEndpoints,
-};
-
-async function runEndpoints(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const report = await queryAgent<HostReport>(args, "/api/v1/endpoints");
-  const prefix = args.has("namespace") && !args.has("all-namespaces") ? `${args.get("namespace")}/` : "";
-  const positionals = args.positionals.map((name) => (name.startsWith(prefix) ? name : prefix + name));
-  const isSelected = (name: string): boolean =>
-    positionals.length === 0 ? name.startsWith(prefix) : positionals.includes(name);
-  const notices = report.notices?.filter(({ subject }) => isSelected(subject)) ?? [];
-  for (const name of positionals)
-    if (
-      !report.endpoints.some((endpoint) => endpoint.name === name) &&
-      !notices.some(({ subject }) => subject === name)
-    )
-      throw inputError(`The local agent has no endpoint "${name}" (agent is ${report.phase}: ${report.reason})`);
-  const shown = report.endpoints.filter(({ name }) => isSelected(name));
-  if (format !== "text")
-    await printValue(io.out, format, { ...report, ...(report.notices && { notices }), endpoints: shown });
-  else {
-    await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);
-    for (const problem of [...report.problems, ...notices.filter(({ kind }) => kind !== "DegradedIdentity")])
-      await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
-    for (const summary of degradedIdentitySummary(notices))
-      await io.out.write(`${io.out.style("yellow", problemText(summary))}\n`);
-    for (const endpoint of shown) await io.out.write(`\n${endpointText(endpoint, io.out)}\n`);
-    if (shown.length === 0) await io.out.write("No endpoints found.\n");
-  }
-  return 0;
-}
+  async run(args, io, format) {
+    const report = await queryAgent<HostReport>(args, "/api/v1/endpoints");
+    const prefix = args.has("namespace") && !args.has("all-namespaces") ? `${args.get("namespace")}/` : "";
+    const positionals = args.positionals.map((name) => (name.startsWith(prefix) ? name : prefix + name));
+    const isSelected = (name: string): boolean =>
+      positionals.length === 0 ? name.startsWith(prefix) : positionals.includes(name);
+    const notices = report.notices?.filter(({ subject }) => isSelected(subject)) ?? [];
+    for (const name of positionals)
+      if (
+        !report.endpoints.some((endpoint) => endpoint.name === name) &&
+        !notices.some(({ subject }) => subject === name)
+      )
+        throw inputError(`The local agent has no endpoint "${name}" (agent is ${report.phase}: ${report.reason})`);
+    const shown = report.endpoints.filter(({ name }) => isSelected(name));
+    if (format !== "text")
+      await printValue(io.out, format, { ...report, ...(report.notices && { notices }), endpoints: shown });
+    else {
+      await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);
+      for (const problem of [...report.problems, ...notices.filter(({ kind }) => kind !== "DegradedIdentity")])
+        await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
+      for (const summary of degradedIdentitySummary(notices))
+        await io.out.write(`${io.out.style("yellow", problemText(summary))}\n`);
+      for (const endpoint of shown) await io.out.write(`\n${endpointText(endpoint, io.out)}\n`);
+      if (shown.length === 0) await io.out.write("No endpoints found.\n");
+    }
+    return 0;
+  },
+});
 
 function endpointText(endpoint: EndpointReport, out: Output): string {
   const { addresses, interfaceName, kind, name, status } = endpoint;

@@ -3,7 +3,7 @@ import { applyResource, type DatastoreWriter, needsUpdate } from "@bulrush/datas
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import pMap from "p-map";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
@@ -14,7 +14,7 @@ import {
   readManifests,
   reportProblems,
 } from "../input/manifests.ts";
-import { outputFormat, outputOption } from "../output/format.ts";
+import { withOutputFormat } from "../output/format.ts";
 import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { namedFor } from "../store/exportable.ts";
@@ -22,9 +22,7 @@ import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 
-const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
-
-export const apply: Command = {
+export const apply: Command = withOutputFormat({
   usage: ["apply -f PATH [--dry-run] [-o FORMAT]"],
   description: [
     "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
@@ -36,8 +34,8 @@ export const apply: Command = {
     FILE_OPTION,
     CONTEXT_NAMESPACE_OPTION,
     { name: "dry-run", doc: "Print the planned changes without writing them." },
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     { description: "Preview the changes", command: "bulrushctl apply -f policies/ --dry-run" },
     { description: "Apply a directory of manifests", command: "bulrushctl apply -f policies/" },
@@ -46,31 +44,28 @@ export const apply: Command = {
       command: "bulrushctl get np web -n shop -o yaml > web.yaml; $EDITOR web.yaml; bulrushctl apply -f web.yaml",
     },
   ],
-  run: runApply,
-};
-
-async function runApply(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
-  const isDryRun = args.has("dry-run");
-  const results = await withWriter(io, async (writer, signal) => {
-    const conflicts = await findConflicts(writer, input.resources, signal);
-    await reportProblems(conflicts, io);
-    if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
-    const completed: WriteResult[] = [];
-    for (const group of groupByDependencyOrder(
-      input.resources.map(({ resource }) => namedFor(resource, writer.type)),
-    )) {
-      const write = (resource: Resource): Promise<WriteResult> =>
-        attemptWrite(resourceIdOf(resource), async () =>
-          isDryRun ? planAction(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,
-        );
-      pushAll(completed, await pMap(group, write, { concurrency: WRITE_CONCURRENCY }));
-    }
-    return completed;
-  });
-  return printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
-}
+  async run(args, io, format) {
+    const input = await readManifests(args, io, "apply", (loaded) => requireValid(loaded, io));
+    const isDryRun = args.has("dry-run");
+    const results = await withWriter(io, async (writer, signal) => {
+      const conflicts = await findConflicts(writer, input.resources, signal);
+      await reportProblems(conflicts, io);
+      if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
+      const completed: WriteResult[] = [];
+      for (const group of groupByDependencyOrder(
+        input.resources.map(({ resource }) => namedFor(resource, writer.type)),
+      )) {
+        const write = (resource: Resource): Promise<WriteResult> =>
+          attemptWrite(resourceIdOf(resource), async () =>
+            isDryRun ? planAction(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,
+          );
+        pushAll(completed, await pMap(group, write, { concurrency: WRITE_CONCURRENCY }));
+      }
+      return completed;
+    });
+    return printWriteResults(results, format, isDryRun ? " (dry run)" : "", io);
+  },
+});
 
 /** Prints every problem and warning. Unlike the other commands, apply also rejects errors that agents would tolerate. */
 async function requireValid(input: ManifestInput, io: CommandIo): Promise<void> {

@@ -1,18 +1,16 @@
 import type { CalcMessage } from "@bulrush/calc";
 import { createWireValidator } from "@bulrush/convert";
 import { formatIssue } from "@bulrush/model";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { parseStreamLine } from "../input/kv-line.ts";
 import { readLines } from "../input/lines.ts";
 import { FILE_OPTION, readManifestPaths } from "../input/manifests.ts";
 import { StreamedHost } from "../input/streamed-host.ts";
-import { outputFormat, outputOption, printItems } from "../output/format.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
 
-const FORMATS = ["ndjson", "json", "yaml"] as const;
-
-export const calc: Command = {
+export const calc: Command = withOutputFormat({
   usage: ["calc -f PATH --hostname HOST [-o FORMAT]", "calc --stream --hostname HOST [-f PATH] [-o FORMAT]"],
   description: [
     "Run one host's calculation graph on the manifests and print the messages that it sends to the dataplane. Messages are in dependency order: IP sets, then policies and profiles, then endpoints.",
@@ -23,8 +21,8 @@ export const calc: Command = {
     FILE_OPTION,
     { name: "hostname", value: "HOST", doc: "Name of the Node to compute messages for." },
     { name: "stream", doc: "Read key-value pairs from standard input." },
-    outputOption(FORMATS, "ndjson"),
   ],
+  formats: ["ndjson", "json", "yaml"],
   examples: [
     {
       description: "List the policies that are active on a host",
@@ -35,19 +33,16 @@ export const calc: Command = {
       command: `bulrushctl debug calc -f cluster/ --stream --hostname node-1 < changes.ndjson`,
     },
   ],
-  run: runCalc,
-};
-
-async function runCalc(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "ndjson");
-  const hostname = args.required("hostname");
-  const paths = args.all("file");
-  if (args.has("stream")) {
-    if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
-  } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
-  await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io));
-  return 0;
-}
+  async run(args, io, format) {
+    const hostname = args.required("hostname");
+    const paths = args.all("file");
+    if (args.has("stream")) {
+      if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
+    } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
+    await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io));
+    return 0;
+  },
+});
 
 interface Source {
   readonly hostname: string;

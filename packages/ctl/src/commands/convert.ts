@@ -1,18 +1,16 @@
 import type { Update } from "@bulrush/model";
-import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
+import type { Command } from "../cli/command.ts";
 import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
-import { outputFormat, outputOption, printItems } from "../output/format.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
 
-const FORMATS = ["ndjson", "json", "yaml"] as const;
-
-export const convert: Command = {
+export const convert: Command = withOutputFormat({
   usage: ["convert -f PATH [-o FORMAT]"],
   description: [
     "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, its fail-closed fallback is printed, and the exit code is 1.",
     "FELIX_INTERFACEPREFIX sets the prefix of pod interface names, as it does for Typha. Default: cali.",
   ],
-  options: [FILE_OPTION, outputOption(FORMATS, "ndjson")],
+  options: [FILE_OPTION],
+  formats: ["ndjson", "json", "yaml"],
   examples: [
     { description: "Show the internal form of a policy", command: "bulrushctl debug convert -f policy.yaml -o yaml" },
     {
@@ -20,15 +18,12 @@ export const convert: Command = {
       command: "bulrushctl debug convert -f cluster/ | bulrushctl debug calc --stream --hostname node-1",
     },
   ],
-  run: runConvert,
-};
-
-async function runConvert(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "ndjson");
-  const { updates } = await readManifestPaths(requiredPaths(args), io);
-  await printItems(io.out, format, keyValues(updates));
-  return 0;
-}
+  async run(args, io, format) {
+    const { updates } = await readManifestPaths(requiredPaths(args), io);
+    await printItems(io.out, format, keyValues(updates));
+    return 0;
+  },
+});
 
 function* keyValues(updates: readonly Update[]): Generator<{ key: string; value: unknown }> {
   for (const { path, value } of updates) yield { key: path, value: value ?? null };

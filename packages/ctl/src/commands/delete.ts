@@ -8,7 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
-import { outputFormat, outputOption } from "../output/format.ts";
+import { withOutputFormat } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { kindAndNames, parseTypes } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
@@ -16,9 +16,7 @@ import { withWriter } from "../store/with-writer.ts";
 import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
 
-const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
-
-export const deleteCommand: Command = {
+export const deleteCommand: Command = withOutputFormat({
   usage: [
     "delete KIND NAME... [-n NAMESPACE] [--ignore-not-found] [-o FORMAT]",
     "delete -f PATH [--ignore-not-found] [-o FORMAT]",
@@ -33,29 +31,26 @@ export const deleteCommand: Command = {
     RESOURCE_NAMESPACE_OPTION,
     { name: "ignore-not-found", doc: "Treat a missing resource as successfully deleted." },
     { name: "force", doc: "Allow deleting ClusterInformation, built-in tiers and non-empty tiers." },
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     { description: "Delete a policy", command: "bulrushctl delete networkpolicy web -n shop" },
     { description: "Delete all resources defined in a directory", command: "bulrushctl delete -f policies/" },
   ],
-  run: runDelete,
-};
-
-async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const groups = await readDeletionGroups(args, io);
-  const results = await withWriter(io, async (writer, signal) => {
-    const completed: WriteResult[] = [];
-    for (const group of groups) {
-      const remove = (id: ResourceId): Promise<WriteResult> =>
-        attemptWrite(id, () => deleteResource(writer, id, args, signal));
-      pushAll(completed, await pMap(group, remove, { concurrency: WRITE_CONCURRENCY }));
-    }
-    return completed;
-  });
-  return printWriteResults(results, format, "", io);
-}
+  async run(args, io, format) {
+    const groups = await readDeletionGroups(args, io);
+    const results = await withWriter(io, async (writer, signal) => {
+      const completed: WriteResult[] = [];
+      for (const group of groups) {
+        const remove = (id: ResourceId): Promise<WriteResult> =>
+          attemptWrite(id, () => deleteResource(writer, id, args, signal));
+        pushAll(completed, await pMap(group, remove, { concurrency: WRITE_CONCURRENCY }));
+      }
+      return completed;
+    });
+    return printWriteResults(results, format, "", io);
+  },
+});
 
 /** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
 async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {

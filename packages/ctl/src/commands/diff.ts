@@ -10,14 +10,14 @@ import { applyChange } from "../diff/state-change.ts";
 import { NAMESPACE_OPTION } from "../input/manifests.ts";
 import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml", "markdown"] as const;
 const DEFAULT_MAX_FLOWS = 10_000_000;
 
-export const diff: Command = {
+export const diff: Command = withOutputFormat({
   usage: [
     "diff --against PATH | --live  [-f PATH]... [--delete PATH]... [-o FORMAT]",
     "diff --against PATH | --live  --prune -f PATH... [-o FORMAT]",
@@ -41,8 +41,8 @@ export const diff: Command = {
     { name: "prune", doc: "Treat every resource that is not in -f as deleted." },
     { name: "enforce-staged", doc: "Enforce staged policies in the proposed state." },
     { name: "max-flows", value: "N", doc: `Maximum number of flows to evaluate. Default: ${DEFAULT_MAX_FLOWS}.` },
-    outputOption(FORMATS, "text"),
   ],
+  formats: FORMATS,
   examples: [
     { description: "Preview a rollout", command: "bulrushctl diff --live -f new-policies.yaml" },
     { description: "Preview the deletion of a policy", command: "bulrushctl diff --live --delete old-policy.yaml" },
@@ -55,10 +55,9 @@ export const diff: Command = {
   ],
   failureCode: 2,
   run: runDiff,
-};
+});
 
-async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
+async function runDiff(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
   const maxFlows = positiveInteger(args, "max-flows", DEFAULT_MAX_FLOWS);
   const { before, after: applied, incomplete: unread, unevaluated } = await readStates(args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;

@@ -1,12 +1,12 @@
 import type { DatastoreWriter } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { type KindInfo, KINDS, type Resource } from "@bulrush/model";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
-import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
+import { printItems, printValue, withOutputFormat } from "../output/format.ts";
 import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { listResources } from "../store/list-resources.ts";
@@ -15,9 +15,7 @@ import { hasCategory, kindAndNames, parseTypes, typeName } from "../store/resour
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
-const FORMATS = ["table", "json", "ndjson", "yaml", "name"] as const;
-
-export const get: Command = {
+export const get: Command = withOutputFormat({
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
     "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, netpol, gnp, hep, pool, ...), `calico` for the Calico kinds that every datastore stores, or `all`. `networkpolicies` refers to Calico policies and `netpol` or `networkpolicies.networking.k8s.io` to Kubernetes policies.",
@@ -34,44 +32,41 @@ export const get: Command = {
       doc: "Filter by labels, in kubectl syntax (a=b,c!=d,!e) or Calico selector syntax.",
     },
     { name: "export", doc: "Omit the fields that the datastore manages, so the output can be applied elsewhere." },
-    outputOption(FORMATS, "table"),
   ],
+  formats: ["text", "json", "ndjson", "yaml", "name"],
   examples: [
     { description: "List the policies in all namespaces", command: "bulrushctl get networkpolicies -A" },
     { description: "Print a policy as YAML", command: "bulrushctl get np web -n shop -o yaml" },
     { description: "Back up all resources", command: "bulrushctl get all -A --export -o yaml > backup.yaml" },
   ],
-  run: runGet,
-};
-
-async function runGet(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "table");
-  const [kinds, ...names] = kindAndNames(args.positionals);
-  if (kinds === undefined) throw usageError("Specify a kind: bulrushctl get networkpolicies");
-  const types = parseTypes(kinds);
-  if (names.length > 0 && types.length > 1) throw usageError("Resource names can be used with only one kind");
-  if (args.has("all-namespaces") && names.length > 0) throw usageError("-A cannot be used with names");
-  const filter = parseLabelFilter(args.get("selector") ?? "all()");
-  const readErrors = new Set<string>();
-  const namespace = args.has("all-namespaces") ? undefined : await selectedNamespace(args, io);
-  const all = await withWriter(io, async (writer, signal) => {
-    const found = await (names.length > 0 && types[0] !== undefined
-      ? getNamed(writer, types[0], names, namespace ?? "", signal)
-      : listResources(writer, types, namespace, signal, hasCategory(kinds), readErrors));
-    return args.has("export") ? found.map((resource) => toExportable(resource, writer.type)) : found;
-  });
-  const resources = all.filter(({ metadata }) => filter(metadata.labels ?? {}));
-  if (format === "table" || format === "name") {
-    await print(resources, format, args.has("all-namespaces"), io);
-    if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));
-  } else if (format === "ndjson") await printItems(io.out, format, resources);
-  else {
-    const isSingle = names.length === 1 && resources.length === 1;
-    await printValue(io.out, format, isSingle ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
-  }
-  for (const message of readErrors) await io.err.write(`error: ${message}\n`);
-  return readErrors.size > 0 ? 1 : 0;
-}
+  async run(args, io, format) {
+    const [kinds, ...names] = kindAndNames(args.positionals);
+    if (kinds === undefined) throw usageError("Specify a kind: bulrushctl get networkpolicies");
+    const types = parseTypes(kinds);
+    if (names.length > 0 && types.length > 1) throw usageError("Resource names can be used with only one kind");
+    if (args.has("all-namespaces") && names.length > 0) throw usageError("-A cannot be used with names");
+    const filter = parseLabelFilter(args.get("selector") ?? "all()");
+    const readErrors = new Set<string>();
+    const namespace = args.has("all-namespaces") ? undefined : await selectedNamespace(args, io);
+    const all = await withWriter(io, async (writer, signal) => {
+      const found = await (names.length > 0 && types[0] !== undefined
+        ? getNamed(writer, types[0], names, namespace ?? "", signal)
+        : listResources(writer, types, namespace, signal, hasCategory(kinds), readErrors));
+      return args.has("export") ? found.map((resource) => toExportable(resource, writer.type)) : found;
+    });
+    const resources = all.filter(({ metadata }) => filter(metadata.labels ?? {}));
+    if (format === "text" || format === "name") {
+      await print(resources, format, args.has("all-namespaces"), io);
+      if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));
+    } else if (format === "ndjson") await printItems(io.out, format, resources);
+    else {
+      const isSingle = names.length === 1 && resources.length === 1;
+      await printValue(io.out, format, isSingle ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
+    }
+    for (const message of readErrors) await io.err.write(`error: ${message}\n`);
+    return readErrors.size > 0 ? 1 : 0;
+  },
+});
 
 async function getNamed(
   writer: DatastoreWriter,
@@ -95,7 +90,7 @@ async function getNamed(
 
 async function print(
   resources: readonly Resource[],
-  format: "table" | "name",
+  format: "text" | "name",
   allNamespaces: boolean,
   io: CommandIo,
 ): Promise<void> {

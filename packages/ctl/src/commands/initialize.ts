@@ -7,8 +7,7 @@ import {
   findLegacyData,
   legacyDataError,
 } from "@bulrush/datastore";
-import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
+import type { Command } from "../cli/command.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
@@ -29,25 +28,23 @@ export const initialize: Command = {
   examples: [
     { description: "Initialize a new cluster (requires administrator permissions)", command: "bulrushctl initialize" },
   ],
-  run: runInitialize,
-};
-
-async function runInitialize(args: Arguments, io: CommandIo): Promise<number> {
-  // Imported on demand because the Kubernetes client library is slow to load.
-  if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
-  await withWriter(io, async (writer, signal) => {
-    const legacy = await findLegacyData(writer, signal);
-    if (legacy !== undefined) throw legacyDataError(legacy);
-    await ensureInitialized(writer, {
-      version: args.get("calico-version") ?? "",
-      clusterType: args.get("cluster-type") ?? "",
-      clock: systemClock({ keepAlive: true }),
-      signal,
-      newGuid: () => randomUUID().replaceAll("-", ""),
+  async run(args, io) {
+    // Imported on demand because the Kubernetes client library is slow to load.
+    if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
+    await withWriter(io, async (writer, signal) => {
+      const legacy = await findLegacyData(writer, signal);
+      if (legacy !== undefined) throw legacyDataError(legacy);
+      await ensureInitialized(writer, {
+        version: args.get("calico-version") ?? "",
+        clusterType: args.get("cluster-type") ?? "",
+        clock: systemClock({ keepAlive: true }),
+        signal,
+        newGuid: () => randomUUID().replaceAll("-", ""),
+      });
+      const spec = clusterInformationSpec((await writer.get(CLUSTER_INFORMATION_ID, signal))?.resource);
+      const state = spec.datastoreReady === true ? "ready" : "locked (datastoreReady is false)";
+      await io.out.write(`The datastore is initialized, cluster ${spec.clusterGUID ?? ""}, ${state}\n`);
     });
-    const spec = clusterInformationSpec((await writer.get(CLUSTER_INFORMATION_ID, signal))?.resource);
-    const state = spec.datastoreReady === true ? "ready" : "locked (datastoreReady is false)";
-    await io.out.write(`The datastore is initialized, cluster ${spec.clusterGUID ?? ""}, ${state}\n`);
-  });
-  return 0;
-}
+    return 0;
+  },
+};

@@ -2,8 +2,7 @@ import type { CalcMessage } from "@bulrush/calc";
 import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { formatRuleset } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
+import type { Command } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
 import { createSyncedGraph } from "../input/graph.ts";
 import { agentConfigFor } from "../input/graph-config.ts";
@@ -31,26 +30,24 @@ export const render: Command = {
         "diff <(bulrushctl debug render -f old/ --hostname node-1) <(bulrushctl debug render -f new/ --hostname node-1)",
     },
   ],
-  run: runRender,
+  async run(args, io) {
+    const paths = requiredPaths(args);
+    const hostname = args.required("hostname");
+    const settings = parseSettings(args.all("set"));
+    const { updates } = await readManifestPaths(paths, io);
+    const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
+    if (errors.length > 0)
+      throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
+    for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
+    const messages: ToDataplane[] = [];
+    const sink = (message: CalcMessage): void => {
+      if (isForDataplane(message)) messages.push(message);
+    };
+    createSyncedGraph(updates, hostname, sink, graph);
+    for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
+    return 0;
+  },
 };
-
-async function runRender(args: Arguments, io: CommandIo): Promise<number> {
-  const paths = requiredPaths(args);
-  const hostname = args.required("hostname");
-  const settings = parseSettings(args.all("set"));
-  const { updates } = await readManifestPaths(paths, io);
-  const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
-  if (errors.length > 0)
-    throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
-  for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
-  const messages: ToDataplane[] = [];
-  const sink = (message: CalcMessage): void => {
-    if (isForDataplane(message)) messages.push(message);
-  };
-  createSyncedGraph(updates, hostname, sink, graph);
-  for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
-  return 0;
-}
 
 function isForDataplane(message: CalcMessage): message is ToDataplane {
   return message.msg !== "DatastoreNotReady";

@@ -1,12 +1,10 @@
 import { explainMismatch, type Selector, type SelectorError, tryParseSelector } from "@bulrush/selector";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
-
-export const selector: Command = {
+export const selector: Command = withOutputFormat({
   usage: ["selector match EXPR --labels a=b,c=d", "selector format EXPR", "selector id EXPR"],
   description: [
     "Inspect a Calico label selector, as used in `selector` and `namespaceSelector`. `match` prints true or false for a set of labels. `format` prints the canonical form. `id` prints the ID of the selector's IP set in the kernel.",
@@ -19,8 +17,8 @@ export const selector: Command = {
       doc: "Labels to match, as comma-separated name=value pairs. Can be repeated.",
     },
     { name: "exit-code", doc: "With match: exit 1 when the labels do not match." },
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "yaml"],
   examples: [
     {
       description: "Check whether a selector matches a set of labels",
@@ -35,43 +33,40 @@ export const selector: Command = {
       command: `bulrushctl debug selector id "role in { 'db', 'cache' }"`,
     },
   ],
-  run: runSelector,
-};
-
-async function runSelector(args: Arguments, io: CommandIo): Promise<number> {
-  const [verb, expression, ...extraArgs] = args.positionals;
-  if (verb !== "match" && verb !== "format" && verb !== "id")
-    throw usageError(
-      verb === undefined
-        ? "Specify a subcommand: match, format or id"
-        : `Unknown subcommand "${verb}": expected match, format or id`,
-    );
-  if (expression === undefined) throw usageError(`selector ${verb} needs a selector, in quotes`);
-  if (extraArgs.length > 0)
-    throw usageError(`Expected a single selector: put it in quotes ("${[expression, ...extraArgs].join(" ")}")`);
-  const format = outputFormat(args, FORMATS, "text");
-  const parsed = parseSelectorArgument(expression, io);
-  const printResult = async (text: string, value: unknown): Promise<void> => {
-    if (format === "text") await io.out.write(`${text}\n`);
-    else await printValue(io.out, format, value);
-  };
-  if (verb === "format") {
-    await printResult(parsed.text, { selector: parsed.text });
-    return 0;
-  }
-  if (verb === "id") {
-    await printResult(parsed.id, { selector: parsed.text, id: parsed.id });
-    return 0;
-  }
-  const labels = parseLabels(args.all("labels"));
-  const matches = parsed.evaluate(labels);
-  const why = matches ? [] : explainMismatch(parsed, labels).map(({ message }) => message);
-  await printResult(String(matches), { selector: parsed.text, matches, ...(!matches && { why }) });
-  // Mismatch reasons go to standard error because scripts parse standard output.
-  if (format === "text" && io.err.terminal)
-    for (const reason of why) await io.err.write(`  ${io.err.style("dim", reason)}\n`);
-  return matches || !args.has("exit-code") ? 0 : 1;
-}
+  async run(args, io, format) {
+    const [verb, expression, ...extraArgs] = args.positionals;
+    if (verb !== "match" && verb !== "format" && verb !== "id")
+      throw usageError(
+        verb === undefined
+          ? "Specify a subcommand: match, format or id"
+          : `Unknown subcommand "${verb}": expected match, format or id`,
+      );
+    if (expression === undefined) throw usageError(`selector ${verb} needs a selector, in quotes`);
+    if (extraArgs.length > 0)
+      throw usageError(`Expected a single selector: put it in quotes ("${[expression, ...extraArgs].join(" ")}")`);
+    const parsed = parseSelectorArgument(expression, io);
+    const printResult = async (text: string, value: unknown): Promise<void> => {
+      if (format === "text") await io.out.write(`${text}\n`);
+      else await printValue(io.out, format, value);
+    };
+    if (verb === "format") {
+      await printResult(parsed.text, { selector: parsed.text });
+      return 0;
+    }
+    if (verb === "id") {
+      await printResult(parsed.id, { selector: parsed.text, id: parsed.id });
+      return 0;
+    }
+    const labels = parseLabels(args.all("labels"));
+    const matches = parsed.evaluate(labels);
+    const why = matches ? [] : explainMismatch(parsed, labels).map(({ message }) => message);
+    await printResult(String(matches), { selector: parsed.text, matches, ...(!matches && { why }) });
+    // Mismatch reasons go to standard error because scripts parse standard output.
+    if (format === "text" && io.err.terminal)
+      for (const reason of why) await io.err.write(`  ${io.err.style("dim", reason)}\n`);
+    return matches || !args.has("exit-code") ? 0 : 1;
+  },
+});
 
 function parseSelectorArgument(expression: string, io: CommandIo): Selector {
   const result = tryParseSelector(expression);

@@ -10,14 +10,12 @@ import { namespaceOfEnds } from "../flow/kubectl-names.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
 import { readAnalysisState, requireEndpoints } from "../input/repository.ts";
 import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { junitXml, summaryText, testRecord, testText } from "../policy-test/report.ts";
 import { runTest, type TestResult } from "../policy-test/run-tests.ts";
 import { readTestFile, type TestFile } from "../policy-test/test-file.ts";
 
-const FORMATS = ["text", "json", "yaml", "junit"] as const;
-
-export const testCommand: Command = {
+export const testCommand: Command = withOutputFormat({
   usage: ["test FILE [-f PATH | --live] [-o FORMAT]"],
   description: [
     "Run policy unit tests. Each connection in FILE (YAML or JSON) is evaluated with the agents' calculation graph and compared with its expected verdict. Resources come from -f, from the datastore (--live), or from the file's `manifests` paths, which are relative to FILE.",
@@ -39,46 +37,44 @@ export const testCommand: Command = {
     "  expect: deny",
     "  ingress: { expect: deny, by: shop/db-only-from-web }",
   ],
-  options: [...STATE_OPTIONS, outputOption(FORMATS, "text")],
+  options: [...STATE_OPTIONS],
+  formats: ["text", "json", "yaml", "junit"],
   examples: [
     { description: "Write a JUnit report for CI", command: "bulrushctl test policy-tests.yaml -o junit > report.xml" },
     { description: "Test the live cluster", command: "bulrushctl test policy-tests.yaml --live" },
     { description: "Test a directory of manifests", command: "bulrushctl test policy-tests.yaml -f cluster/" },
   ],
   failureCode: 2,
-  run: runTestCommand,
-};
-
-async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const [path, ...extraArgs] = args.positionals;
-  if (path === undefined || extraArgs.length > 0)
-    throw usageError("Specify exactly one test file: bulrushctl test FILE");
-  const file = readTestFile(await readText(path), path);
-  const cluster = await readStateUnderTest(file, path, args, io);
-  // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
-  const invalidSummary = summarizeInvalid(cluster.problems);
-  if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
-  const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
-  const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
-  const results: TestResult[] = [];
-  for (const test of file.tests) results.push(await runTest(test, explainer, read));
-  switch (format) {
-    case "text":
-      for (const result of results) await io.out.write(testText(result, io.out));
-      await io.out.write(`\n${summaryText(results, io.out)}`);
-      break;
-    case "junit":
-      await io.out.write(junitXml(path, results));
-      break;
-    default: {
-      const passed = results.filter((result) => result.passed).length;
-      const tests = results.map((result) => testRecord(path, result));
-      await printValue(io.out, format, { passed, failed: results.length - passed, tests });
+  async run(args, io, format) {
+    const [path, ...extraArgs] = args.positionals;
+    if (path === undefined || extraArgs.length > 0)
+      throw usageError("Specify exactly one test file: bulrushctl test FILE");
+    const file = readTestFile(await readText(path), path);
+    const cluster = await readStateUnderTest(file, path, args, io);
+    // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
+    const invalidSummary = summarizeInvalid(cluster.problems);
+    if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
+    const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
+    const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
+    const results: TestResult[] = [];
+    for (const test of file.tests) results.push(await runTest(test, explainer, read));
+    switch (format) {
+      case "text":
+        for (const result of results) await io.out.write(testText(result, io.out));
+        await io.out.write(`\n${summaryText(results, io.out)}`);
+        break;
+      case "junit":
+        await io.out.write(junitXml(path, results));
+        break;
+      default: {
+        const passed = results.filter((result) => result.passed).length;
+        const tests = results.map((result) => testRecord(path, result));
+        await printValue(io.out, format, { passed, failed: results.length - passed, tests });
+      }
     }
-  }
-  return results.every(({ passed }) => passed) ? 0 : 1;
-}
+    return results.every(({ passed }) => passed) ? 0 : 1;
+  },
+});
 
 /** Reads the cluster state from -f or --live, falling back to the manifests listed in the test file. */
 async function readStateUnderTest(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<ClusterState> {

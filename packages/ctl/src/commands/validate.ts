@@ -15,13 +15,12 @@ import {
   requireContent,
 } from "../input/repository.ts";
 import { nodeLimitProblems } from "../input/node-limits.ts";
-import { outputFormat, outputOption, printItems } from "../output/format.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
 
-const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 /** Maximum number of warnings of one code in the text output. */
 const MAX_REPEATS = 10;
 
-export const validate: Command = {
+export const validate: Command = withOutputFormat({
   usage: ["validate -f PATH... [-n NAMESPACE] [--ignore-warning CODE] [--fail-on-warning CODE] [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
@@ -43,8 +42,8 @@ export const validate: Command = {
       choices: ALL_WARNING_CODES,
     },
     { name: "warnings-as-errors", doc: "Exit with 1 on any warning that is not ignored." },
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     { description: "Validate a directory", command: "bulrushctl validate -f policies/" },
     {
@@ -57,46 +56,48 @@ export const validate: Command = {
       command: "bulrushctl validate -f policies/ -o json | jq '.[] | select(.valid | not)'",
     },
   ],
-  run: runValidate,
-};
-
-async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const [ignored, fatal] = [warningCodes(args, "ignore-warning"), warningCodes(args, "fail-on-warning")];
-  const conflict = fatal.find((code) => ignored.includes(code));
-  if (conflict !== undefined) throw usageError(`"${conflict}" is in both --ignore-warning and --fail-on-warning`);
-  const repository = await readRepositoryPaths(requiredPaths(args), args, io);
-  await reportNotes(repository.notes, io);
-  requireContent(repository, "the input");
-  const input = convertRepository(assumeCluster(repository), io);
-  const resources = input.resources.filter(({ isAssumed }) => !isAssumed);
-  // The scheduler would not put all pods on one node, so the assumed node's load proves nothing.
-  const scheduled = input.updates.filter(({ key }) => key.type !== "WorkloadEndpoint" || key.hostname !== ASSUMED_NODE);
-  const found = [...input.problems, ...nodeLimitProblems({ ...input, updates: scheduled }, io.env)];
-  const { validations, problems } = validateManifests({ resources, updates: input.updates, problems: found }, ignored);
-  const invalidCount = validations.filter((result) => !result.valid).length;
-  if (format !== "text") await printItems(io.out, format, validations);
-  else {
-    await reportProblems(withoutRepeats(problems), io);
-    await io.out.write(`${formatSummary(validations.length, invalidCount, problems, io)}\n`);
-  }
-  const failed = problems.filter(
-    ({ severity, code = "" }) => severity === "warning" && (args.has("warnings-as-errors") || fatal.includes(code)),
-  );
-  if (failed.length > 0) {
-    const codes = [...new Set(failed.flatMap(({ code }) => code ?? []))];
-    await reportProblems(
-      [
-        {
-          severity: "error",
-          message: `Failed because of ${pluralize(failed.length, "warning")}${codes.length === 0 ? "" : `: ${codes.join(", ")}`}`,
-        },
-      ],
-      io,
+  async run(args, io, format) {
+    const [ignored, fatal] = [warningCodes(args, "ignore-warning"), warningCodes(args, "fail-on-warning")];
+    const conflict = fatal.find((code) => ignored.includes(code));
+    if (conflict !== undefined) throw usageError(`"${conflict}" is in both --ignore-warning and --fail-on-warning`);
+    const repository = await readRepositoryPaths(requiredPaths(args), args, io);
+    await reportNotes(repository.notes, io);
+    requireContent(repository, "the input");
+    const input = convertRepository(assumeCluster(repository), io);
+    const resources = input.resources.filter(({ isAssumed }) => !isAssumed);
+    // The scheduler would not put all pods on one node, so the assumed node's load proves nothing.
+    const scheduled = input.updates.filter(
+      ({ key }) => key.type !== "WorkloadEndpoint" || key.hostname !== ASSUMED_NODE,
     );
-  }
-  return invalidCount > 0 || failed.length > 0 ? 1 : 0;
-}
+    const found = [...input.problems, ...nodeLimitProblems({ ...input, updates: scheduled }, io.env)];
+    const { validations, problems } = validateManifests(
+      { resources, updates: input.updates, problems: found },
+      ignored,
+    );
+    const invalidCount = validations.filter((result) => !result.valid).length;
+    if (format !== "text") await printItems(io.out, format, validations);
+    else {
+      await reportProblems(withoutRepeats(problems), io);
+      await io.out.write(`${formatSummary(validations.length, invalidCount, problems, io)}\n`);
+    }
+    const failed = problems.filter(
+      ({ severity, code = "" }) => severity === "warning" && (args.has("warnings-as-errors") || fatal.includes(code)),
+    );
+    if (failed.length > 0) {
+      const codes = [...new Set(failed.flatMap(({ code }) => code ?? []))];
+      await reportProblems(
+        [
+          {
+            severity: "error",
+            message: `Failed because of ${pluralize(failed.length, "warning")}${codes.length === 0 ? "" : `: ${codes.join(", ")}`}`,
+          },
+        ],
+        io,
+      );
+    }
+    return invalidCount > 0 || failed.length > 0 ? 1 : 0;
+  },
+});
 
 /** Returns the warning codes in an option. Throws CTL_USAGE for an unknown code. */
 function warningCodes(args: Arguments, option: string): readonly string[] {

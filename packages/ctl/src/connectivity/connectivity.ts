@@ -11,15 +11,14 @@ import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
 import { analysisInput, readSelectedState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { summarizeInvalid } from "../input/manifests.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { connectionLabels } from "./labels.ts";
 import { connectivityMermaid, MERMAID_LIMITS } from "./mermaid.ts";
 
-const FORMATS = ["table", "json", "yaml", "mermaid"] as const;
 const GROUPINGS = ["workload", "namespace", "other-namespaces"] as const;
 
-export const connectivity: Command = {
+export const connectivity: Command = withOutputFormat({
   usage: [
     "connectivity -f PATH | --live  [-n NAMESPACE... | -A] [--from PEER] [--to PEER] [--group-by UNIT] [-o FORMAT]",
   ],
@@ -57,43 +56,42 @@ export const connectivity: Command = {
       value: "N",
       doc: `Maximum number of evaluation steps. Default: ${CONNECTIVITY_LIMITS.maxSteps}.`,
     },
-    outputOption(FORMATS, "table"),
   ],
+  formats: ["text", "json", "yaml", "mermaid"],
   examples: [
     { description: "List what a repository allows", command: "bulrushctl connectivity -f manifests/" },
     { description: "List who may reach a database", command: "bulrushctl connectivity --live --to shop/db" },
     { description: "Draw the namespaces", command: "bulrushctl connectivity --live --group-by namespace -o mermaid" },
   ],
-  run: runConnectivity,
-};
-
-async function runConnectivity(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "table");
-  const options = parseOptions(args);
-  const cluster = await readSelectedState(args, io);
-  const { core } = await explainerFor(cluster);
-  const hostNetworkPods = cluster.resources
-    .flatMap(({ resource }) => (resource.kind === "Pod" ? (resource as PodResource) : []))
-    .filter((pod) => pod.spec?.hostNetwork === true && !isFinishedPod(pod) && !validateResource(pod).some(isBlocking));
-  requireWorkloads(core, hostNetworkPods, options.namespaces ?? []);
-  const known = computeConnectivity(core, { ...options, hostNetworkPods });
-  const computed = args.has("live") ? known : withPossiblePeers(known, analysisInput(cluster), options);
-  const invalid = summarizeInvalid(cluster.problems);
-  const incomplete = [
-    ...(invalid === undefined ? [] : [`${invalid}: fail-closed fallbacks were evaluated where available`]),
-    ...computed.incomplete,
-  ];
-  const result = { ...computed, incomplete };
-  if (format === "table") await printTable(result, io);
-  else if (format === "mermaid") await printMermaid(result, io);
-  else await printValue(io.out, format, result);
-  for (const reason of incomplete) await io.err.write(`${io.err.style("yellow", "incomplete:")} ${reason}\n`);
-  if (computed.incomplete.length > 0)
-    await io.err.write(
-      "Narrow the selection with -n, --from, --to or --group-by, or raise --max-steps or --max-connections.\n",
-    );
-  return incomplete.length === 0 ? 0 : 1;
-}
+  async run(args, io, format) {
+    const options = parseOptions(args);
+    const cluster = await readSelectedState(args, io);
+    const { core } = await explainerFor(cluster);
+    const hostNetworkPods = cluster.resources
+      .flatMap(({ resource }) => (resource.kind === "Pod" ? (resource as PodResource) : []))
+      .filter(
+        (pod) => pod.spec?.hostNetwork === true && !isFinishedPod(pod) && !validateResource(pod).some(isBlocking),
+      );
+    requireWorkloads(core, hostNetworkPods, options.namespaces ?? []);
+    const known = computeConnectivity(core, { ...options, hostNetworkPods });
+    const computed = args.has("live") ? known : withPossiblePeers(known, analysisInput(cluster), options);
+    const invalid = summarizeInvalid(cluster.problems);
+    const incomplete = [
+      ...(invalid === undefined ? [] : [`${invalid}: fail-closed fallbacks were evaluated where available`]),
+      ...computed.incomplete,
+    ];
+    const result = { ...computed, incomplete };
+    if (format === "text") await printTable(result, io);
+    else if (format === "mermaid") await printMermaid(result, io);
+    else await printValue(io.out, format, result);
+    for (const reason of incomplete) await io.err.write(`${io.err.style("yellow", "incomplete:")} ${reason}\n`);
+    if (computed.incomplete.length > 0)
+      await io.err.write(
+        "Narrow the selection with -n, --from, --to or --group-by, or raise --max-steps or --max-connections.\n",
+      );
+    return incomplete.length === 0 ? 0 : 1;
+  },
+});
 
 function parseOptions(args: Arguments): ConnectivityOptions {
   if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"; use -f PATH`);

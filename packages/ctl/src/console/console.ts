@@ -3,8 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import open from "open";
-import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
+import type { Command } from "../cli/command.ts";
 import { parsePortOption } from "../cli/option-values.ts";
 import { inputError } from "../errors.ts";
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
@@ -30,34 +29,32 @@ export const consoleCommand: Command = {
       command: "bulrushctl console --port 8080 --no-browser",
     },
   ],
-  run: runConsole,
+  async run(args, io) {
+    const port = parsePortOption(args.get("port") ?? "0");
+    const typha = anyTypha(args, io);
+    // Report missing permissions here instead of in the browser.
+    await typha.get("/api/v1/status");
+    const { statusCode } = (await typha.open("/")).resume();
+    if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
+
+    const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
+    const { server, signInUrl } = await startConsoleProxy(typha, port);
+    let directory: string | undefined;
+    try {
+      directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+      await io.err.write(`Serving the console of ${typha.url}. Press Ctrl-C to stop. Sign in at:\n`);
+      await io.err.flush();
+      await io.out.write(`${signInUrl}\n`);
+      await io.out.flush();
+      if (!args.has("no-browser")) await openBrowser(signInUrl, directory);
+      await stopped;
+      return 0;
+    } finally {
+      server.close().closeAllConnections();
+      if (directory !== undefined) await rm(directory, { recursive: true, force: true });
+    }
+  },
 };
-
-async function runConsole(args: Arguments, io: CommandIo): Promise<number> {
-  const port = parsePortOption(args.get("port") ?? "0");
-  const typha = anyTypha(args, io);
-  // Report missing permissions here instead of in the browser.
-  await typha.get("/api/v1/status");
-  const { statusCode } = (await typha.open("/")).resume();
-  if (statusCode !== 200) throw inputError(`${typha.url} serves no console. Set its TYPHA_CONSOLEDIR.`);
-
-  const stopped = new Promise((resolve) => STOP_SIGNALS.forEach((signal) => process.once(signal, resolve)));
-  const { server, signInUrl } = await startConsoleProxy(typha, port);
-  let directory: string | undefined;
-  try {
-    directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
-    await io.err.write(`Serving the console of ${typha.url}. Press Ctrl-C to stop. Sign in at:\n`);
-    await io.err.flush();
-    await io.out.write(`${signInUrl}\n`);
-    await io.out.flush();
-    if (!args.has("no-browser")) await openBrowser(signInUrl, directory);
-    await stopped;
-    return 0;
-  } finally {
-    server.close().closeAllConnections();
-    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
-  }
-}
 
 /** Opens the URL through a private file, as Jupyter does, because every local user can read a browser's arguments. */
 async function openBrowser(url: string, directory: string): Promise<void> {

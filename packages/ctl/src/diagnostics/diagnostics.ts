@@ -46,38 +46,36 @@ export const diagnostics: Command = {
     { description: "Write a support bundle", command: "bulrushctl diagnostics" },
     { description: "Include only one node", command: "bulrushctl diagnostics bundle.tar.gz --node node-1" },
   ],
-  run: runDiagnostics,
+  async run(args, io) {
+    const createdAt = new Date().toISOString();
+    const [file = `${ROOT}-${createdAt.replaceAll(/[-:]|\.\d+/g, "")}.tar.gz`, extra] = args.positionals;
+    if (extra !== undefined) throw usageError(`Unexpected argument "${extra}"`);
+    const maxNodes = args.get("max-nodes") ?? String(DEFAULT_MAX_NODES);
+    if (!/^\d{1,4}$/.test(maxNodes)) throw usageError(`--max-nodes ${maxNodes} is not a number from 0 to 9999`);
+    for (const node of args.all("node")) checkNodeName(node);
+    const typhas = await findTyphas(args, io);
+    await writeFile(file, "", { flag: "wx", mode: 0o600 }).catch((error: unknown) => {
+      throw inputError(`Cannot create ${file}: ${messageOf(error)}`, error);
+    });
+    const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
+    try {
+      const bundle = new Bundle(join(directory, ROOT), io);
+      const nodes = await collect(bundle, typhas, Number(maxNodes), args, io);
+      const { failures } = bundle;
+      const summary = { createdAt, bulrushctl: VERSION, runtime: process.version, nodes, failures };
+      await bundle.write("summary.json", summary);
+      await pipeline(create({ cwd: directory, gzip: true, portable: true }, [ROOT]), createWriteStream(file));
+      const missing = failures.length === 0 ? "" : `; ${failures.length} could not be collected (see summary.json)`;
+      await io.out.write(`Wrote ${file} with ${bundle.files} files${missing}\n`);
+      return 0;
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  },
 };
-
-async function runDiagnostics(args: Arguments, io: CommandIo): Promise<number> {
-  const createdAt = new Date().toISOString();
-  const [file = `${ROOT}-${createdAt.replaceAll(/[-:]|\.\d+/g, "")}.tar.gz`, extra] = args.positionals;
-  if (extra !== undefined) throw usageError(`Unexpected argument "${extra}"`);
-  const maxNodes = args.get("max-nodes") ?? String(DEFAULT_MAX_NODES);
-  if (!/^\d{1,4}$/.test(maxNodes)) throw usageError(`--max-nodes ${maxNodes} is not a number from 0 to 9999`);
-  for (const node of args.all("node")) checkNodeName(node);
-  const typhas = await findTyphas(args, io);
-  await writeFile(file, "", { flag: "wx", mode: 0o600 }).catch((error: unknown) => {
-    throw inputError(`Cannot create ${file}: ${messageOf(error)}`, error);
-  });
-  const directory = await mkdtemp(join(tmpdir(), "bulrushctl-"));
-  try {
-    const bundle = new Bundle(join(directory, ROOT), io);
-    const nodes = await collect(bundle, typhas, Number(maxNodes), args, io);
-    const { failures } = bundle;
-    const summary = { createdAt, bulrushctl: VERSION, runtime: process.version, nodes, failures };
-    await bundle.write("summary.json", summary);
-    await pipeline(create({ cwd: directory, gzip: true, portable: true }, [ROOT]), createWriteStream(file));
-    const missing = failures.length === 0 ? "" : `; ${failures.length} could not be collected (see summary.json)`;
-    await io.out.write(`Wrote ${file} with ${bundle.files} files${missing}\n`);
-    return 0;
-  } catch (error) {
-    await rm(file, { force: true });
-    throw error;
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
-}
 
 /** Adds every source to the bundle. Returns the names of the included nodes. */
 async function collect(

@@ -6,7 +6,7 @@ import { findInstallation, type Installation } from "../cluster/installation.ts"
 import { usageError } from "../errors.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { probePolicy, readProbePods } from "../install/probe-policy.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, printProblems } from "./observe-fleet.ts";
@@ -19,7 +19,7 @@ const DEFAULT_TIMEOUT_SECONDS = 120;
 const MAX_PROBE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-export const status: Command = {
+export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
     "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects and certificate expiry. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
@@ -37,8 +37,8 @@ export const status: Command = {
       name: "probe",
       doc: `Like --wait, but test the installation: require up-to-date agents, treat the problems of single objects as warnings, and wait up to ${MAX_PROBE_MS / 1000} more seconds to see one connection allowed and one denied. Needs the pods and policies that helm test creates.`,
     },
-    outputOption(FORMATS, "text"),
   ],
+  formats: FORMATS,
   examples: [
     { description: "Check the cluster of the current kubeconfig", command: "bulrushctl status" },
     { description: "Find slow agents", command: "bulrushctl status --clients" },
@@ -48,10 +48,9 @@ export const status: Command = {
     },
   ],
   run: runStatus,
-};
+});
 
-async function runStatus(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
+async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
   const isData = format === "json" || format === "yaml";
   if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
   const isInstallation = args.has("probe");

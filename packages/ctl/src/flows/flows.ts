@@ -10,19 +10,18 @@ import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { ADMIN_OPTIONS, type AdminClient, anyTypha } from "../fleet/admin-client.ts";
-import { outputFormat, outputOption } from "../output/format.ts";
+import { withOutputFormat } from "../output/format.ts";
 import { formatJson } from "../output/json.ts";
 import { FILTER_OPTIONS, type FilteredFlow, flowFilter, hasOwnScope, isInNamespace } from "./flow-filter.ts";
 import { formatClusterFlow, formatLocalFlow } from "./format-flow.ts";
 
-const FORMATS = ["text", "json", "ndjson"] as const;
 const POLL_INTERVAL_MS = 1000;
 /** Number of printed flows that are remembered, so that a failover to another Typha does not repeat them. */
 const MAX_REMEMBERED = 20_000;
 const FLOW_LOGS_DISABLED =
   "No connected agent has flow logs enabled. Set the Helm value agent.flowLogs=true, or flowLogsLocalReporter: Enabled in the default FelixConfiguration";
 
-export const flows: Command = {
+export const flows: Command = withOutputFormat({
   usage: [
     "flows [--follow] [-n NAMESPACE | -A] [FILTERS] [-o FORMAT]",
     "flows --socket PATH [--follow] [FILTERS] [-o FORMAT]",
@@ -38,8 +37,8 @@ export const flows: Command = {
     ...FILTER_OPTIONS,
     SOCKET_OPTION,
     ...ADMIN_OPTIONS,
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "ndjson"],
   examples: [
     { description: "Watch denied connections in the whole cluster", command: "bulrushctl flows -A --follow" },
     {
@@ -48,24 +47,22 @@ export const flows: Command = {
     },
     { description: "Print one JSON object per line", command: "bulrushctl flows -A --follow -o json" },
   ],
-  run: runFlows,
-};
-
-async function runFlows(args: Arguments, io: CommandIo): Promise<number> {
-  if (args.positionals.length > 0)
-    throw usageError(`flows takes no arguments: ${args.positionals.join(" ")}. Use --pod`);
-  const selectsCluster = namesCluster(args) || args.has("admin") || args.has("node");
-  if (args.has("socket") && (args.has("admin") || args.has("node")))
-    throw usageError("--socket cannot be used with --admin or --node");
-  const isLocal = args.has("socket") || (!selectsCluster && existsSync(DEFAULT_SOCKET));
-  const isText = outputFormat(args, FORMATS, "text") === "text";
-  const matches = flowFilter(args);
-  const hasDefault = !isLocal && !hasOwnScope(args);
-  const isScoped = !args.has("all-namespaces") && (args.has("namespace") || hasDefault);
-  const selection = { isText, matches, namespace: isScoped ? await selectedNamespace(args, io) : undefined };
-  await (isLocal ? printLocalFlows(args, io, selection) : printClusterFlows(args, io, selection));
-  return 0;
-}
+  async run(args, io, format) {
+    if (args.positionals.length > 0)
+      throw usageError(`flows takes no arguments: ${args.positionals.join(" ")}. Use --pod`);
+    const selectsCluster = namesCluster(args) || args.has("admin") || args.has("node");
+    if (args.has("socket") && (args.has("admin") || args.has("node")))
+      throw usageError("--socket cannot be used with --admin or --node");
+    const isLocal = args.has("socket") || (!selectsCluster && existsSync(DEFAULT_SOCKET));
+    const isText = format === "text";
+    const matches = flowFilter(args);
+    const hasDefault = !isLocal && !hasOwnScope(args);
+    const isScoped = !args.has("all-namespaces") && (args.has("namespace") || hasDefault);
+    const selection = { isText, matches, namespace: isScoped ? await selectedNamespace(args, io) : undefined };
+    await (isLocal ? printLocalFlows(args, io, selection) : printClusterFlows(args, io, selection));
+    return 0;
+  },
+});
 
 interface Selection {
   readonly isText: boolean;

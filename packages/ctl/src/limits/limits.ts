@@ -8,14 +8,11 @@ import {
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
 import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { type LiveInputs, readLiveInputs } from "./read-live.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
-
-export const limits: Command = {
+export const limits: Command = withOutputFormat({
   usage: [
     "limits [--nodes N | --typhas T] [OPTIONS]",
     "limits --nodes N --typhas T [--syncer-types S] [--lower L] [--upper U] [--connections C]",
@@ -37,8 +34,8 @@ export const limits: Command = {
       doc: "Total number of client connections. Default: one per node and syncer type.",
     },
     ...ADMIN_OPTIONS,
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "yaml"],
   examples: [
     { description: "Check the limit of the running cluster", command: "bulrushctl limits" },
     {
@@ -54,30 +51,28 @@ export const limits: Command = {
       command: "bulrushctl limits --nodes 1000 --typhas 7 --syncer-types 2",
     },
   ],
-  run: runLimits,
-};
-
-async function runLimits(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  if (args.positionals.length > 0) throw usageError(`limits takes no arguments: ${args.positionals.join(" ")}`);
-  const isOffline = args.has("nodes") && args.has("typhas") && !args.has("admin") && !namesCluster(args);
-  const live = isOffline ? undefined : await readLiveInputs(anyTypha(args, io));
-  if (live !== undefined && live.lower === undefined)
-    await io.err.write(
-      "warning: Rebalancing is disabled, so only the upper limit applies. Set TYPHA_CONNECTIONREBALANCINGMODE=kubernetes\n",
-    );
-  const inputs = readInputs(args, live);
-  const forecast = forecastLimit(inputs);
-  const recommendation = recommendSizing(inputs);
-  if (format !== "text") {
-    await printValue(io.out, format, { ...forecast, inputs, recommendation: recommendation ?? null });
+  async run(args, io, format) {
+    if (args.positionals.length > 0) throw usageError(`limits takes no arguments: ${args.positionals.join(" ")}`);
+    const isOffline = args.has("nodes") && args.has("typhas") && !args.has("admin") && !namesCluster(args);
+    const live = isOffline ? undefined : await readLiveInputs(anyTypha(args, io));
+    if (live !== undefined && live.lower === undefined)
+      await io.err.write(
+        "warning: Rebalancing is disabled, so only the upper limit applies. Set TYPHA_CONNECTIONREBALANCINGMODE=kubernetes\n",
+      );
+    const inputs = readInputs(args, live);
+    const forecast = forecastLimit(inputs);
+    const recommendation = recommendSizing(inputs);
+    if (format !== "text") {
+      await printValue(io.out, format, { ...forecast, inputs, recommendation: recommendation ?? null });
+      return 0;
+    }
+    await io.out.write(formatForecast(inputs, forecast));
+    for (const { message } of forecast.warnings)
+      await io.out.write(`${io.out.style("yellow", "warning:")} ${message}\n`);
+    await io.out.write(formatRecommendation(recommendation));
     return 0;
-  }
-  await io.out.write(formatForecast(inputs, forecast));
-  for (const { message } of forecast.warnings) await io.out.write(`${io.out.style("yellow", "warning:")} ${message}\n`);
-  await io.out.write(formatRecommendation(recommendation));
-  return 0;
-}
+  },
+});
 
 function readInputs(args: Arguments, live: LiveInputs | undefined): ForecastInputs {
   const nodes = parseCount(args, "nodes", 0, live?.nodes);

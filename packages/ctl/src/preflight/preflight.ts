@@ -1,15 +1,13 @@
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { FILE_OPTION } from "../input/manifests.ts";
-import { outputFormat, outputOption, printItems } from "../output/format.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { printRows } from "../store/print-table.ts";
 import { type CheckResult, runChecks } from "./finding.ts";
 
-const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
-
-export const preflight: Command = {
+export const preflight: Command = withOutputFormat({
   usage: ["preflight [-f PATH] [-o FORMAT]", "preflight --node NAME | --host [-o FORMAT]"],
   description: [
     "Check whether Bulrush can replace Calico's Felix and Typha. Each check reports pass, warn or fail, with a remedy. The command changes nothing, and exits with 1 if any check fails or cannot read its input.",
@@ -17,11 +15,8 @@ export const preflight: Command = {
     "With --host, it checks the node on which it runs instead: kernel features, CNI plugin, kube-proxy, other policy enforcers, eBPF mode and the host firewall. This requires root with CAP_NET_ADMIN in the host network namespace, as in an agent pod, but no datastore.",
     DATASTORE_HELP,
   ],
-  options: [
-    FILE_OPTION,
-    { name: "host", doc: "Check this node instead of the cluster." },
-    outputOption(FORMATS, "table"),
-  ],
+  options: [FILE_OPTION, { name: "host", doc: "Check this node instead of the cluster." }],
+  formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     { description: "Check the cluster of the current kubeconfig", command: "bulrushctl preflight" },
     { description: "Check a node", command: "bulrushctl preflight --node node-1" },
@@ -31,26 +26,23 @@ export const preflight: Command = {
     },
   ],
   nodeArguments: ["--host"],
-  run: runPreflight,
-};
-
-async function runPreflight(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "table");
-  if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
-  if (args.has("host") && args.has("file")) throw usageError("-f and --host are mutually exclusive");
-  const results = args.has("host")
-    ? await runChecks(
-        (await import("./host-checks.ts")).hostChecks(io.env),
-        "Run the command as root with CAP_NET_ADMIN in the host network namespace of a Linux node that has nftables",
-      )
-    : await runChecks(
-        (await import("./cluster-checks.ts")).clusterChecks(args.all("file"), io),
-        "Correct the path or the datastore settings, or use credentials that may read the resource",
-      );
-  if (format === "table") await printTable(results, io);
-  else await printItems(io.out, format, results);
-  return results.some(({ status }) => status === "fail") ? 1 : 0;
-}
+  async run(args, io, format) {
+    if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
+    if (args.has("host") && args.has("file")) throw usageError("-f and --host are mutually exclusive");
+    const results = args.has("host")
+      ? await runChecks(
+          (await import("./host-checks.ts")).hostChecks(io.env),
+          "Run the command as root with CAP_NET_ADMIN in the host network namespace of a Linux node that has nftables",
+        )
+      : await runChecks(
+          (await import("./cluster-checks.ts")).clusterChecks(args.all("file"), io),
+          "Correct the path or the datastore settings, or use credentials that may read the resource",
+        );
+    if (format === "text") await printTable(results, io);
+    else await printItems(io.out, format, results);
+    return results.some(({ status }) => status === "fail") ? 1 : 0;
+  },
+});
 
 /** Prints a remedy once, below the consecutive findings that share it. */
 async function printTable(results: readonly CheckResult[], { out }: CommandIo): Promise<void> {

@@ -7,13 +7,12 @@ import type { CommandIo } from "../cli/io.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
-import { outputFormat, outputOption } from "../output/format.ts";
+import { withOutputFormat } from "../output/format.ts";
 import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
-const FORMATS = ["ndjson"] as const;
 const DEFAULT_TIMEOUT_SECONDS = 60;
 
-export const watch: Command = {
+export const watch: Command = withOutputFormat({
   usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout DURATION]"],
   description: [
     'Connect to Typha as a client and print one JSON line per update, {"type":"new|updated|deleted","key","value","revision"}, and per sync status change, {"type":"status","status"}. Each update is printed once, even after a reconnect or a switch to another Typha.',
@@ -35,8 +34,8 @@ export const watch: Command = {
     },
     { name: "once", doc: "Print the current state and exit when the stream is in sync." },
     timeoutOption("With --once, time to wait for in-sync", DEFAULT_TIMEOUT_SECONDS),
-    outputOption(FORMATS, "ndjson"),
   ],
+  formats: ["ndjson"],
   examples: [
     { description: "Watch the updates that agents receive", command: "bulrushctl debug watch --syncer felix" },
     {
@@ -44,62 +43,59 @@ export const watch: Command = {
       command: "bulrushctl debug watch --syncer bgp --once | grep ippools",
     },
   ],
-  run: runWatch,
-};
-
-async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
-  outputFormat(args, FORMATS, "ndjson");
-  const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
-  const tokenFile = nodeTokenFile(args, io);
-  const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
-  const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
-  const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
-  if (timeoutMs === 0) throw usageError("--timeout 0 is not a number of seconds in which a stream can sync");
-  const clock = systemClock({ keepAlive: true });
-  const done = Promise.withResolvers<void>();
-  let cancel: CancelTimer = () => {};
-  const print = async (...values: readonly unknown[]): Promise<void> => {
-    try {
-      for (const value of values) await io.out.write(`${formatJson(value)}\n`);
-      await io.out.flush();
-    } catch (error) {
-      done.reject(error);
-    }
-  };
-  const client = createSyncClient({
-    servers: addressServers(address),
-    ...(tls !== undefined && { tls }),
-    hostname: args.get("hostname") ?? (tokenFile === undefined ? `${hostname()}-bulrushctl` : `${node}/bulrushctl`),
-    info: "bulrushctl watch",
-    syncer: syncerOf(args),
-    clock,
-    random: Math.random,
-    callbacks: {
-      onUpdates: (updates) =>
-        print(
-          ...updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
-        ),
-      async onStatusUpdated(status) {
-        await print({ type: "status", status });
-        if (status === "in-sync" && args.has("once")) done.resolve();
+  async run(args, io) {
+    const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
+    const tokenFile = nodeTokenFile(args, io);
+    const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
+    const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
+    const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
+    if (timeoutMs === 0) throw usageError("--timeout 0 is not a number of seconds in which a stream can sync");
+    const clock = systemClock({ keepAlive: true });
+    const done = Promise.withResolvers<void>();
+    let cancel: CancelTimer = () => {};
+    const print = async (...values: readonly unknown[]): Promise<void> => {
+      try {
+        for (const value of values) await io.out.write(`${formatJson(value)}\n`);
+        await io.out.flush();
+      } catch (error) {
+        done.reject(error);
+      }
+    };
+    const client = createSyncClient({
+      servers: addressServers(address),
+      ...(tls !== undefined && { tls }),
+      hostname: args.get("hostname") ?? (tokenFile === undefined ? `${hostname()}-bulrushctl` : `${node}/bulrushctl`),
+      info: "bulrushctl watch",
+      syncer: syncerOf(args),
+      clock,
+      random: Math.random,
+      callbacks: {
+        onUpdates: (updates) =>
+          print(
+            ...updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
+          ),
+        async onStatusUpdated(status) {
+          await print({ type: "status", status });
+          if (status === "in-sync" && args.has("once")) done.resolve();
+        },
       },
-    },
-    onStateChange: createErrorReporter(io),
-  });
-  if (args.has("once"))
-    cancel = clock.after(timeoutMs, () => {
-      const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
-      done.reject(inputError(`Failed to sync with Typha within ${timeoutMs / 1000} s: ${reason}`));
+      onStateChange: createErrorReporter(io),
     });
-  try {
-    client.start();
-    await done.promise;
-  } finally {
-    cancel();
-    await client.stop();
-  }
-  return 0;
-}
+    if (args.has("once"))
+      cancel = clock.after(timeoutMs, () => {
+        const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
+        done.reject(inputError(`Failed to sync with Typha within ${timeoutMs / 1000} s: ${reason}`));
+      });
+    try {
+      client.start();
+      await done.promise;
+    } finally {
+      cancel();
+      await client.stop();
+    }
+    return 0;
+  },
+});
 
 /** Returns a state listener that prints connection errors, suppressing consecutive duplicates. */
 function createErrorReporter(io: CommandIo): (state: SyncClientState) => void {

@@ -6,15 +6,13 @@ import {
   type TLSFinding,
   tlsFromParameters,
 } from "@bulrush/sync-client";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { outputFormat, outputOption, printItems } from "../output/format.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
 import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "./tls-options.ts";
 
-const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
-
-export const tlsCheck: Command = {
+export const tlsCheck: Command = withOutputFormat({
   usage: ["tls-check [--addr HOST:PORT] [OPTIONS]"],
   description: [
     "Check an agent's certificate files and, with --addr, that the agent and a running Typha accept each other. Prints the result of each check, including expiry dates.",
@@ -28,8 +26,8 @@ export const tlsCheck: Command = {
     },
     ...TLS_OPTIONS,
     NODE_TOKEN_OPTION,
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     {
       description: "Check that an agent can connect to Typha, using its settings from the environment",
@@ -37,29 +35,26 @@ export const tlsCheck: Command = {
     },
   ],
   nodeArguments: [],
-  run: runTlsCheck,
-};
-
-async function runTlsCheck(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const client = tlsParameters(args, io);
-  // tlsFromParameters throws if the client's TLS settings are incomplete.
-  const source = tlsFromParameters({ ...client, tokenFile: nodeTokenFile(args, io) });
-  if (source === undefined)
-    throw usageError(
-      "No TLS settings found: set --ca-file and the other options, or the agent's FELIX_TYPHA* variables",
-    );
-  const { caFile = "", certFile = "", keyFile = "" } = client;
-  const findings = await inspectFiles({ caFile, certFile, keyFile }, Date.now());
-  const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR");
-  if (address !== undefined && findings.every(({ ok }) => ok)) {
-    const clock = systemClock({ keepAlive: true });
-    pushAll(findings, await inspectServer({ address: parseServerAddress(address), tls: await source(), clock }));
-  }
-  if (format === "text") for (const finding of findings) await io.out.write(formatFinding(finding, io));
-  else await printItems(io.out, format, findings);
-  return findings.every(({ ok }) => ok) ? 0 : 1;
-}
+  async run(args, io, format) {
+    const client = tlsParameters(args, io);
+    // tlsFromParameters throws if the client's TLS settings are incomplete.
+    const source = tlsFromParameters({ ...client, tokenFile: nodeTokenFile(args, io) });
+    if (source === undefined)
+      throw usageError(
+        "No TLS settings found: set --ca-file and the other options, or the agent's FELIX_TYPHA* variables",
+      );
+    const { caFile = "", certFile = "", keyFile = "" } = client;
+    const findings = await inspectFiles({ caFile, certFile, keyFile }, Date.now());
+    const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR");
+    if (address !== undefined && findings.every(({ ok }) => ok)) {
+      const clock = systemClock({ keepAlive: true });
+      pushAll(findings, await inspectServer({ address: parseServerAddress(address), tls: await source(), clock }));
+    }
+    if (format === "text") for (const finding of findings) await io.out.write(formatFinding(finding, io));
+    else await printItems(io.out, format, findings);
+    return findings.every(({ ok }) => ok) ? 0 : 1;
+  },
+});
 
 function formatFinding({ side, rule, ok, detail }: TLSFinding, { out }: CommandIo): string {
   const mark = ok ? out.style("green", "ok   ") : out.style("red", "FAIL ");

@@ -1,17 +1,15 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
-import type { Arguments, Command } from "../cli/command.ts";
+import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { outputFormat, outputOption, printValue } from "../output/format.ts";
+import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriterOf } from "../store/with-writer.ts";
 
-const FORMATS = ["text", "json", "yaml"] as const;
-
-export const tunnelAddresses: Command = {
+export const tunnelAddresses: Command = withOutputFormat({
   usage: ["tunnel-addresses --node N [--dry-run] [-o FORMAT]"],
   description: [
     "Reconcile the addresses of a node's WireGuard, IPIP and VXLAN devices. Missing addresses are assigned, addresses from ineligible pools are replaced, and unneeded addresses are released. Addresses allocated to other owners are never released. A pool is eligible if it is enabled, its allowedUses is empty or includes Tunnel, its nodeSelector matches, and its mode is Always or CrossSubnet (for WireGuard, if the node has a public key).",
@@ -21,8 +19,8 @@ export const tunnelAddresses: Command = {
   options: [
     { name: "node", value: "N", doc: "Name of the node." },
     { name: "dry-run", doc: "Print the planned changes without writing them." },
-    outputOption(FORMATS, "text"),
   ],
+  formats: ["text", "json", "yaml"],
   examples: [
     { description: "Preview the changes", command: "bulrushctl tunnel-addresses --node worker-1 --dry-run" },
     {
@@ -30,36 +28,33 @@ export const tunnelAddresses: Command = {
       command: "bulrushctl tunnel-addresses --node worker-1 -o json",
     },
   ],
-  run: runTunnelAddresses,
-};
-
-async function runTunnelAddresses(args: Arguments, io: CommandIo): Promise<number> {
-  const format = outputFormat(args, FORMATS, "text");
-  const node = args.required("node");
-  if (node === "") throw usageError("--node needs a name");
-  if (args.positionals.length > 0)
-    throw usageError(`tunnel-addresses takes no arguments: ${args.positionals.join(" ")}`);
-  const dryRun = args.has("dry-run");
-  const config = datastoreConfigFromEnvironment(io.env);
-  if (config.usePodCIDR === true) {
-    await io.err.write("With USE_POD_CIDR tunnel addresses come from the pod CIDRs of nodes: nothing to do\n");
-    if (format !== "text") await printValue(io.out, format, { node, dryRun, addresses: [] });
+  async run(args, io, format) {
+    const node = args.required("node");
+    if (node === "") throw usageError("--node needs a name");
+    if (args.positionals.length > 0)
+      throw usageError(`tunnel-addresses takes no arguments: ${args.positionals.join(" ")}`);
+    const dryRun = args.has("dry-run");
+    const config = datastoreConfigFromEnvironment(io.env);
+    if (config.usePodCIDR === true) {
+      await io.err.write("With USE_POD_CIDR tunnel addresses come from the pod CIDRs of nodes: nothing to do\n");
+      if (format !== "text") await printValue(io.out, format, { node, dryRun, addresses: [] });
+      return 0;
+    }
+    const clock = systemClock();
+    const results = await withWriterOf(config, (writer, signal) =>
+      reconcileTunnelAddresses(writer, {
+        node,
+        signal,
+        dryRun,
+        now: () => clock.nowMs(),
+        wireguardHostEncryption: /^(?:1|true|yes|y|t)$/i.test(io.env["FELIX_WIREGUARDHOSTENCRYPTIONENABLED"] ?? ""),
+      }),
+    );
+    if (format === "text") await printTable(results, dryRun, io);
+    else await printValue(io.out, format, { node, dryRun, addresses: results.map((result) => entryOf(result)) });
     return 0;
-  }
-  const clock = systemClock();
-  const results = await withWriterOf(config, (writer, signal) =>
-    reconcileTunnelAddresses(writer, {
-      node,
-      signal,
-      dryRun,
-      now: () => clock.nowMs(),
-      wireguardHostEncryption: /^(?:1|true|yes|y|t)$/i.test(io.env["FELIX_WIREGUARDHOSTENCRYPTIONENABLED"] ?? ""),
-    }),
-  );
-  if (format === "text") await printTable(results, dryRun, io);
-  else await printValue(io.out, format, { node, dryRun, addresses: results.map((result) => entryOf(result)) });
-  return 0;
-}
+  },
+});
 
 function entryOf({ kind, plan, before, after }: TunnelAddressResult): object {
   return { kind, action: displayAction(plan.action, before), before, after: after ?? null };
