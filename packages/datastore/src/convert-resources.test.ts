@@ -10,7 +10,7 @@ import { formatValue } from "@bulrush/model/testing";
 import { tempDirectory } from "@bulrush/testkit";
 import { loadManifests } from "./manifest/load.ts";
 import { openDatastore } from "./open.ts";
-import { felixSyncer } from "./syncer/syncer.ts";
+import { createSyncer } from "./syncer/syncer.ts";
 
 const FIXTURE = fileURLToPath(new URL("../testdata/all-kinds.yaml", import.meta.url));
 
@@ -88,7 +88,7 @@ test("convertResources() and withOwnedAddresses() match the Felix syncer for the
   const driver = await openDatastore({ type: "file", directory }, { clock });
   const seen = new Map<string, Update>();
   await new Promise<void>((resolve) => {
-    const syncer = felixSyncer({
+    const syncer = createSyncer("felix", {
       driver,
       clock,
       callbacks: {

@@ -14,7 +14,6 @@ export type { StatusStore } from "./api/status-store.ts";
 export {
   createSyncer,
   createSyncers,
-  felixSyncer,
   type KindReport,
   type Syncer,
   type SyncerConsumer,

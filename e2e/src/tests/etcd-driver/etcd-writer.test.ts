@@ -2,8 +2,6 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { applyResource, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
-import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { calico, codeOf, openWriter, networkSet, timeoutSignal } from "./fixture.ts";
@@ -191,20 +189,6 @@ describe("EtcdWriter on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.equal(await apply("10.0.0.0/8"), "created");
     assert.equal(await apply("10.0.0.0/8"), "unchanged");
     assert.equal(await apply("11.0.0.0/8"), "configured");
-  });
-
-  test("an entry with a TTL expires", async () => {
-    // Only the etcd writer accepts a TTL, so the DatastoreWriter type does not declare the option.
-    type WithTtl = (
-      resource: Resource,
-      signal: AbortSignal,
-      options: { readonly ttlSeconds: number },
-    ) => Promise<unknown>;
-    const create: WithTtl = writer.create.bind(writer);
-    await create(networkSet("brief"), timeoutSignal(), { ttlSeconds: 1 });
-    assert.ok((await mustGet("GlobalNetworkSet", "brief")).revision !== "");
-    // Poll, because etcd can revoke a lease some time after its TTL.
-    await waitFor(async () => (await writer.get(id("GlobalNetworkSet", "brief"), timeoutSignal())) === undefined);
   });
 
   test("legacyVersion() returns the version that Calico v2 stored", async () => {

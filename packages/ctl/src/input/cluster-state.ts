@@ -1,5 +1,5 @@
 import { systemClock } from "@bulrush/base";
-import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
+import { datastoreConfigFromEnvironment, createSyncer, openDatastore } from "@bulrush/datastore";
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { type Problem, profileName } from "@bulrush/convert";
@@ -73,7 +73,7 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
   const driver = await openDatastore(datastoreConfigFromEnvironment(io.env), { clock });
   const updatesByPath = new Map<string, Update>();
   const inSync = Promise.withResolvers<void>();
-  const syncer = felixSyncer({
+  const syncer = createSyncer("felix", {
     driver,
     clock,
     callbacks: {

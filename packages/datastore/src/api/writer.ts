@@ -1,3 +1,4 @@
+import { compareStrings } from "@bulrush/base";
 import type { ResourceId, ResourceType, SourcePosition } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 
@@ -68,4 +69,12 @@ export interface DatastoreWriter {
   legacyVersion?(signal: AbortSignal): Promise<string | undefined>;
   /** Closes the writer's connections. Do not use the writer afterward. */
   close(): Promise<void>;
+}
+
+/** The order of {@link DatastoreWriter.list}. */
+export function compareStored({ resource: a }: StoredResource, { resource: b }: StoredResource): number {
+  return (
+    compareStrings(a.metadata.namespace ?? "", b.metadata.namespace ?? "") ||
+    compareStrings(a.metadata.name, b.metadata.name)
+  );
 }

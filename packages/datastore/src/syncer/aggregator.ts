@@ -40,10 +40,6 @@ export class Aggregator {
     this.#running = caches;
   }
 
-  get status(): SyncStatus {
-    return this.#status;
-  }
-
   /** Runs until every sender has stopped and all of their results are delivered. Rejects if a callback throws. */
   async run(): Promise<void> {
     await this.#callbacks.onStatusUpdated(this.#status);

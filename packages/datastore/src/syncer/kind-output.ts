@@ -93,17 +93,8 @@ export class KindOutput {
     if (result !== undefined) this.#blocked = this.#drain(result);
   }
 
-  /**
-   * Queues the remaining updates and then the "end" result.
-   *
-   * @param deleteAt If set, every known key is deleted first, with this revision.
-   */
-  async end(deleteAt: string | undefined): Promise<void> {
-    if (deleteAt !== undefined && this.keys > 0) {
-      this.startResync(false);
-      this.finishResync(deleteAt);
-      this.flush(this.#status === "wait-for-ready" ? "resync" : this.#status);
-    }
+  /** Queues the remaining updates and then the "end" result. */
+  async end(): Promise<void> {
     await this.#blocked;
     await this.#drain({ type: "end" });
   }

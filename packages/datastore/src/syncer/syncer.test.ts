@@ -338,27 +338,12 @@ test("a delete event without an item triggers a relist", async () => {
   assert.deepEqual(h.take(), ["status resync", "deleted b", "status in-sync"]);
 });
 
-test("stop() sends no deletes by default", async () => {
+test("stop() sends no deletes", async () => {
   const h = await startWatching();
   await h.syncer.stop();
   assert.deepEqual(h.take(), []);
   assert.ok(h.stream.isClosed);
   assert.equal(h.clock.pending, 0);
-});
-
-test("stop() with sendDeletes deletes every known key", async () => {
-  const h = await startWatching();
-  await h.syncer.stop({ sendDeletes: true });
-  assert.deepEqual(h.take(), ["deleted a", "deleted b"]);
-});
-
-test("stop() with sendDeletes leaves wait-for-ready before it sends the deletes", async () => {
-  const h = await startWatching({ error: "DATASTORE_FAILED" });
-  h.stream.emit(errorEvent("DATASTORE_EXPIRED"));
-  await h.advance(603_000);
-  h.take();
-  await h.syncer.stop({ sendDeletes: true });
-  assert.deepEqual(h.take(), ["status resync", "deleted a", "deleted b"]);
 });
 
 test("stop() completes before the first successful list", async () => {

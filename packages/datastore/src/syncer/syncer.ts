@@ -9,7 +9,6 @@ import type { InvalidItems } from "./item-problems.ts";
 import { KindOutput } from "./kind-output.ts";
 import { OwnedAddresses } from "./owned-addresses.ts";
 import { kindsOf, type SyncerKind } from "./syncer-kinds.ts";
-import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
 import { WatcherCache } from "./watcher-cache.ts";
 
 /** Options for {@link createSyncers}. The caller retains ownership of the driver. */
@@ -18,8 +17,6 @@ interface WatchOptions {
   readonly clock: Clock;
   /** Restricts the bgp and tunnel-ip-allocation syncers to one node. Absent or "" selects all nodes. */
   readonly nodeName?: string;
-  /** Time without a response after which the datastore connection is considered lost. Defaults to 600,000 ms. */
-  readonly connectionTimeoutMs?: number;
 }
 
 /** The receiver of one syncer's updates. */
@@ -55,21 +52,15 @@ export interface KindReport {
   readonly keys: number;
 }
 
-export interface StopOptions {
-  /** Whether to send a delete for every known key before stopping. Defaults to false, because the data still exists. */
-  readonly sendDeletes?: boolean;
-}
-
 /**
  * Lists and watches the kinds of one syncer type and streams their changes as key-value updates. Stopping the syncer
  * does not close its driver.
  */
 export interface Syncer {
-  readonly type: SyncerType;
   /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
   start(): void;
   /** Stops the lists and watches that no other syncer needs, and resolves after the last callback. Idempotent. */
-  stop(options?: StopOptions): Promise<void>;
+  stop(): Promise<void>;
   /** Returns the status of each synced kind, in a fixed order. */
   report(): readonly KindReport[];
   /**
@@ -99,7 +90,7 @@ export function createSyncer(type: SyncerType, options: SyncerOptions): Syncer {
  * does not delay the others: it later receives the latest value of each shared key that changed.
  */
 export function createSyncers(consumers: readonly SyncerConsumer[], options: WatchOptions): Syncer[] {
-  const { driver, clock, nodeName = "", connectionTimeoutMs = DEFAULT_CONNECTION_TIMEOUT_MS } = options;
+  const { driver, clock, nodeName = "" } = options;
   const needs = consumers.flatMap((consumer) =>
     kindsOf(consumer.type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true }).map((kind) => ({
       ...kind,
@@ -113,8 +104,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
     const { logger } = need.consumer;
     const observed = (): DatastoreDriver =>
       needs.filter((other) => other.id === id).reduce((next, { consumer }) => consumer.observe?.(next) ?? next, driver);
-    const cache =
-      caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), clock, connectionTimeoutMs, logger });
+    const cache = caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), clock, logger });
     caches.set(id, cache);
     return { ...need, cache };
   });
@@ -128,13 +118,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
   );
 }
 
-/** Creates a syncer for the resource kinds that Felix needs. */
-export function felixSyncer(options: SyncerOptions): Syncer {
-  return createSyncer("felix", options);
-}
-
 class WatcherSyncer implements Syncer {
-  readonly type: SyncerType;
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #aggregator: Aggregator;
   /** Only the felix stream carries the addresses that agents act on. */
@@ -147,7 +131,6 @@ class WatcherSyncer implements Syncer {
     kinds: readonly (SyncerKind & { readonly cache: WatcherCache })[],
     clock: Clock,
   ) {
-    this.type = type;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const reportProblems = (): void => onProblems?.(this.problems());
     if (type === "felix")
@@ -175,15 +158,15 @@ class WatcherSyncer implements Syncer {
     for (const { cache } of this.#kinds) cache.start();
   }
 
-  stop({ sendDeletes = false }: StopOptions = {}): Promise<void> {
-    this.#stopped ??= this.#stop(sendDeletes);
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
     return this.#stopped;
   }
 
-  async #stop(sendDeletes: boolean): Promise<void> {
+  async #stop(): Promise<void> {
     await Promise.all(this.#kinds.map(({ cache, output }) => cache.detach(output)));
     if (this.#running === undefined) return;
-    await Promise.all(this.#kinds.map(({ cache, output }) => output.end(sendDeletes ? cache.revision : undefined)));
+    await Promise.all(this.#kinds.map(({ output }) => output.end()));
     await this.#running;
     this.#addresses?.stop();
   }

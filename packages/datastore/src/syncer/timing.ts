@@ -7,7 +7,7 @@ export const WATCH_POLL_INTERVAL_MS = 5000;
 /** Delay before relisting a kind that the server does not serve. */
 export const MISSING_API_RETRY_MS = 1_800_000;
 /** Time without a response after which the datastore connection is considered lost. */
-export const DEFAULT_CONNECTION_TIMEOUT_MS = 600_000;
+export const CONNECTION_TIMEOUT_MS = 600_000;
 /** Number of generic watch errors at one revision that triggers a relist. */
 export const MAX_ERRORS_PER_REVISION = 5;
 /**

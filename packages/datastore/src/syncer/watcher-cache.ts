@@ -7,6 +7,7 @@ import { Freshness } from "./freshness.ts";
 import { KindHealth } from "./kind-health.ts";
 import type { KindOutput } from "./kind-output.ts";
 import {
+  CONNECTION_TIMEOUT_MS,
   LIST_RETRY_INTERVAL_MS,
   MAX_ERRORS_PER_REVISION,
   MIN_RESYNC_INTERVAL_MS,
@@ -22,7 +23,6 @@ interface WatcherCacheOptions {
   readonly name: string | undefined;
   readonly driver: DatastoreDriver;
   readonly clock: Clock;
-  readonly connectionTimeoutMs: number;
   readonly logger: DatastoreLogger | undefined;
 }
 
@@ -128,11 +128,6 @@ export class WatcherCache {
 
   get status(): SyncStatus {
     return this.#status;
-  }
-
-  /** The datastore revision from which the next list or watch would start. */
-  get revision(): string {
-    return this.#state.revision;
   }
 
   get hasOutputs(): boolean {
@@ -395,9 +390,9 @@ export class WatcherCache {
    * still connected.
    */
   #checkConnection(): boolean {
-    const { clock, connectionTimeoutMs, logger } = this.#options;
+    const { clock, logger } = this.#options;
     if (this.#lastResponseMs === undefined) return false;
-    if (clock.monotonicMs() - this.#lastResponseMs <= connectionTimeoutMs) return true;
+    if (clock.monotonicMs() - this.#lastResponseMs <= CONNECTION_TIMEOUT_MS) return true;
     logger?.error("Lost connection to the datastore", { kind: this.kind });
     this.#lastResponseMs = undefined;
     return false;

@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { type Clock, compareStrings, pushAll } from "@bulrush/base";
+import { type Clock, pushAll } from "@bulrush/base";
 import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
 import { hasOriginalName } from "../../api/original-name.ts";
 import { withWriteDefaults } from "../../api/write-defaults.ts";
-import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../api/writer.ts";
+import { compareStored, type DatastoreWriter, type StoredListRequest, type StoredResource } from "../../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import {
@@ -17,7 +17,7 @@ import {
   TARGET_MOD,
   TARGET_VERSION,
 } from "./client/messages.ts";
-import { LEASE_GRANT, RANGE, TXN } from "./client/rpc.ts";
+import { RANGE, TXN } from "./client/rpc.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { type KeyRange, keyOf, LEGACY_VERSION_KEY, parseResourceKey, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
@@ -25,11 +25,6 @@ import { readStored, describeMalformed } from "./read-item.ts";
 import { writeValue } from "./write-value.ts";
 
 const PAGE_ITEMS = 500;
-
-export interface EtcdWriteOptions {
-  /** The entry expires after at least this many seconds. By default, it never expires. */
-  readonly ttlSeconds?: number;
-}
 
 const KINDS: ReadonlySet<string> = new Set(DATASTORE_KINDS);
 
@@ -74,7 +69,7 @@ export class EtcdWriter implements DatastoreWriter {
     for (let i = 0; i === 0 || i < all.length; i += PAGE_ITEMS) yield all.slice(i, i + PAGE_ITEMS);
   }
 
-  async create(resource: Resource, signal: AbortSignal, options: EtcdWriteOptions = {}): Promise<StoredResource> {
+  async create(resource: Resource, signal: AbortSignal): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     const kind = kindOf(id);
     const key = mustKeyOf(kind, id, resource);
@@ -82,19 +77,13 @@ export class EtcdWriter implements DatastoreWriter {
     if (hasOriginalName(kind) && (await this.#find(kind, id, signal)) !== undefined) throw alreadyExists();
     const creationTimestamp = new Date(this.#clock.nowMs()).toISOString().replace(/\.\d+Z$/, "Z");
     const value = serialize(kind, resource, { uid: randomUUID(), creationTimestamp });
-    const lease = await this.#lease(options, signal);
     const isAbsent = { result: COMPARE_EQUAL, target: TARGET_VERSION, key, version: 0 };
-    const revision = await this.#write(isAbsent, { request_put: { key, value, lease } }, signal);
+    const revision = await this.#write(isAbsent, { request_put: { key, value } }, signal);
     if (revision === undefined) throw alreadyExists();
     return mustStored(id, kind, { key, value, create_revision: revision, mod_revision: revision });
   }
 
-  async update(
-    resource: Resource,
-    revision: string,
-    signal: AbortSignal,
-    options: EtcdWriteOptions = {},
-  ): Promise<StoredResource> {
+  async update(resource: Resource, revision: string, signal: AbortSignal): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     const kind = kindOf(id);
     const existing = await this.#find(kind, id, signal);
@@ -106,8 +95,7 @@ export class EtcdWriter implements DatastoreWriter {
     const status = resource.status ?? replaced?.status;
     const withStatus = status === undefined ? resource : { ...resource, status };
     const value = serialize(kind, withStatus, { uid, creationTimestamp });
-    const lease = await this.#lease(options, signal);
-    const written = await this.#write(precondition.compare, { request_put: { key, value, lease } }, signal);
+    const written = await this.#write(precondition.compare, { request_put: { key, value } }, signal);
     if (written === undefined) throw await this.#conflictError(kind, id, signal);
     return mustStored(id, kind, { key, value, create_revision, mod_revision: written });
   }
@@ -164,19 +152,9 @@ export class EtcdWriter implements DatastoreWriter {
     return all;
   }
 
-  async #lease({ ttlSeconds }: EtcdWriteOptions, signal: AbortSignal): Promise<bigint | undefined> {
-    if (ttlSeconds === undefined) return undefined;
-    const { ID, error } = await this.#client.call(LEASE_GRANT, { TTL: Math.ceil(ttlSeconds) }, signal);
-    if (error === "") return ID;
-    throw new DatastoreError(`Failed to grant an etcd lease: ${error}`, {
-      code: "DATASTORE_FAILED",
-      op: "Grant lease",
-    });
-  }
-
   /** Runs a transaction and returns its revision, or undefined if the comparison failed. */
   async #write(compare: Compare, request: RequestOp, signal: AbortSignal): Promise<number | undefined> {
-    const txn = { compare: [compare], success: [request], failure: [] };
+    const txn = { compare: [compare], success: [request] };
     const { succeeded, header } = await this.#client.call(TXN, txn, signal);
     return succeeded ? (header?.revision ?? 0) : undefined;
   }
@@ -260,11 +238,4 @@ function mustStored(id: ResourceId, kind: DatastoreKind, entry: KeyValue): Store
   const stored = storedOf(kind, entry);
   if (stored !== undefined) return stored;
   throw errorFor(id, "DATASTORE_INVALID", "the written value cannot be parsed");
-}
-
-function compareStored({ resource: a }: StoredResource, { resource: b }: StoredResource): number {
-  return (
-    compareStrings(a.metadata.namespace ?? "", b.metadata.namespace ?? "") ||
-    compareStrings(a.metadata.name, b.metadata.name)
-  );
 }

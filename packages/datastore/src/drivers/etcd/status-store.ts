@@ -49,6 +49,6 @@ export class EtcdStatusStore implements StatusStore {
   }
 
   async #write(request: RequestOp, signal: AbortSignal): Promise<void> {
-    await this.#client.call(TXN, { compare: [], success: [request], failure: [] }, signal);
+    await this.#client.call(TXN, { compare: [], success: [request] }, signal);
   }
 }

@@ -4,7 +4,7 @@ import type { DatastoreLogger } from "../../../api/logger.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
 import { readCredentials } from "./credentials.ts";
 import { type Endpoint, formatEndpoint } from "./endpoint.ts";
-import { findEndpoints, hasCertificates, type ResolveSrv } from "./find-endpoints.ts";
+import { findEndpoints, hasCertificates } from "./find-endpoints.ts";
 import { Member, type WatchCall } from "./member.ts";
 import type { Method } from "./rpc.ts";
 import { isChannelClosed, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
@@ -15,7 +15,6 @@ export interface EtcdClientOptions {
   readonly logger?: DatastoreLogger | undefined;
   /** A number in [0, 1) that selects the etcd endpoint to try first, to spread clients evenly. Random by default. */
   readonly start?: number;
-  readonly resolveSrv?: ResolveSrv | undefined;
 }
 
 /** A watch stream and the etcd member that serves it. */
@@ -117,12 +116,12 @@ export class EtcdClient {
   }
 
   async #open(): Promise<Member> {
-    const { config, clock, logger, resolveSrv } = this.#options;
+    const { config, clock, logger } = this.#options;
     if (
       this.#endpoints.length === 0 ||
       (config.discoverySrv !== undefined && this.#connectAttempts >= this.#endpoints.length)
     ) {
-      this.#endpoints = await findEndpoints(config, resolveSrv);
+      this.#endpoints = await findEndpoints(config);
       this.#connectAttempts = 0;
     }
     const endpoint = must(this.#endpoints[this.#next++ % this.#endpoints.length], "an etcd endpoint");

@@ -21,7 +21,6 @@ export interface RangeRequest {
   /** The revision to read at. Defaults to the latest revision. */
   readonly revision?: number | undefined;
   readonly keys_only?: boolean;
-  readonly count_only?: boolean;
 }
 
 export interface RangeResponse {
@@ -43,7 +42,6 @@ interface DeleteRangeRequest {
 }
 
 export interface RequestOp {
-  readonly request_range?: RangeRequest;
   readonly request_put?: PutRequest;
   readonly request_delete_range?: DeleteRangeRequest;
 }
@@ -67,17 +65,11 @@ export interface Compare {
 export interface TxnRequest {
   readonly compare: readonly Compare[];
   readonly success: readonly RequestOp[];
-  readonly failure: readonly RequestOp[];
-}
-
-interface ResponseOp {
-  readonly response_range: RangeResponse | undefined;
 }
 
 export interface TxnResponse {
   readonly header: ResponseHeader | undefined;
   readonly succeeded: boolean;
-  readonly responses: readonly ResponseOp[];
 }
 
 interface WatchCreateRequest {

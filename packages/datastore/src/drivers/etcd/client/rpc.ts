@@ -18,21 +18,15 @@ const { root } = protobuf.parse(
     int64 limit = 3;
     int64 revision = 4;
     bool keys_only = 8;
-    bool count_only = 9;
   }
   message RangeResponse { ResponseHeader header = 1; repeated KeyValue kvs = 2; bool more = 3; int64 count = 4; }
 
   message PutRequest { bytes key = 1; bytes value = 2; uint64 lease = 3; }
   message DeleteRangeRequest { bytes key = 1; }
-  message RequestOp {
-    RangeRequest request_range = 1;
-    PutRequest request_put = 2;
-    DeleteRangeRequest request_delete_range = 3;
-  }
-  message ResponseOp { RangeResponse response_range = 1; }
+  message RequestOp { PutRequest request_put = 2; DeleteRangeRequest request_delete_range = 3; }
   message Compare { int32 result = 1; int32 target = 2; bytes key = 3; int64 version = 4; int64 mod_revision = 6; }
-  message TxnRequest { repeated Compare compare = 1; repeated RequestOp success = 2; repeated RequestOp failure = 3; }
-  message TxnResponse { ResponseHeader header = 1; bool succeeded = 2; repeated ResponseOp responses = 3; }
+  message TxnRequest { repeated Compare compare = 1; repeated RequestOp success = 2; }
+  message TxnResponse { ResponseHeader header = 1; bool succeeded = 2; }
 
   message WatchCreateRequest {
     bytes key = 1;

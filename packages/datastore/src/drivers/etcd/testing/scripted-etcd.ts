@@ -106,7 +106,6 @@ export class ScriptedEtcd {
         txn: unary(TXN, (request) => ({
           header: header(1),
           succeeded: true,
-          responses: [],
           ...asObject(script.onTxn?.(request)),
         })),
         authenticate: unary(AUTHENTICATE, (request) => ({

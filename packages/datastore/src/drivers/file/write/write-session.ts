@@ -1,10 +1,10 @@
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
-import { assert, compareStrings } from "@bulrush/base";
+import { assert } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
 import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import { objectName, type Resource } from "@bulrush/model";
-import type { StoredListRequest, StoredResource } from "../../../api/writer.ts";
+import { compareStored, type StoredListRequest, type StoredResource } from "../../../api/writer.ts";
 import { stampOf } from "../../../manifest/list-files.ts";
 import { ignoreMissing, writeAtomically } from "./atomic-write.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
@@ -149,11 +149,4 @@ export class WriteSession {
 function sharedFileError(id: ResourceId, file: string): Error {
   const message = `Cannot change ${objectName(id)}: "${file}" also contains other objects. Edit that file, or move the resource to a file of its own`;
   return errorFor(id, "DATASTORE_NOT_SUPPORTED", message);
-}
-
-function compareStored({ resource: a }: StoredResource, { resource: b }: StoredResource): number {
-  return (
-    compareStrings(a.metadata.namespace ?? "", b.metadata.namespace ?? "") ||
-    compareStrings(a.metadata.name, b.metadata.name)
-  );
 }
