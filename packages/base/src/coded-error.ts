@@ -10,10 +10,10 @@ export interface CodedErrorOptions {
 }
 
 /**
- * An operational error: a failure with an external cause, as opposed to a bug. Packages define a subclass and list its
- * codes in their `errors.ts`.
+ * An operational error: a failure with an external cause, as opposed to a bug. Packages define a subclass, whose
+ * constructor accepts only `Code`, and list its codes in their `errors.ts`.
  */
-export class CodedError extends Error {
+export class CodedError<Code extends string = string> extends Error {
   override readonly name: string = "CodedError";
   /** A stable error code. Callers match on the code, never on the message. */
   readonly code: string;
@@ -21,7 +21,7 @@ export class CodedError extends Error {
   /** Structured log fields that describe the error. May be empty. */
   readonly data: Readonly<Record<string, unknown>>;
 
-  constructor(message: string, options: CodedErrorOptions) {
+  constructor(message: string, options: CodedErrorOptions & { readonly code: Code }) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = options.code;
     this.op = options.op;

@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+import { CodedError } from "@bulrush/base";
 
 /** Every error code that this package throws. The README has the same list. */
 export const CTL_ERROR_CODES = [
@@ -16,13 +16,9 @@ export const CTL_ERROR_CODES = [
 export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];
 
 /** An expected failure that ends a command. The user sees only the message, without a stack trace. */
-export class CtlError extends CodedError {
+export class CtlError extends CodedError<CtlErrorCode> {
   override readonly name = "CtlError";
   declare readonly code: CtlErrorCode;
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: CtlErrorCode }) {
-    super(message, options);
-  }
 }
 
 /** Creates a CTL_USAGE error for an invalid command line. */

@@ -45,9 +45,7 @@ export function budgetsFromEnvironment(env: Readonly<Record<string, string | und
     const variable = BUDGET_VARIABLES[budget];
     const value = Number(env[variable] || DEFAULT_BUDGETS[budget]);
     if (Number.isSafeInteger(value) && value >= FREE_COST) return value;
-    throw new DatastoreError(`${variable} is "${env[variable]}", expected a whole number of at least ${FREE_COST}`, {
-      code: "DATASTORE_BAD_CONFIG",
-    });
+    throw badConfig(`${variable} is "${env[variable]}", expected a whole number of at least ${FREE_COST}`);
   };
   return { object: read("object"), namespace: read("namespace") };
 }
@@ -57,7 +55,7 @@ function connectionFromEnvironment(env: Readonly<Record<string, string | undefin
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
   // Pod interface names derive from FELIX_INTERFACEPREFIX, so validate it with the agent's configuration parser.
   const [invalid] = prefixes === "" ? [] : loadFelixConfig({ env: { FELIX_INTERFACEPREFIX: prefixes } }).errors;
-  if (invalid !== undefined) throw new DatastoreError(invalid.message, { code: "DATASTORE_BAD_CONFIG" });
+  if (invalid !== undefined) throw badConfig(invalid.message);
   const directory = env["BULRUSH_DATASTORE_DIR"] ?? "";
   const componentType = prefix === "" ? "" : (env[`${prefix}DATASTORETYPE`] ?? "");
   const variable = componentType === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;
@@ -68,11 +66,7 @@ function connectionFromEnvironment(env: Readonly<Record<string, string | undefin
     chosen === "" ? (directory !== "" ? "file" : read("ETCD_ENDPOINTS") !== "" ? "etcdv3" : "kubernetes") : chosen;
   switch (type) {
     case "file":
-      if (directory === "") {
-        throw new DatastoreError(`${variable} is "file" but BULRUSH_DATASTORE_DIR is not set`, {
-          code: "DATASTORE_BAD_CONFIG",
-        });
-      }
+      if (directory === "") throw badConfig(`${variable} is "file" but BULRUSH_DATASTORE_DIR is not set`);
       return {
         type,
         directory,
@@ -84,9 +78,7 @@ function connectionFromEnvironment(env: Readonly<Record<string, string | undefin
     case "kubernetes":
       return kubernetesConfigFromEnvironment(env);
     default:
-      throw new DatastoreError(`${variable} is "${type}", expected "kubernetes", "etcdv3" or "file"`, {
-        code: "DATASTORE_BAD_CONFIG",
-      });
+      throw badConfig(`${variable} is "${type}", expected "kubernetes", "etcdv3" or "file"`);
   }
 }
 
@@ -96,15 +88,15 @@ function fromFile(
   envSettings: { readonly chosen: string; readonly variable: string; readonly directory: string },
 ): DatastoreConfig {
   const { chosen, variable, directory } = envSettings;
-  if (chosen === "" && directory !== "") {
-    throw new DatastoreError("BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; set only one of them", {
-      code: "DATASTORE_BAD_CONFIG",
-    });
-  }
+  if (chosen === "" && directory !== "")
+    throw badConfig("BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; set only one of them");
   const config = readApiConfigFile(file, env);
   if (chosen === "" || chosen === config.type) return config;
-  throw new DatastoreError(
+  throw badConfig(
     `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which specifies "${config.type}"`,
-    { code: "DATASTORE_BAD_CONFIG" },
   );
+}
+
+function badConfig(message: string): DatastoreError {
+  return new DatastoreError(message, { code: "DATASTORE_BAD_CONFIG" });
 }

@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+import { CodedError } from "@bulrush/base";
 
 /** Every code that this package throws. The README has the same list. */
 export const SERVICE_ERROR_CODES = ["SERVICE_LOG_FILE", "SERVICE_TLS"] as const;
@@ -6,10 +6,6 @@ export const SERVICE_ERROR_CODES = ["SERVICE_LOG_FILE", "SERVICE_TLS"] as const;
 export type ServiceErrorCode = (typeof SERVICE_ERROR_CODES)[number];
 
 /** A failure to open a log file or to load TLS certificates. */
-export class ServiceError extends CodedError {
+export class ServiceError extends CodedError<ServiceErrorCode> {
   override readonly name = "ServiceError";
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: ServiceErrorCode }) {
-    super(message, options);
-  }
 }

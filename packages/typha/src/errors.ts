@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+import { CodedError } from "@bulrush/base";
 
 /** The error codes of this package and their meanings. The README has the same list. Never reuse a retired code. */
 export const TYPHA_ERROR_CODES = {
@@ -9,11 +9,7 @@ export const TYPHA_ERROR_CODES = {
 export type TyphaErrorCode = keyof typeof TYPHA_ERROR_CODES;
 
 /** A server-side failure. Protocol errors of a client are reported to that client and never thrown. */
-export class TyphaError extends CodedError {
+export class TyphaError extends CodedError<TyphaErrorCode> {
   override readonly name = "TyphaError";
   declare readonly code: TyphaErrorCode;
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: TyphaErrorCode }) {
-    super(message, options);
-  }
 }

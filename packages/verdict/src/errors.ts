@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+import { CodedError } from "@bulrush/base";
 
 type FlowErrorCode =
   /** An address, protocol or port is malformed, or an address has the wrong IP version. */
@@ -7,10 +7,6 @@ type FlowErrorCode =
   | "FLOW_ENDPOINT_UNKNOWN";
 
 /** Thrown when a flow is malformed or names an unknown endpoint. */
-export class FlowError extends CodedError {
+export class FlowError extends CodedError<FlowErrorCode> {
   override readonly name = "FlowError";
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: FlowErrorCode }) {
-    super(message, options);
-  }
 }

@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+import { CodedError } from "@bulrush/base";
 
 /** All error codes of this package. Codes are never reused. The README lists them too. */
 export const DATAPLANE_ERROR_CODES = [
@@ -13,10 +13,6 @@ export const DATAPLANE_ERROR_CODES = [
 export type DataplaneErrorCode = (typeof DATAPLANE_ERROR_CODES)[number];
 
 /** A fatal dataplane error. The kernel state is left in place; the process should exit and be restarted. */
-export class DataplaneError extends CodedError {
+export class DataplaneError extends CodedError<DataplaneErrorCode> {
   override readonly name = "DataplaneError";
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: DataplaneErrorCode }) {
-    super(message, options);
-  }
 }

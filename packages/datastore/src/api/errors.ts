@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions, hasCode } from "@bulrush/base";
+import { CodedError, hasCode } from "@bulrush/base";
 
 /** All datastore error codes. Callers must match on codes, not messages. A code is never reused. */
 export const DATASTORE_ERROR_CODES = [
@@ -40,13 +40,9 @@ export const DATASTORE_ERROR_CODES = [
 export type DatastoreErrorCode = (typeof DATASTORE_ERROR_CODES)[number];
 
 /** A failed datastore operation. `data` identifies the kind, file or endpoint involved. */
-export class DatastoreError extends CodedError {
+export class DatastoreError extends CodedError<DatastoreErrorCode> {
   override readonly name = "DatastoreError";
   declare readonly code: DatastoreErrorCode;
-
-  constructor(message: string, options: CodedErrorOptions & { readonly code: DatastoreErrorCode }) {
-    super(message, options);
-  }
 }
 
 /** Returns the datastore error code of a thrown value, or `DATASTORE_FAILED` if it has no such code. */

@@ -37,7 +37,7 @@ export function readCrd(resource: Resource): Resource {
     ...userMetadata,
     name: originalName(resource, stored["name"]),
     ...(typeof stored["creationTimestamp"] !== "string" && creationTimestamp !== undefined && { creationTimestamp }),
-    ...(uid !== undefined && { uid: tryTranslateUid(uid) }),
+    ...(uid !== undefined && { uid: translateUid(uid) }),
     ...(owners !== undefined && { ownerReferences: owners }),
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(Object.keys(annotations).length > 0 && { annotations }),
@@ -64,7 +64,7 @@ export function writeCrd(resource: Resource): Resource {
     name,
     ...(namespace !== undefined && { namespace }),
     ...(resourceVersion !== undefined && { resourceVersion }),
-    ...(uid !== undefined && { uid: tryTranslateUid(uid) }),
+    ...(uid !== undefined && { uid: translateUid(uid) }),
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(owners !== undefined && { ownerReferences: owners }),
     annotations: { ...annotations, [METADATA_ANNOTATION]: JSON.stringify(stored) },
@@ -93,18 +93,9 @@ function ownerReferences(metadata: ResourceMetadata, from: string, to: string): 
   if (!Array.isArray(owners)) return undefined;
   return owners.map((owner: unknown) =>
     isObject(owner) && owner["apiVersion"] === from && typeof owner["uid"] === "string"
-      ? { ...owner, apiVersion: to, uid: tryTranslateUid(owner["uid"]) }
+      ? { ...owner, apiVersion: to, uid: translateUid(owner["uid"]) }
       : owner,
   );
-}
-
-/** Translates a UID between its v3 and CRD forms. A value that is not a UUID is returned unchanged. */
-function tryTranslateUid(uid: string): string {
-  try {
-    return translateUid(uid);
-  } catch {
-    return uid;
-  }
 }
 
 function stringsOf(map: unknown): Record<string, string> {

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DatastoreError } from "../api/errors.ts";
 import { translateUid } from "./uid.ts";
 
-test("translateUid() rejects an invalid UUID", () => {
-  assert.throws(() => translateUid("not-a-uid"), DatastoreError);
+test("translateUid() keeps a value that is not a UUID", () => {
+  assert.equal(translateUid("not-a-uid"), "not-a-uid");
 });
 
 test("translateUid() is its own inverse and keeps version and variant", () => {

@@ -1,5 +1,3 @@
-import { DatastoreError } from "../api/errors.ts";
-
 /** Bytes 6 and 8 of a UUID contain its version and variant (RFC 9562) and must be preserved. */
 const PRESERVED_BYTES: ReadonlySet<number> = new Set([6, 8]);
 
@@ -12,12 +10,10 @@ function reverseBits(byte: number): number {
 /**
  * Translates between the UID of a v3 resource and the UID of its backing CRD object, so that the two differ. Reverses
  * the bits of every byte except the version and variant bytes, and is therefore its own inverse.
- *
- * @throws DatastoreError DATASTORE_MALFORMED if `uid` is not a UUID.
+ * A value that is not a UUID is returned unchanged.
  */
 export function translateUid(uid: string): string {
-  if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(uid))
-    throw new DatastoreError(`Expected a UUID, found "${uid}"`, { code: "DATASTORE_MALFORMED", data: { uid } });
+  if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(uid)) return uid;
   const bytes = Buffer.from(uid.replaceAll("-", ""), "hex").map((byte, i) =>
     PRESERVED_BYTES.has(i) ? byte : reverseBits(byte),
   );

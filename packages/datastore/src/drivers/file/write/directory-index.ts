@@ -1,12 +1,10 @@
-import { promises as fs } from "node:fs";
-import { messageOf } from "@bulrush/base";
 import { type ManifestResource, type Problem, type ResourceId, resourceIdOf } from "@bulrush/convert";
 import pMap from "p-map";
 import type { StoredListRequest } from "../../../api/writer.ts";
 import { compareBytes } from "../../../manifest/compare-bytes.ts";
 import { FILE_CONCURRENCY, type ManifestFile, listManifestFiles } from "../../../manifest/list-files.ts";
-import { type ParsedManifest, parseManifest } from "../../../manifest/parse.ts";
-import { failedManifest } from "../../../manifest/read-file.ts";
+import { EMPTY_MANIFEST, type ParsedManifest, parseManifest } from "../../../manifest/parse.ts";
+import { readManifestFile } from "../../../manifest/read-file.ts";
 
 export interface IndexLimits {
   readonly maxFiles: number;
@@ -145,19 +143,13 @@ export class DirectoryIndex {
   }
 
   /** Reads a file into the index. If the file changes during the read, the next refresh detects its new fingerprint. */
-  async #read({ path, absolute, bytes, stamp }: ManifestFile): Promise<void> {
-    const { maxFileBytes } = this.limits;
+  async #read({ path, absolute, stamp }: ManifestFile): Promise<void> {
+    const failure = await readManifestFile(absolute, path, this.limits.maxFileBytes, (text) => {
+      this.setText(path, text, stamp);
+      return EMPTY_MANIFEST;
+    });
+    if (failure === EMPTY_MANIFEST) return;
     this.#invalidate(path);
-    let failure: ParsedManifest;
-    try {
-      if (bytes <= maxFileBytes) {
-        this.setText(path, new TextDecoder("utf-8", { fatal: true }).decode(await fs.readFile(absolute)), stamp);
-        return;
-      }
-      failure = failedManifest(path, `File size is ${bytes} bytes, limit is ${maxFileBytes}`);
-    } catch (error) {
-      failure = failedManifest(path, `Cannot read the file: ${messageOf(error)}`);
-    }
     this.#stamps.set(path, stamp);
     this.#setParsed(path, failure);
   }
