@@ -30,6 +30,12 @@ import {
 const MAX_CONCURRENT_DIALS = 3;
 /** How long to wait for a connected server's welcome message before dialing another server in parallel. */
 const WELCOME_WAIT_MS = 5000;
+/** The delay between parallel connection attempts while no server responds. */
+const DIAL_STAGGER_MS = 1000;
+/** The minimum interval between acks. */
+const ACK_INTERVAL_MS = 100;
+/** How long a stream must last to reset the reconnect backoff. */
+const STABLE_AFTER_MS = 10_000;
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
 
@@ -128,11 +134,10 @@ class Client implements SyncClient {
     this.#maxPending = options.maxPendingUpdates ?? 50_000;
     this.#state = new StateTracker(options, () => ({
       serverSequence: this.#stream.position?.sequence,
-      deliveredUpdates: this.#delivery.deliveredUpdates,
       suppressedUpdates: this.#stream.buffer.suppressedUpdates,
       synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
-    this.#acks = new AckSender(this.#stream.acks, options.clock, options.ackIntervalMs ?? 100);
+    this.#acks = new AckSender(this.#stream.acks, options.clock, ACK_INTERVAL_MS);
     this.#reports = new ReportSender(clock);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
@@ -162,7 +167,7 @@ class Client implements SyncClient {
   async stop(): Promise<void> {
     this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "The sync client was stopped"));
     this.#race?.stop();
-    this.#link?.close();
+    this.#link?.connection.close();
     this.#acks.disconnect();
     this.#reports.disconnect();
     this.#staleTimer.stop();
@@ -249,19 +254,19 @@ class Client implements SyncClient {
     const failures = pick.type === "server" ? await this.#runRace(pick.address) : [];
     for (const { address, error } of failures) this.#reconnect.applyHints(address, error);
     if (this.#link === previous) {
-      previous.unsuspend();
+      previous.connection.unsuspend();
       if (previous.goodbye === undefined) this.#staleTimer.retry();
     }
   }
 
   /** Races connection attempts. Returns their failures, or an empty list if a server accepted the client. */
   async #runRace(first: ServerAddress): Promise<readonly DialFailure[]> {
-    const { clock, dialStaggerMs = 1000 } = this.#options;
+    const { clock } = this.#options;
     const inUse = (racing: readonly ServerAddress[]): readonly ServerAddress[] =>
       this.#link === undefined ? racing : [...racing, this.#link.address];
     this.#race = new DialRace(first, {
       clock,
-      staggerMs: dialStaggerMs,
+      staggerMs: DIAL_STAGGER_MS,
       welcomeWaitMs: WELCOME_WAIT_MS,
       maxConcurrentDials: MAX_CONCURRENT_DIALS,
       next: (racing) => {
@@ -296,7 +301,7 @@ class Client implements SyncClient {
       connectedForMs: () => link?.connectedForMs(),
       close: () => {
         isClosed = true;
-        link?.close();
+        link?.connection.close();
       },
     };
   }
@@ -322,9 +327,9 @@ class Client implements SyncClient {
       writeTimeoutMs: positiveOr(this.#options.writeTimeoutMs, 10_000),
       onHello: () => {
         if (this.#link === undefined) this.#state.set({ phase: "handshake", server: address });
-        else this.#link.suspend();
+        else this.#link.connection.suspend();
       },
-      validateWelcome: (welcome) => this.#checkFreshness(welcome),
+      onBeforeWelcome: (welcome) => this.#checkFreshness(welcome),
       onWelcome: (welcome) => {
         this.#activate(link, welcome);
         outcome.won();
@@ -338,7 +343,7 @@ class Client implements SyncClient {
         this.#delivery.kick();
         // A held snapshot cannot drain until the rest of it has been read.
         const { isHolding, pendingKVs } = this.#stream.buffer;
-        if (!isHolding && pendingKVs > this.#maxPending) link.pause();
+        if (!isHolding && pendingKVs > this.#maxPending) link.connection.pause();
       },
       onLost: (error) => {
         if (this.#link === link) this.#onLost(link, error);
@@ -362,7 +367,7 @@ class Client implements SyncClient {
   /** Makes `link` the active server connection and closes the previous connection. */
   #activate(link: Link, welcome: Welcome): void {
     const previous = this.#link;
-    previous?.close();
+    previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
     this.#staleTimer.stop();
     this.#freshness.onWelcome(welcome);
@@ -371,9 +376,9 @@ class Client implements SyncClient {
     // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
     this.#acks.connect((ack) => {
       this.#reports.sendNodeReport();
-      link.send(ack);
+      link.connection.send(ack);
     });
-    if (welcome.acceptsReports === true) this.#reports.connect(link);
+    if (welcome.acceptsReports === true) this.#reports.connect(link.connection);
     // After a resume, the session repeats the last ack immediately, without the callback above.
     this.#reports.sendNodeReport();
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
@@ -428,7 +433,7 @@ class Client implements SyncClient {
   }
 
   #isStable(link: Link): boolean {
-    return (link.streamingForMs() ?? -1) >= (this.#options.stableAfterMs ?? 10_000);
+    return (link.streamingForMs() ?? -1) >= STABLE_AFTER_MS;
   }
 
   async #loadTLSMaterial(): Promise<TLSMaterial | undefined> {
@@ -455,7 +460,7 @@ class Client implements SyncClient {
   /** Releases backpressure once the buffer has drained to half of its limit. */
   #resumeIfDrained(): void {
     const { isHolding, pendingKVs } = this.#stream.buffer;
-    if (isHolding || pendingKVs <= this.#maxPending / 2) this.#link?.resume();
+    if (isHolding || pendingKVs <= this.#maxPending / 2) this.#link?.connection.resume();
   }
 
   #wrapCallbacks(): SyncClientCallbacks {

@@ -25,7 +25,6 @@ export class Delivery {
   #isRunning = false;
   #lastRun: Promise<void> = Promise.resolve();
   #isStopped = false;
-  deliveredUpdates = 0;
 
   constructor(options: DeliveryOptions) {
     this.#options = options;
@@ -62,7 +61,6 @@ export class Delivery {
       }
       if (step.type === "updates") {
         const updates = step.updates.map((update) => this.#toUpdate(update)).filter((update) => update !== undefined);
-        this.deliveredUpdates += updates.length;
         if (updates.length > 0) await callbacks.onUpdates(updates);
       } else {
         if (step.status !== undefined) await callbacks.onStatusUpdated(step.status);

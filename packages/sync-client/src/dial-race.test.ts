@@ -62,7 +62,6 @@ test("DialRace starts one attempt per second, up to three, and the first welcome
     attempts.map(({ isClosed }) => isClosed),
     [true, false, true],
   );
-  assert.equal(dialRace.isOver, true);
   assert.equal(clock.pending, 0);
 });
 

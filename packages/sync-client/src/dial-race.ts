@@ -63,11 +63,6 @@ export class DialRace {
     this.#start(first);
   }
 
-  /** True once a connection attempt has succeeded, all attempts have failed, or dialing was stopped. */
-  get isOver(): boolean {
-    return this.#isOver;
-  }
-
   /** Cancels all connection attempts, and resolves the result as failed with the errors collected so far. */
   stop(): void {
     this.#finish({ type: "failed", failures: this.#failures });

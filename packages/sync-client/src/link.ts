@@ -1,47 +1,23 @@
-import type { Clock } from "@bulrush/base";
-import type { ClientMessage, Delta, Ping, ServerMessage, SyncerType, Welcome } from "@bulrush/proto";
-import { Connection } from "./connection.ts";
+import type { ServerMessage } from "@bulrush/proto";
+import { Connection, type ConnectionOptions } from "./connection.ts";
 import type { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
-import { Session, type SessionStream } from "./session.ts";
-import type { TLSMaterial } from "./tls.ts";
+import { Session, type SessionOptions } from "./session.ts";
 
-export interface LinkOptions {
-  readonly address: ServerAddress;
-  readonly tls: TLSMaterial | undefined;
-  readonly clock: Clock;
-  readonly dialTimeoutMs: number;
-  readonly readTimeoutMs: number;
-  readonly writeTimeoutMs: number;
-  readonly stream: SessionStream;
-  readonly syncer: SyncerType;
-  readonly hostname: string;
-  readonly info: string;
-  readonly programVersion?: string | undefined;
-  readonly clientId: string;
+export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessage">, Omit<SessionOptions, "send"> {
   /**
    * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
    */
   onHello(): void;
-  /** Validates the server's welcome before any state changes. Throws to reject the server. */
-  validateWelcome(welcome: Welcome): void;
-  /** Called once the client has accepted the server's welcome. */
-  onWelcome(welcome: Welcome): void;
-  onSnapshotEnd(): void;
-  onDelta(delta: Delta): void;
-  onPing(ping: Ping): void;
-  onGoodbye(): void;
   /** Called after each message has been processed. */
   onReceived(message: ServerMessage): void;
-  /** Called once when the connection fails, unless `close` was called. No callback follows it. */
-  onLost(error: Error): void;
 }
 
 /** Combines a connection with its protocol session. The constructor dials but invokes no callback synchronously. */
 export class Link {
   readonly address: ServerAddress;
+  readonly connection: Connection;
   readonly #options: LinkOptions;
-  readonly #connection: Connection;
   #goodbye: SyncClientError | undefined;
   #streamingSinceMs: number | undefined;
   #openSinceMs: number | undefined;
@@ -53,7 +29,6 @@ export class Link {
     const session = new Session({
       ...options,
       send: (message) => connection.send(message),
-      onBeforeWelcome: (welcome) => options.validateWelcome(welcome),
       onWelcome: (welcome) => {
         connection.expectPings(welcome.pingIntervalMs ?? 0);
         if (welcome.resume === "deltas") this.#streamingSinceMs = clock.monotonicMs();
@@ -65,7 +40,7 @@ export class Link {
       },
       onGoodbye: (error) => {
         this.#goodbye = error;
-        options.onGoodbye();
+        options.onGoodbye(error);
       },
     });
     const connection = new Connection({
@@ -82,7 +57,7 @@ export class Link {
       // The server's goodbye message explains the disconnect better than the socket error that follows it.
       onLost: (error) => options.onLost(this.#goodbye ?? error),
     });
-    this.#connection = connection;
+    this.connection = connection;
   }
 
   /** The server's goodbye message as an error, if the server has sent a goodbye. */
@@ -99,35 +74,5 @@ export class Link {
 
   connectedForMs(): number | undefined {
     return this.#openSinceMs === undefined ? undefined : this.#options.clock.monotonicMs() - this.#openSinceMs;
-  }
-
-  get isWriting(): boolean {
-    return this.#connection.isWriting;
-  }
-
-  send(message: ClientMessage): void {
-    this.#connection.send(message);
-  }
-
-  pause(): void {
-    this.#connection.pause();
-  }
-
-  resume(): void {
-    this.#connection.resume();
-  }
-
-  /** Stops processing this server's messages until `unsuspend`. */
-  suspend(): void {
-    this.#connection.suspend();
-  }
-
-  unsuspend(): void {
-    this.#connection.unsuspend();
-  }
-
-  /** Closes the connection without calling `onLost`. */
-  close(): void {
-    this.#connection.close();
   }
 }

@@ -48,15 +48,9 @@ export interface SyncClientOptions {
   readonly writeTimeoutMs?: number;
   /** The combined timeout for the TCP connection, TLS handshake and WebSocket upgrade. Defaults to 10 s. */
   readonly dialTimeoutMs?: number;
-  /** The minimum interval between acks. Defaults to 100 ms. */
-  readonly ackIntervalMs?: number;
-  /** The delay between parallel connection attempts while no server responds. Defaults to 1 s. */
-  readonly dialStaggerMs?: number;
   /** The initial and maximum backoff after all servers have failed. Default to 500 ms and 30 s, with 50% jitter. */
   readonly backoffInitialMs?: number;
   readonly backoffMaxMs?: number;
-  /** How long a stream must last to reset the reconnect backoff. Defaults to 10 s. */
-  readonly stableAfterMs?: number;
   /** The number of undelivered keys above which the client pauses the socket (backpressure). Defaults to 50,000. */
   readonly maxPendingUpdates?: number;
   /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
@@ -94,8 +88,6 @@ export interface SyncClientState {
   readonly upstreamAgeMs: number | undefined;
   /** If the current server is stale, the time of its last datastore response in Unix milliseconds. */
   readonly staleSinceMs: number | undefined;
-  /** The time of the last server message in Unix milliseconds, or undefined before the first message. */
-  readonly lastMessageAtMs: number | undefined;
   /** The most recent discovery, dial or connection error. */
   readonly lastError: { readonly code: string; readonly message: string; readonly atMs: number } | undefined;
   readonly counts: SyncClientCounts;
@@ -117,7 +109,6 @@ export interface SyncClientCounts {
   readonly moves: number;
   readonly failures: number;
   readonly receivedKVs: number;
-  readonly deliveredUpdates: number;
   /** Updates dropped because the same value was already delivered or queued. */
   readonly suppressedUpdates: number;
   readonly badKeys: number;

@@ -9,7 +9,7 @@ type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
  * The sync client's state fields that `StateTracker` does not store. They are fetched from other components on each
  * read.
  */
-type ExternalState = Pick<SyncClientCounts, "deliveredUpdates" | "suppressedUpdates" | "synthesizedDeletes"> &
+type ExternalState = Pick<SyncClientCounts, "suppressedUpdates" | "synthesizedDeletes"> &
   Pick<SyncClientState, "serverSequence">;
 
 /** Maintains the connection state and counters that `SyncClient.state()` returns. */
@@ -32,7 +32,6 @@ export class StateTracker {
     status: "wait-for-ready",
     upstreamAgeMs: undefined,
     staleSinceMs: undefined,
-    lastMessageAtMs: undefined,
     lastError: undefined,
   };
   readonly #readExternal: () => ExternalState;
@@ -64,7 +63,6 @@ export class StateTracker {
   }
 
   recordMessage(message: ServerMessage): void {
-    this.#state = { ...this.#state, lastMessageAtMs: this.#options.clock.nowMs() };
     if (message.type === "snapshot" || message.type === "delta") this.#counts.receivedKVs += message.kvs.length;
   }
 

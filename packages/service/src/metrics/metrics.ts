@@ -20,10 +20,6 @@ export interface Observer {
 export interface Family<Child, Label extends string> {
   /** Returns the series with these label values, creating it if needed. All labels are required. */
   with(labels: Readonly<Record<Label, string>>): Child;
-  /** Stops exporting the series with these label values, if it exists. */
-  remove(labels: Readonly<Record<Label, string>>): void;
-  /** Removes all series of the metric. */
-  reset(): void;
 }
 
 /** The name and help text of a metric. */
@@ -36,11 +32,6 @@ export interface MetricOptions {
 /** Options of a labeled metric. Keep cardinality low, because each combination of label values is a series. */
 export interface LabeledOptions<Label extends string> extends MetricOptions {
   readonly labels: readonly Label[];
-}
-
-export interface QuantileOptions {
-  /** Quantiles of a summary, each between 0 and 1. Defaults to 0.5, 0.9 and 0.99. */
-  readonly quantiles?: readonly number[];
 }
 
 export interface BucketOptions {
@@ -67,9 +58,9 @@ export interface Metrics {
   /** Registers a labeled counter whose series are all returned by `read` on each scrape. */
   counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
   gaugeFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
-  /** Registers a summary with quantiles over the last 10 minutes. */
-  summary(options: MetricOptions & QuantileOptions): Observer;
-  summaryFamily<L extends string>(options: LabeledOptions<L> & QuantileOptions): Family<Observer, L>;
+  /** Registers a summary with the quantiles 0.5, 0.9 and 0.99 over the last 10 minutes. */
+  summary(options: MetricOptions): Observer;
+  summaryFamily<L extends string>(options: LabeledOptions<L>): Family<Observer, L>;
   /** Registers a labeled histogram whose buckets accumulate from process start. */
   histogramFamily<L extends string>(options: LabeledOptions<L> & BucketOptions): Family<Observer, L>;
   /** Returns all metrics in the Prometheus text format. */

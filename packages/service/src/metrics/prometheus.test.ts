@@ -41,7 +41,7 @@ test("createMetrics() exports counters, gauges, summaries and histograms", async
   ]);
 });
 
-test("Family exports a series per label value until it is removed", async () => {
+test("Family exports a series per label value", async () => {
   const metrics = createMetrics();
   const family = metrics.gaugeFamily({ name: "f", help: "Family", labels: ["syncer"] });
   const felix = family.with({ syncer: "felix" });
@@ -49,11 +49,6 @@ test("Family exports a series per label value until it is removed", async () => 
   family.with({ syncer: "felix" }).add();
   family.with({ syncer: "bgp" }).set(9);
   assert.deepEqual(samples(await metrics.text(), "f"), ['f{syncer="felix"} 2', 'f{syncer="bgp"} 9']);
-  family.remove({ syncer: "felix" });
-  family.remove({ syncer: "never" });
-  assert.deepEqual(samples(await metrics.text(), "f"), ['f{syncer="bgp"} 9']);
-  family.reset();
-  assert.deepEqual(samples(await metrics.text(), "f"), []);
 });
 
 test("gaugeFamilyFrom() and counterFamilyFrom() read all series on each scrape", async () => {

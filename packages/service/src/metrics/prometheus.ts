@@ -15,22 +15,13 @@ import type {
   MetricOptions,
   Metrics,
   Observer,
-  QuantileOptions,
   Sample,
 } from "./metrics.ts";
 
 /** The default histogram buckets of the Prometheus Go client, which Calico uses. */
 const DEFAULT_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-const DEFAULT_QUANTILES = [0.5, 0.9, 0.99];
 /** Summaries compute quantiles over a sliding 10-minute window that advances every 2 minutes. */
-const SUMMARY_WINDOW = { maxAgeSeconds: 600, ageBuckets: 5 };
-
-/** The methods of a prom-client metric that a labeled family needs. */
-interface PromMetric<Child, L extends string> {
-  labels(labels: Partial<Record<L, string | number>>): Child;
-  remove(labels: Partial<Record<L, string | number>>): void;
-  reset(): void;
-}
+const SUMMARY = { percentiles: [0.5, 0.9, 0.99], maxAgeSeconds: 600, ageBuckets: 5, pruneAgedBuckets: false };
 
 /** Creates an independent metrics registry backed by prom-client. */
 export function createMetrics(): Metrics {
@@ -42,11 +33,6 @@ export function createMetrics(): Metrics {
   const labeled = <L extends string>(options: LabeledOptions<L>) => ({
     ...common(options),
     labelNames: [...options.labels],
-  });
-  const quantiles = (options: QuantileOptions) => ({
-    percentiles: [...(options.quantiles ?? DEFAULT_QUANTILES)],
-    ...SUMMARY_WINDOW,
-    pruneAgedBuckets: false,
   });
   const buckets = (options: BucketOptions) => ({ buckets: [...(options.buckets ?? DEFAULT_BUCKETS)] });
 
@@ -85,8 +71,8 @@ export function createMetrics(): Metrics {
         },
       });
     },
-    summary: (options) => observer(new PromSummary({ ...common(options), ...quantiles(options) })),
-    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...quantiles(options) }), observer),
+    summary: (options) => observer(new PromSummary({ ...common(options), ...SUMMARY })),
+    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY }), observer),
     histogramFamily: (options) => family(new PromHistogram({ ...labeled(options), ...buckets(options) }), observer),
     text: () => registry.metrics(),
   };
@@ -105,12 +91,8 @@ function observer(metric: { observe(value: number): void }): Observer {
 }
 
 function family<PromChild, Child, L extends string>(
-  metric: PromMetric<PromChild, L>,
+  metric: { labels(labels: Partial<Record<L, string | number>>): PromChild },
   wrap: (child: PromChild) => Child,
 ): Family<Child, L> {
-  return {
-    with: (labels) => wrap(metric.labels(labels)),
-    remove: (labels) => metric.remove(labels),
-    reset: () => metric.reset(),
-  };
+  return { with: (labels) => wrap(metric.labels(labels)) };
 }

@@ -25,11 +25,6 @@ export class ClientRegistry<Session extends RegisteredSession> {
   readonly #duplicateNames = new Set<string>();
   #count = 0;
 
-  /** Number of sessions over all syncer types. */
-  get count(): number {
-    return this.#count;
-  }
-
   /** Number of node names that several clients use with the same syncer type. */
   get duplicateNames(): number {
     return this.#duplicateNames.size;
