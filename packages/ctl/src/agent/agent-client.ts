@@ -1,11 +1,13 @@
-import { request, type IncomingMessage } from "node:http";
-import { messageOf } from "@bulrush/base";
+import { once } from "node:events";
+import { type IncomingMessage, request } from "node:http";
+import { hasCode, messageOf } from "@bulrush/base";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
+import { readText } from "../fleet/admin-http.ts";
+import { splitLines } from "../input/lines.ts";
 
 export const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
 const TIMEOUT_MS = 60_000;
-const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 
 export const SOCKET_OPTION: OptionSpec = {
   name: "socket",
@@ -18,80 +20,34 @@ export const SOCKET_OPTION: OptionSpec = {
  *
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
-export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  return withResponse(args, path, async (response) => {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      chunks.push(chunk);
-      if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("Agent response exceeds the size limit");
-    }
-    return JSON.parse(Buffer.concat(chunks).toString("utf8")) as T;
-  });
+export async function queryAgent<T>(args: Arguments, path: string): Promise<T> {
+  return JSON.parse(await readText(await open(args, path))) as T;
 }
 
-/**
- * Streams newline-delimited JSON from the local agent to `onValue` until the agent ends the response. Throws the same
- * errors as {@link queryAgent}.
- */
-export async function streamFromAgent<T>(
-  args: Arguments,
-  path: string,
-  onValue: (value: T) => Promise<void>,
-): Promise<void> {
-  await withResponse(args, path, async (response) => {
-    let rest = "";
-    for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) {
-      const lines = (rest + chunk).split("\n");
-      rest = lines.pop() ?? "";
-      if (rest.length > MAX_RESPONSE_BYTES) throw new Error("A line in the agent response exceeds the size limit");
-      for (const line of lines) await onValue(JSON.parse(line) as T);
-    }
-  });
+/** Yields the values of a newline-delimited JSON response until the agent ends it. Throws like {@link queryAgent}. */
+export async function* streamFromAgent<T>(args: Arguments, path: string): AsyncGenerator<T> {
+  for await (const line of splitLines(await open(args, path))) yield JSON.parse(line) as T;
 }
 
-async function withResponse<T>(
-  args: Pick<Arguments, "get">,
-  path: string,
-  read: (response: IncomingMessage) => Promise<T>,
-): Promise<T> {
+async function open(args: Arguments, path: string): Promise<IncomingMessage> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
-  let response: IncomingMessage;
+  // A later error also destroys the response, and reaches its reader.
+  const call = request({ socketPath, path, agent: false }).on("error", () => {});
+  const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
   try {
-    response = await sendRequest(socketPath, path);
-    if (response.statusCode !== 200) throw new Error(await readErrorBody(response));
+    const [response] = (await once(call.end(), "response")) as [IncomingMessage];
+    if (response.statusCode !== 200) throw new Error((await readText(response)).slice(0, 500).trim());
+    return response;
   } catch (error) {
     throw inputError(`Failed to query the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
+  } finally {
+    clearTimeout(timer);
   }
-  return read(response);
 }
 
 /** Returns a remedy to append to a missing-socket or permission error, or "" for other errors. */
 function hintOf(error: unknown): string {
-  const code = error instanceof Error && "code" in error ? error.code : undefined;
-  if (code === "ENOENT" || code === "ECONNREFUSED")
+  if (hasCode(error, "ENOENT") || hasCode(error, "ECONNREFUSED"))
     return ". No agent is listening on this socket. Set --node NAME to reach an agent in a cluster, or set --socket";
-  return code === "EACCES" ? ". Run this command as root" : "";
-}
-
-function sendRequest(socketPath: string, path: string): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const call = request({ socketPath, path, agent: false });
-    const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
-    call.on("response", (response) => {
-      clearTimeout(timer);
-      resolve(response);
-    });
-    call.on("error", (error) => {
-      clearTimeout(timer);
-      reject(error);
-    });
-    call.end();
-  });
-}
-
-async function readErrorBody(response: IncomingMessage): Promise<string> {
-  let text = "";
-  for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) text = (text + chunk).slice(0, 500);
-  return text.trim();
+  return hasCode(error, "EACCES") ? ". Run this command as root" : "";
 }

@@ -17,6 +17,17 @@ export function parsePortOption(text: string): number {
   return Number(text);
 }
 
+/** Parses the values of `option` as names and values. Throws CTL_USAGE, naming `form`, if one has no name or `=`. */
+export function parseAssignments(texts: readonly string[], option: string, form: string): ReadonlyMap<string, string> {
+  return new Map(
+    texts.map((text) => {
+      const index = text.indexOf("=");
+      if (index <= 0) throw usageError(`"${text}" in ${option} is not ${form}`);
+      return [text.slice(0, index), text.slice(index + 1)];
+    }),
+  );
+}
+
 const MAX_TIMEOUT_MS = 86_400_000;
 
 /** Returns the `--timeout` option. `purpose` is a phrase such as "Time to wait". */

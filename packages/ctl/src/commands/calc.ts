@@ -1,7 +1,7 @@
 import type { CalcMessage } from "@bulrush/calc";
 import { createWireValidator } from "@bulrush/convert";
 import { formatIssue } from "@bulrush/model";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { parseStreamLine } from "../input/kv-line.ts";
@@ -39,29 +39,22 @@ export const calc: Command = withOutputFormat({
     if (args.has("stream")) {
       if (paths.includes("-")) throw usageError("-f - and --stream cannot both read standard input");
     } else if (paths.length === 0) throw usageError("-f PATH or --stream is required");
-    await printItems(io.out, format, calculateMessages({ hostname, paths, stream: args.has("stream") }, io));
+    await printItems(io.out, format, calculateMessages(new StreamedHost(hostname), args, io));
     return 0;
   },
 });
-
-interface Source {
-  readonly hostname: string;
-  readonly paths: readonly string[];
-  readonly stream: boolean;
-}
 
 /**
  * Yields the calculation graph's messages lazily, so that long streams use bounded memory. Invalid input is reported on
  * standard error and fails the command, but processing continues.
  */
-async function* calculateMessages(source: Source, io: CommandIo): AsyncGenerator<CalcMessage> {
-  const { hostname, paths } = source;
-  const host = new StreamedHost(hostname);
+async function* calculateMessages(host: StreamedHost, args: Arguments, io: CommandIo): AsyncGenerator<CalcMessage> {
+  const paths = args.all("file");
   if (paths.length > 0) {
     host.onUpdates((await readManifestPaths(paths, io)).updates);
     yield* host.setInSync();
   }
-  if (!source.stream) return;
+  if (!args.has("stream")) return;
   const diagnostics: string[] = [];
   const validate = createWireValidator((update, issues, outcome) => {
     for (const issue of issues) diagnostics.push(`${update.path}: ${formatIssue(issue)} (${outcome})`);

@@ -1,4 +1,3 @@
-import type { Update } from "@bulrush/model";
 import type { Command } from "../cli/command.ts";
 import { FILE_OPTION, readManifestPaths, requiredPaths } from "../input/manifests.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
@@ -20,11 +19,8 @@ export const convert: Command = withOutputFormat({
   ],
   async run(args, io, format) {
     const { updates } = await readManifestPaths(requiredPaths(args), io);
-    await printItems(io.out, format, keyValues(updates));
+    const pairs = updates.map(({ path, value }) => ({ key: path, value: value ?? null }));
+    await printItems(io.out, format, pairs);
     return 0;
   },
 });
-
-function* keyValues(updates: readonly Update[]): Generator<{ key: string; value: unknown }> {
-  for (const { path, value } of updates) yield { key: path, value: value ?? null };
-}

@@ -3,6 +3,7 @@ import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { formatRuleset } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { Command } from "../cli/command.ts";
+import { parseAssignments } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
 import { createSyncedGraph } from "../input/graph.ts";
 import { agentConfigFor } from "../input/graph-config.ts";
@@ -33,7 +34,7 @@ export const render: Command = {
   async run(args, io) {
     const paths = requiredPaths(args);
     const hostname = args.required("hostname");
-    const settings = parseSettings(args.all("set"));
+    const settings = parseAssignments(args.all("set"), "--set", "NAME=VALUE");
     const { updates } = await readManifestPaths(paths, io);
     const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
     if (errors.length > 0)
@@ -41,24 +42,10 @@ export const render: Command = {
     for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
     const messages: ToDataplane[] = [];
     const sink = (message: CalcMessage): void => {
-      if (isForDataplane(message)) messages.push(message);
+      if (message.msg !== "DatastoreNotReady") messages.push(message);
     };
     createSyncedGraph(updates, hostname, sink, graph);
     for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
     return 0;
   },
 };
-
-function isForDataplane(message: CalcMessage): message is ToDataplane {
-  return message.msg !== "DatastoreNotReady";
-}
-
-function parseSettings(texts: readonly string[]): ReadonlyMap<string, string> {
-  return new Map(
-    texts.map((text) => {
-      const separatorIndex = text.indexOf("=");
-      if (separatorIndex <= 0) throw usageError(`"${text}" in --set is not NAME=VALUE`);
-      return [text.slice(0, separatorIndex), text.slice(separatorIndex + 1)];
-    }),
-  );
-}

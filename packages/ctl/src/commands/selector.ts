@@ -1,6 +1,7 @@
 import { explainMismatch, type Selector, type SelectorError, tryParseSelector } from "@bulrush/selector";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { parseAssignments } from "../cli/option-values.ts";
 import { inputError, usageError } from "../errors.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 
@@ -57,7 +58,8 @@ export const selector: Command = withOutputFormat({
       await printResult(parsed.id, { selector: parsed.text, id: parsed.id });
       return 0;
     }
-    const labels = parseLabels(args.all("labels"));
+    const pairs = args.all("labels").flatMap((text) => text.split(",").map((pair) => pair.trim()));
+    const labels = parseAssignments(pairs.filter(Boolean), "--labels", "name=value");
     const matches = parsed.evaluate(labels);
     const why = matches ? [] : explainMismatch(parsed, labels).map(({ message }) => message);
     await printResult(String(matches), { selector: parsed.text, matches, ...(!matches && { why }) });
@@ -78,17 +80,4 @@ function parseSelectorArgument(expression: string, io: CommandIo): Selector {
 function formatSyntaxError(expression: string, error: SelectorError, io: CommandIo): string {
   if (!io.err.terminal || expression.includes("\n") || expression.length > 200) return error.message;
   return `${error.message}\n  ${expression}\n  ${" ".repeat(error.position)}^`;
-}
-
-/** Parses lists of labels such as `a=b,c=d`. A name without `=` is rejected as a likely typo. */
-function parseLabels(texts: readonly string[]): ReadonlyMap<string, string> {
-  const labels = new Map<string, string>();
-  for (const part of texts.flatMap((text) => text.split(","))) {
-    const text = part.trim();
-    if (text === "") continue;
-    const separatorIndex = text.indexOf("=");
-    if (separatorIndex <= 0) throw usageError(`"${text}" in --labels is not name=value`);
-    labels.set(text.slice(0, separatorIndex), text.slice(separatorIndex + 1));
-  }
-  return labels;
 }

@@ -93,7 +93,8 @@ async function readJson<T>(response: IncomingMessage): Promise<T> {
   return JSON.parse(text) as T;
 }
 
-async function readText(response: IncomingMessage): Promise<string> {
+/** Reads a response body. Throws if it exceeds 256 MiB. */
+export async function readText(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {

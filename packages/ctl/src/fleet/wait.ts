@@ -8,6 +8,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { CONTEXT_NAMESPACE_OPTION, convertManifests, FILE_OPTION, readManifests } from "../input/manifests.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
+import { SERVER_MANAGED_FIELDS } from "../store/exportable.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
 import { awaitHealthy, type Compare, printProblems } from "./observe-fleet.ts";
 
@@ -25,17 +26,6 @@ const SHOWN_WARNINGS: ReadonlySet<string> = new Set(["AgentInShadowMode", "Polic
 const STORED_RESOURCES = "/calico/resources/";
 /** Matches the key paths of the default namespace's profile. */
 const DEFAULT_NAMESPACE = /\/kns\.default(\/|$)/;
-/** Server-managed metadata fields, which are ignored when comparing a manifest with Typha's copy. */
-const STORE_METADATA: ReadonlySet<string> = new Set([
-  "uid",
-  "resourceVersion",
-  "generation",
-  "creationTimestamp",
-  "deletionTimestamp",
-  "deletionGracePeriodSeconds",
-  "managedFields",
-  "selfLink",
-]);
 
 export const wait: Command = {
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout DURATION]"],
@@ -114,7 +104,7 @@ function toCompared({ path, value }: Update): ComparedKV {
 /** Returns a resource without its status and server-managed metadata. */
 function withoutStoreFields(resource: unknown): unknown {
   const { status: _, metadata, ...rest } = resource as Readonly<Record<string, unknown>>;
-  const userMetadata = Object.entries(metadata ?? {}).filter(([name]) => !STORE_METADATA.has(name));
+  const userMetadata = Object.entries(metadata ?? {}).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name));
   return { ...rest, metadata: Object.fromEntries(userMetadata) };
 }
 

@@ -42,38 +42,19 @@ export function hasOwnScope(args: Arguments): boolean {
 
 /** Parses the filters other than the namespace. A flow must match every option, and any value of a repeated option. */
 export function flowFilter(args: Arguments): Predicate<FilteredFlow> {
-  const parsers: Readonly<Record<string, (text: string) => Predicate<FilteredFlow>>> = {
-    pod:
-      (text) =>
-      ({ source, destination }) =>
-        [source, destination].some(peerFilter(text)),
-    from:
-      (text) =>
-      ({ source }) =>
-        peerFilter(text)(source),
-    to:
-      (text) =>
-      ({ destination }) =>
-        peerFilter(text)(destination),
-    node:
-      (text) =>
-      ({ node }) =>
-        node === text,
-    policy:
-      (text) =>
-      ({ policy }) =>
-        `/${policy}`.endsWith(`/${text}`),
-    port(text) {
-      const wanted = parsePortOption(text);
-      return ({ port }) => port === wanted;
-    },
-    verdict(text) {
-      if (text !== "deny" && text !== "log") throw usageError(`--verdict ${text} is neither deny nor log`);
-      return ({ verdict }) => verdict === text;
-    },
-  };
-  const options = Object.entries(parsers).map(([name, parse]) => args.all(name).map(parse));
-  return (flow) => options.every((values) => values.length === 0 || values.some((matches) => matches(flow)));
+  const ports = args.all("port").map(parsePortOption);
+  for (const text of args.all("verdict"))
+    if (text !== "deny" && text !== "log") throw usageError(`--verdict ${text} is neither deny nor log`);
+  const selects = (option: string, matches: Predicate<string>): boolean =>
+    !args.has(option) || args.all(option).some(matches);
+  return ({ source, destination, node, policy, port, verdict }) =>
+    selects("pod", (text) => [source, destination].some(peerFilter(text))) &&
+    selects("from", (text) => peerFilter(text)(source)) &&
+    selects("to", (text) => peerFilter(text)(destination)) &&
+    selects("node", (text) => node === text) &&
+    selects("policy", (text) => `/${policy}`.endsWith(`/${text}`)) &&
+    selects("port", () => ports.some((wanted) => port === wanted)) &&
+    selects("verdict", (text) => verdict === text);
 }
 
 /** Returns whether either end of a flow is in `namespace`. Undefined means all namespaces. */

@@ -76,12 +76,13 @@ async function printLocalFlows(
   { isText, matches, namespace }: Selection,
 ): Promise<void> {
   const path = args.has("follow") ? "/api/v1/flows?follow=1" : "/api/v1/flows";
-  await streamFromAgent<FlowRecord | { readonly lost: number }>(args, path, async (line) => {
-    if (!("lost" in line) && !(matches(toFilteredFlow(line)) && isInNamespace(toFilteredFlow(line), namespace))) return;
+  for await (const line of streamFromAgent<FlowRecord | { readonly lost: number }>(args, path)) {
+    if (!("lost" in line) && !(matches(toFilteredFlow(line)) && isInNamespace(toFilteredFlow(line), namespace)))
+      continue;
     const text = "lost" in line ? `(${line.lost} packets were skipped)` : formatLocalFlow(line);
     await io.out.write(`${isText ? text : formatJson(line)}\n`);
     await io.out.flush();
-  });
+  }
 }
 
 function toFilteredFlow(record: FlowRecord): FilteredFlow {

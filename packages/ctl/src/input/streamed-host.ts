@@ -1,5 +1,6 @@
-import { CalcGraph, type CalcMessage } from "@bulrush/calc";
+import type { CalcGraph, CalcMessage } from "@bulrush/calc";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
+import { createSyncedGraph } from "./graph.ts";
 import { agentConfigFor } from "./graph-config.ts";
 
 /**
@@ -41,15 +42,9 @@ export class StreamedHost implements SyncerCallbacks {
     if (this.#graph === undefined) {
       const updates = [...this.#buffered.values()];
       this.#buffered.clear();
-      this.#graph = new CalcGraph({
-        hostname: this.#hostname,
-        config: agentConfigFor(updates, this.#hostname).graph,
-        sink: (message) => void this.#sent.push(message),
-      });
-      this.#graph.onStatusUpdated("resync");
-      this.#graph.onUpdates(updates);
-    }
-    this.#graph.onStatusUpdated("in-sync");
+      const config = agentConfigFor(updates, this.#hostname).graph;
+      this.#graph = createSyncedGraph(updates, this.#hostname, (message) => void this.#sent.push(message), config);
+    } else this.#graph.onStatusUpdated("in-sync");
     return this.flush();
   }
 

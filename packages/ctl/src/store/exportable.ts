@@ -2,7 +2,7 @@ import type { DatastoreWriter } from "@bulrush/datastore";
 import { isObject, type Resource } from "@bulrush/model";
 
 /** Metadata fields that are managed by the server or only meaningful in the original datastore. */
-const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
+export const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
   "uid",
   "resourceVersion",
   "generation",
