@@ -13,7 +13,6 @@ export interface RecordingLogger extends Record<Level, (message: string, fields?
   /** Everything logged by this logger and its children, oldest first. */
   readonly records: readonly LogRecord[];
   child(fields: Fields): RecordingLogger;
-  isEnabled(level: Level): boolean;
 }
 
 /** Returns a logger that keeps the records of all levels in memory. */
@@ -33,6 +32,5 @@ function createLogger(records: LogRecord[], inherited: Fields): RecordingLogger 
     error: write("error"),
     fatal: write("fatal"),
     child: (fields) => createLogger(records, { ...inherited, ...fields }),
-    isEnabled: () => true,
   };
 }

@@ -20,7 +20,7 @@ export const SOCKET_OPTION: OptionSpec = {
  *
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
-export async function queryAgent<T>(args: Arguments, path: string): Promise<T> {
+export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
   return JSON.parse(await readText(await open(args, path))) as T;
 }
 
@@ -29,7 +29,7 @@ export async function* streamFromAgent<T>(args: Arguments, path: string): AsyncG
   for await (const line of splitLines(await open(args, path))) yield JSON.parse(line) as T;
 }
 
-async function open(args: Arguments, path: string): Promise<IncomingMessage> {
+async function open(args: Pick<Arguments, "get">, path: string): Promise<IncomingMessage> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
   // A later error also destroys the response, and reaches its reader.
   const call = request({ socketPath, path, agent: false }).on("error", () => {});

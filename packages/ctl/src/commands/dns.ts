@@ -14,7 +14,7 @@ export const dns: Command = withOutputFormat({
   formats: ["text", "json", "ndjson", "yaml"],
   examples: [{ description: "List the addresses learned from DNS on this node", command: "bulrushctl debug dns" }],
   nodeArguments: [],
-  async run(args, io, format) {
+  async run(_args, io, format) {
     const nft = openNftConnection();
     let learned: LearnedAddress[];
     try {

@@ -8,7 +8,7 @@ export const version: Command = withOutputFormat({
   options: [{ name: "client", doc: "Has no effect.", isHidden: true }],
   formats: ["text", "json", "yaml"],
   examples: [{ description: "Print the version", command: "bulrushctl version" }],
-  async run(args, io, format) {
+  async run(_args, io, format) {
     await (format === "text" ? io.out.write(`${VERSION}\n`) : printValue(io.out, format, { version: VERSION }));
     return 0;
   },

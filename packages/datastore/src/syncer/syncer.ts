@@ -57,6 +57,7 @@ export interface KindReport {
  * does not close its driver.
  */
 export interface Syncer {
+  readonly type: SyncerType;
   /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
   start(): void;
   /** Stops the lists and watches that no other syncer needs, and resolves after the last callback. Idempotent. */
@@ -119,6 +120,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
 }
 
 class WatcherSyncer implements Syncer {
+  readonly type: SyncerType;
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #aggregator: Aggregator;
   /** Only the felix stream carries the addresses that agents act on. */
@@ -131,6 +133,7 @@ class WatcherSyncer implements Syncer {
     kinds: readonly (SyncerKind & { readonly cache: WatcherCache })[],
     clock: Clock,
   ) {
+    this.type = type;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const reportProblems = (): void => onProblems?.(this.problems());
     if (type === "felix")

@@ -36,7 +36,6 @@ test("createLogger() filters each output by its own level", () => {
   logger.debug("One");
   logger.error("Two");
   assert.deepEqual(seen.sort(), ["a One", "a Two", "b Two"]);
-  assert.equal(logger.isEnabled("debug"), true);
   assert.equal(logger.errors, 1);
 });
 
@@ -45,7 +44,6 @@ test("createLogger() counts errors even without an output", () => {
   logger.error("Unseen");
   logger.child({ part: "x" }).fatal("Unseen too");
   assert.equal(logger.errors, 2);
-  assert.equal(logger.isEnabled("fatal"), false);
 });
 
 test("child() adds its fields to each line", () => {

@@ -88,7 +88,6 @@ function wrap(inner: PinoLogger, counts: { errors: number }): Logger {
     error: write("error"),
     fatal: write("fatal"),
     child: (fields) => wrap(inner.child(cleanFields(fields)), counts),
-    isEnabled: (level) => inner.isLevelEnabled(level),
   };
 }
 

@@ -18,6 +18,4 @@ export interface Logger {
   fatal(message: string, fields?: LogFields): void;
   /** Returns a logger that adds `fields` to every line. */
   child(fields: LogFields): Logger;
-  /** Returns whether any output accepts `level`. Check this before computing expensive fields. */
-  isEnabled(level: LogLevel): boolean;
 }

@@ -34,6 +34,5 @@ function forward(target: () => Logger): Logger {
         return child;
       });
     },
-    isEnabled: (level) => target().isEnabled(level),
   };
 }

@@ -13,7 +13,6 @@ import {
   openLog,
   serveHealth,
   waitForValidSettings,
-  type SignalSource,
   startMetrics,
   extendConnectTimeout,
   programVersion,
@@ -28,8 +27,6 @@ export interface DaemonOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Path of the optional settings file. Defaults to /etc/calico/typha.cfg. */
   readonly configFile?: string | undefined;
-  /** Source of signals. Defaults to the current process. */
-  readonly signals?: SignalSource;
 }
 
 const PROGRAM = "bulrush-typha";
@@ -54,7 +51,6 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     logger: earlyLogger,
     clock,
     timeoutMs: Math.max(0, initialConfig.ShutdownTimeoutSecs) * 1000 + STOP_EXTRA_MS,
-    ...(options.signals !== undefined && { signals: options.signals }),
   });
   const health = new HealthAggregator(clock);
   const startup = health.register("Startup", { live: true, ready: true });
@@ -101,9 +97,8 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   );
   logger.info("Starting", { version: programVersion(), datastore: datastore.type, settings });
 
-  const { signals = process } = options;
-  const removeSignalHandler = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });
-  shutdown.onStop("heap profile", removeSignalHandler);
+  const profiling = { path: config.DebugMemoryProfilePath, clock, logger, signals: process };
+  shutdown.onStop("heap profile", writeHeapProfileOnSignal(profiling));
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, router: fastifyRouter, clock, logger });
   shutdown.onStop("metrics server", () => metricsServer.close());

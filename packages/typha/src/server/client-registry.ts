@@ -23,7 +23,6 @@ export class ClientRegistry<Session extends RegisteredSession> {
   readonly #byName = new Map<string, Set<Session>>();
   readonly #byType = new Map<Hello["syncer"], Set<Session>>();
   readonly #duplicateNames = new Set<string>();
-  #count = 0;
 
   /** Number of node names that several clients use with the same syncer type. */
   get duplicateNames(): number {
@@ -37,7 +36,6 @@ export class ClientRegistry<Session extends RegisteredSession> {
     const others = [...(this.#byName.get(name) ?? [])];
     getOrCreateSet(this.#byName, name).add(session);
     getOrCreateSet(this.#byType, hello.syncer).add(session);
-    this.#count++;
     this.#updateDuplicates(name);
     return {
       duplicates: others.filter((other) => other.hello?.clientId !== hello.clientId),
@@ -51,7 +49,6 @@ export class ClientRegistry<Session extends RegisteredSession> {
     const sameName = this.#byName.get(name);
     if (sameName?.delete(session) !== true) return;
     if (sameName.size === 0) this.#byName.delete(name);
-    this.#count--;
     if (session.hello !== undefined) this.#byType.get(session.hello.syncer)?.delete(session);
     this.#updateDuplicates(name);
   }

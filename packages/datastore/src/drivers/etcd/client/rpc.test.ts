@@ -10,7 +10,7 @@ test("decodes IDs with all 64 bits, counters as numbers, and absent fields as de
 
 test("encodes a comparison with zero, which selects a member of etcd's oneof", () => {
   const compare = [{ result: 0, target: 0, key: Buffer.from("a"), version: 0 }];
-  assert.equal(TXN.request.encode({ compare, success: [], failure: [] }).toString("hex"), "0a09080010001a01612000");
+  assert.equal(TXN.request.encode({ compare, success: [] }).toString("hex"), "0a09080010001a01612000");
 });
 
 test("rejects a truncated message", () => {
