@@ -115,12 +115,10 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     resumed.close();
   });
 
-  test("list() and watch() filter by namespace and name", async () => {
+  test("list() and watch() filter by name", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "StagedNetworkPolicy");
-    const byNamespace = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a" });
     const byName = await watchFrom(driver, "StagedNetworkPolicy", revision, { name: "x" });
-    const byNamespaceAndName = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a", name: "x" });
     for (const [namespace, name] of [
       ["a", "y"],
       ["ab", "x"],
@@ -128,15 +126,11 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
       ["b", "x"],
     ] as const)
       await create(calico("StagedNetworkPolicy", name, namespace));
-    assert.deepEqual(await readChanges(byNamespace, 2), ["added a/y", "added a/x"]);
     assert.deepEqual(await readChanges(byName, 3), ["added ab/x", "added a/x", "added b/x"]);
-    assert.deepEqual(await readChanges(byNamespaceAndName, 1), ["added a/x"]);
-    for (const stream of [byNamespace, byName, byNamespaceAndName]) stream.close();
+    byName.close();
     const listNames = async (request: object): Promise<string[]> =>
       (await listAll(driver, "StagedNetworkPolicy", request)).items.map((item) => `${item.namespace}/${item.name}`);
-    assert.deepEqual(await listNames({ namespace: "a" }), ["a/x", "a/y"]);
     assert.deepEqual(await listNames({ name: "x" }), ["a/x", "ab/x", "b/x"]);
-    assert.deepEqual(await listNames({ namespace: "b", name: "x" }), ["b/x"]);
   });
 
   test("watch() from a compacted revision fails as expired", async () => {

@@ -34,7 +34,7 @@ export function openWriter(settings: Settings): Promise<DatastoreWriter> {
 export async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
-  request: { readonly name?: string; readonly namespace?: string } = {},
+  request: { readonly name?: string } = {},
 ): Promise<{ readonly items: Item[]; readonly revision: string; readonly pages: number }> {
   const items: Item[] = [];
   let revision = "";
@@ -51,7 +51,7 @@ export function watchFrom(
   driver: DatastoreDriver,
   kind: DatastoreKind,
   revision: string,
-  request: { readonly name?: string; readonly namespace?: string } = {},
+  request: { readonly name?: string } = {},
 ): Promise<WatchStream> {
   return driver.watch({ kind, revision, signal: timeoutSignal(), ...request });
 }

@@ -15,9 +15,8 @@ export interface ListRequest {
   /** The minimum revision of the result. "" and "0" accept any recent state. */
   readonly revision: string;
   readonly signal: AbortSignal;
-  /** Restricts the list to the item with this name. */
+  /** Restricts the list to the item with this name. Only for kinds whose items have the names of their objects. */
   readonly name?: string;
-  readonly namespace?: string;
 }
 
 /**
@@ -38,9 +37,8 @@ export interface WatchRequest {
   readonly revision: string;
   /** Cancels the watch, including while it is being established. */
   readonly signal: AbortSignal;
-  /** Restricts the watch to the item with this name. By default, all items of the kind are watched. */
+  /** Restricts the watch as {@link ListRequest.name} does a list. */
   readonly name?: string;
-  readonly namespace?: string;
 }
 
 /** A watch event. Events for one kind arrive in datastore order. */

@@ -59,7 +59,7 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   async *list(request: ListRequest): AsyncIterable<ListPage> {
-    const { kind, signal, name, namespace } = request;
+    const { kind, signal, name } = request;
     const { pageItems } = this.#config;
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
@@ -78,8 +78,7 @@ export class EtcdDriver implements DatastoreDriver {
         }
         yield { items, revision };
       }
-      if (kind === "Profile" && name === undefined && namespace === undefined)
-        yield { items: [ALLOW_PROFILE], revision };
+      if (kind === "Profile" && name === undefined) yield { items: [ALLOW_PROFILE], revision };
       pacer.succeeded();
     } catch (error) {
       if (!signal.aborted) pacer.failed(error);
@@ -162,8 +161,8 @@ export class EtcdDriver implements DatastoreDriver {
     return (await this.#client.call(RANGE, request, signal)).header;
   }
 
-  #rangeOf({ kind, namespace, name }: Pick<ListRequest, "kind" | "namespace" | "name">): KeyRange {
-    const range = rangeOf(kind, { ...(namespace !== undefined && { namespace }), ...(name !== undefined && { name }) });
+  #rangeOf({ kind, name }: ListRequest): KeyRange {
+    const range = rangeOf(kind, name === undefined ? {} : { name });
     if (range !== undefined) return range;
     throw new DatastoreError(`The etcd datastore does not support ${kind}`, {
       code: "DATASTORE_NOT_FOUND",
@@ -210,9 +209,6 @@ function checkReached({ revision, clusterId }: ClusterRevision, header: Response
   });
 }
 
-function matchesRequest(
-  id: Pick<Item, "namespace" | "name">,
-  { name, namespace }: Pick<ListRequest, "name" | "namespace">,
-): boolean {
-  return (name === undefined || id.name === name) && (namespace === undefined || id.namespace === namespace);
+function matchesRequest(id: Pick<Item, "name">, { name }: ListRequest): boolean {
+  return name === undefined || id.name === name;
 }

@@ -91,7 +91,7 @@ export class FileDriver implements DatastoreDriver {
     await this.#schedule.start();
   }
 
-  async *list({ kind, revision, signal, name, namespace }: ListRequest): AsyncIterable<ListPage> {
+  async *list({ kind, revision, signal, name }: ListRequest): AsyncIterable<ListPage> {
     await this.#schedule.start();
     signal.throwIfAborted();
     if (!this.#hasScanned && this.#scanError !== undefined) throw this.#scanError;
@@ -101,12 +101,7 @@ export class FileDriver implements DatastoreDriver {
       });
     }
     const listRevision = this.#store.revision;
-    const items = this.#store
-      .list(kind)
-      .filter(
-        (item) =>
-          (name === undefined || item.name === name) && (namespace === undefined || item.namespace === namespace),
-      );
+    const items = this.#store.list(kind).filter((item) => name === undefined || item.name === name);
     for (let i = 0; i === 0 || i < items.length; i += PAGE_ITEMS)
       yield { items: items.slice(i, i + PAGE_ITEMS), revision: listRevision };
   }

@@ -58,12 +58,8 @@ export class FileWatch implements WatchStream {
   }
 
   #matchesRequest(event: WatchEvent): boolean {
-    const { name, namespace } = this.#request;
-    if (!("item" in event) || event.item === undefined) return true;
-    return (
-      (name === undefined || event.item.name === name) &&
-      (namespace === undefined || event.item.namespace === namespace)
-    );
+    const { name } = this.#request;
+    return name === undefined || !("item" in event) || event.item === undefined || event.item.name === name;
   }
 }
 

@@ -26,16 +26,7 @@ import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import { WatchTimeouts } from "./watch-timeouts.ts";
-import {
-  collectionOf,
-  isCalicoKind,
-  joinRevisions,
-  splitRevision,
-  type Selection,
-  selectionsOf,
-  type Source,
-  sourcesOf,
-} from "./source.ts";
+import { collectionOf, isCalicoKind, joinRevisions, splitRevision, type Selection, sourcesOf } from "./source.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
@@ -99,7 +90,7 @@ export class KubernetesDriver implements DatastoreDriver {
     await pacer.wait(signal);
     let release: (() => void) | undefined;
     try {
-      const selections = selectionsOf(kind, await this.#sourcesOf(kind, signal), request);
+      const selections = await this.#selectionsOf(kind, name, signal);
       if (name === undefined) release = await this.#listSemaphore.acquire(signal);
       yield* this.#pages(request, selections);
       pacer.succeeded();
@@ -115,13 +106,13 @@ export class KubernetesDriver implements DatastoreDriver {
     }
   }
 
-  async watch({ kind, revision, signal, name, namespace }: WatchRequest): Promise<WatchStream> {
+  async watch({ kind, revision, signal, name }: WatchRequest): Promise<WatchStream> {
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
     const watches: SourceWatch[] = [];
     const controller = new AbortController();
     try {
-      const selections = selectionsOf(kind, await this.#sourcesOf(kind, signal), { name, namespace });
+      const selections = await this.#selectionsOf(kind, name, signal);
       const parts = splitRevision(revision, selections.length);
       for (const [i, selection] of selections.entries()) {
         const part = parts[i] ?? "";
@@ -152,7 +143,7 @@ export class KubernetesDriver implements DatastoreDriver {
 
   async probe(kind: DatastoreKind, signal: AbortSignal): Promise<string> {
     const revisions: string[] = [];
-    for (const source of await this.#sourcesOf(kind, signal)) {
+    for (const { source } of await this.#selectionsOf(kind, undefined, signal)) {
       const request = {
         op: operationName("Probe", source),
         path: collectionPath(source),
@@ -179,13 +170,13 @@ export class KubernetesDriver implements DatastoreDriver {
     return Promise.resolve();
   }
 
-  async #sourcesOf(kind: DatastoreKind, signal: AbortSignal): Promise<readonly Source[]> {
+  async #selectionsOf(kind: DatastoreKind, name: string | undefined, signal: AbortSignal): Promise<Selection[]> {
     const group = isCalicoKind(kind) ? await this.#discovery.calicoGroup(signal) : CALICO_CRD_V1;
     return Promise.all(
       sourcesOf(kind, group).map(async (source) => {
         const { apiVersions, plural } = source;
         const apiVersion = apiVersions && (await this.#discovery.servedVersion(apiVersions, plural, signal));
-        return apiVersion === undefined ? source : { ...source, apiVersion };
+        return { source: { ...source, apiVersion: apiVersion ?? source.apiVersion }, ...(name && { name }) };
       }),
     );
   }

@@ -1,10 +1,4 @@
-import {
-  type ConversionOptions,
-  type ConvertedItem,
-  parseProfileName,
-  parseWorkloadName,
-  toItem,
-} from "@bulrush/convert";
+import { type ConversionOptions, type ConvertedItem, toItem } from "@bulrush/convert";
 import { CALICO_V3, type DatastoreKind, KINDS, type Resource } from "@bulrush/model";
 import type { Collection } from "@bulrush/kube";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
@@ -24,10 +18,9 @@ export interface Source {
   readonly convert: (resource: Resource, options: ConversionOptions) => ConvertedItem | undefined;
 }
 
-/** A resource type with optional namespace and name filters. */
+/** A resource type, or the object of that type with this name. */
 export interface Selection {
   readonly source: Source;
-  readonly namespace?: string;
   readonly name?: string;
 }
 
@@ -45,38 +38,6 @@ export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): reado
     const isStored = crd !== undefined && (crd.only ?? group) === group;
     return isStored ? [{ ...source, apiVersion: group, isCalico: true }] : [];
   });
-}
-
-/**
- * Translates a list or watch filter into the Kubernetes resource types, namespaces and names to request. Returns an
- * empty list if no object could have the requested name.
- */
-export function selectionsOf(
-  kind: DatastoreKind,
-  sources: readonly Source[],
-  { name, namespace }: { readonly name?: string | undefined; readonly namespace?: string | undefined },
-): readonly Selection[] {
-  if (kind === "Profile")
-    return name === undefined ? sources.map((source) => ({ source })) : profileSelections(sources, name);
-  return sources.flatMap((source): readonly Selection[] => {
-    const selection =
-      source.namespaced && namespace !== undefined && namespace !== "" ? { source, namespace } : { source };
-    if (name === undefined) return [selection];
-    if (kind !== "WorkloadEndpoint") return [{ ...selection, name }];
-    const endpoint = parseWorkloadName(name);
-    return endpoint === undefined ? [] : [{ ...selection, name: endpoint.workload }];
-  });
-}
-
-function profileSelections(sources: readonly Source[], name: string): readonly Selection[] {
-  const parsed = parseProfileName(name);
-  if (parsed === undefined) return [];
-  const { namespace, serviceAccount } = parsed;
-  return sources
-    .filter(({ kind }) => (kind === "ServiceAccount") === (serviceAccount !== undefined))
-    .map((source) =>
-      serviceAccount === undefined ? { source, name: namespace } : { source, namespace, name: serviceAccount },
-    );
 }
 
 export function collectionOf({ source: { apiVersion, plural }, ...subset }: Selection): Collection {

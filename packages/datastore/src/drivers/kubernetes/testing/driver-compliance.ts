@@ -63,7 +63,7 @@ const nameOf = (item: ItemKey): string => item.name;
 async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
-  request: { readonly name?: string; readonly namespace?: string; readonly revision?: string } = {},
+  request: { readonly name?: string; readonly revision?: string } = {},
 ): Promise<{ readonly items: Item[]; readonly revision: string; readonly missing: string | undefined }> {
   const { revision = "0", ...rest } = request;
   const items: Item[] = [];
@@ -133,7 +133,7 @@ export function driverCompliance(
     void test("list() returns the stored items, and watch() delivers later changes in order", async () => {
       const driver = await open();
       await server.put(service("order-a"));
-      const { items, revision } = await listAll(driver, "KubernetesService", { namespace: NAMESPACE });
+      const { items, revision } = await listAll(driver, "KubernetesService");
       const listed = items.find((item) => item.name === "order-a");
       assert.equal(listed?.value?.kind, "Service");
       assert.ok(Number(listed.revision) > 0 && Number(listed.revision) <= Number(revision));
@@ -258,10 +258,8 @@ export function driverCompliance(
       assert.equal(good.item.name, "node--1-k8s-good-eth0");
       const { ipNetworks } = (good.item.value?.spec ?? {}) as { readonly ipNetworks?: unknown };
       assert.deepEqual(ipNetworks, ["10.65.0.2/32"]);
-      const listed = (await listAll(driver, "WorkloadEndpoint", { namespace: NAMESPACE })).items;
+      const listed = (await listAll(driver, "WorkloadEndpoint")).items;
       assert.deepEqual(listed.map(nameOf).sort(), ["node--1-k8s-bad-eth0", "node--1-k8s-good-eth0"]);
-      const byName = await listAll(driver, "WorkloadEndpoint", { namespace: NAMESPACE, name: "node--1-k8s-good-eth0" });
-      assert.deepEqual(byName.items.map(nameOf), ["node--1-k8s-good-eth0"]);
     });
 
     void test("a resumed Profile watch misses no Namespace or ServiceAccount changes", async () => {
@@ -306,7 +304,7 @@ export function driverCompliance(
         },
       );
       await server.put(stored);
-      const { items } = await listAll(driver, "NetworkPolicy", { namespace: NAMESPACE });
+      const { items } = await listAll(driver, "NetworkPolicy");
       assert.deepEqual(items.map(nameOf), ["default.web"]);
       const { metadata, spec, apiVersion } = items[0]?.value ?? { metadata: { name: "" } };
       assert.equal(apiVersion, "projectcalico.org/v3");
