@@ -3,14 +3,13 @@ import { createRequire } from "node:module";
 import { messageOf, nearestName } from "@bulrush/base";
 import type * as Yaml from "@bulrush/kube/yaml";
 import { CALICO_V3, isObject, type JsonObject } from "@bulrush/model";
+import { type Env, omitUndefined } from "./api/environment.ts";
 import { DatastoreError } from "./api/errors.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
 import {
   type KubernetesDatastoreConfig,
   kubernetesConfigFromEnvironment,
 } from "./drivers/kubernetes/kubernetes-config.ts";
-
-type Env = Readonly<Record<string, string | undefined>>;
 
 interface Field {
   readonly type: "string" | "boolean" | "number";
@@ -89,21 +88,12 @@ export function readApiConfig(
 
 function kubernetesConfig(settings: Env, values: ReadonlyMap<string, string>): KubernetesDatastoreConfig {
   const [kubeconfigInline, token] = [values.get("kubeconfigInline"), values.get("k8sAPIToken")];
-  return {
-    ...kubernetesConfigFromEnvironment(settings),
-    ...(kubeconfigInline !== undefined && { kubeconfigInline }),
-    ...(token !== undefined && { token }),
-  };
+  return { ...kubernetesConfigFromEnvironment(settings), ...omitUndefined({ kubeconfigInline, token }) };
 }
 
 function etcdConfig(settings: Env, values: ReadonlyMap<string, string>): EtcdDatastoreConfig {
   const [keyPem, certPem, caPem] = [values.get("etcdKey"), values.get("etcdCert"), values.get("etcdCACert")];
-  return validateEtcdConfig({
-    ...etcdConfigFromEnvironment(settings),
-    ...(keyPem !== undefined && { keyPem }),
-    ...(certPem !== undefined && { certPem }),
-    ...(caPem !== undefined && { caPem }),
-  });
+  return validateEtcdConfig({ ...etcdConfigFromEnvironment(settings), ...omitUndefined({ keyPem, certPem, caPem }) });
 }
 
 /** Reads a regular file. Other file types are rejected because reading a FIFO could block startup. */

@@ -1,7 +1,7 @@
 import { loadFelixConfig } from "@bulrush/config";
 import { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "@bulrush/convert";
 import { readApiConfigFile } from "./api-config.ts";
-import { DatastoreError } from "./api/errors.ts";
+import { badConfig, type Env, isTrue, readVariable } from "./api/environment.ts";
 import { type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
 import type { FileDatastoreConfig } from "./drivers/file/file-config.ts";
 import {
@@ -25,10 +25,7 @@ export type DatastoreConfig = FileDatastoreConfig | KubernetesDatastoreConfig | 
  * @param prefix "TYPHA_", "FELIX_", or "" for command-line tools.
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
  */
-export function datastoreConfigFromEnvironment(
-  env: Readonly<Record<string, string | undefined>>,
-  prefix: "TYPHA_" | "FELIX_" | "" = "",
-): DatastoreConfig {
+export function datastoreConfigFromEnvironment(env: Env, prefix: "TYPHA_" | "FELIX_" | "" = ""): DatastoreConfig {
   const budgets = budgetsFromEnvironment(env);
   return { ...connectionFromEnvironment(env, prefix), ...(budgets && { budgets }) };
 }
@@ -39,7 +36,7 @@ export function datastoreConfigFromEnvironment(
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the invalid variable.
  */
-export function budgetsFromEnvironment(env: Readonly<Record<string, string | undefined>>): Budgets | undefined {
+export function budgetsFromEnvironment(env: Env): Budgets | undefined {
   if (!Object.values(BUDGET_VARIABLES).some((variable) => env[variable])) return undefined;
   const read = (budget: keyof Budgets): number => {
     const variable = BUDGET_VARIABLES[budget];
@@ -50,8 +47,7 @@ export function budgetsFromEnvironment(env: Readonly<Record<string, string | und
   return { object: read("object"), namespace: read("namespace") };
 }
 
-function connectionFromEnvironment(env: Readonly<Record<string, string | undefined>>, prefix: string): DatastoreConfig {
-  const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
+function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
   // Pod interface names derive from FELIX_INTERFACEPREFIX, so validate it with the agent's configuration parser.
   const [invalid] = prefixes === "" ? [] : loadFelixConfig({ env: { FELIX_INTERFACEPREFIX: prefixes } }).errors;
@@ -59,18 +55,24 @@ function connectionFromEnvironment(env: Readonly<Record<string, string | undefin
   const directory = env["BULRUSH_DATASTORE_DIR"] ?? "";
   const componentType = prefix === "" ? "" : (env[`${prefix}DATASTORETYPE`] ?? "");
   const variable = componentType === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;
-  const chosen = componentType === "" ? read("DATASTORE_TYPE") : componentType;
+  const chosen = componentType === "" ? (readVariable(env, "DATASTORE_TYPE") ?? "") : componentType;
   const file = env["BULRUSH_DATASTORE_CONFIG"] ?? "";
   if (file !== "") return fromFile(file, env, { chosen, variable, directory });
   const type =
-    chosen === "" ? (directory !== "" ? "file" : read("ETCD_ENDPOINTS") !== "" ? "etcdv3" : "kubernetes") : chosen;
+    chosen === ""
+      ? directory !== ""
+        ? "file"
+        : readVariable(env, "ETCD_ENDPOINTS")
+          ? "etcdv3"
+          : "kubernetes"
+      : chosen;
   switch (type) {
     case "file":
       if (directory === "") throw badConfig(`${variable} is "file" but BULRUSH_DATASTORE_DIR is not set`);
       return {
         type,
         directory,
-        usePodCIDR: /^(?:1|true|yes|y|t)$/i.test(read("USE_POD_CIDR")),
+        usePodCIDR: isTrue(readVariable(env, "USE_POD_CIDR")),
         ...(prefixes !== "" && { interfacePrefix: prefixes }),
       };
     case "etcdv3":
@@ -84,7 +86,7 @@ function connectionFromEnvironment(env: Readonly<Record<string, string | undefin
 
 function fromFile(
   file: string,
-  env: Readonly<Record<string, string | undefined>>,
+  env: Env,
   envSettings: { readonly chosen: string; readonly variable: string; readonly directory: string },
 ): DatastoreConfig {
   const { chosen, variable, directory } = envSettings;
@@ -95,8 +97,4 @@ function fromFile(
   throw badConfig(
     `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which specifies "${config.type}"`,
   );
-}
-
-function badConfig(message: string): DatastoreError {
-  return new DatastoreError(message, { code: "DATASTORE_BAD_CONFIG" });
 }

@@ -1,5 +1,5 @@
 import type { Budgets } from "@bulrush/convert";
-import { DatastoreError } from "../../api/errors.ts";
+import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../api/environment.ts";
 import { parseEndpoint } from "./client/endpoint.ts";
 
 /** Connection settings for etcd. {@link validateEtcdConfig} rejects invalid combinations. */
@@ -32,34 +32,29 @@ export interface EtcdDatastoreConfig {
   readonly pageItems?: number;
 }
 
-type Env = Readonly<Record<string, string | undefined>>;
-
 /**
  * Reads the etcd configuration from the ETCD_* variables. A variable with the `CALICO_` prefix takes precedence.
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variables.
  */
 export function etcdConfigFromEnvironment(env: Env): EtcdDatastoreConfig {
-  const read = (name: string): string | undefined => env[`CALICO_${name}`] || env[name] || undefined;
-  const endpoints = (read("ETCD_ENDPOINTS") ?? "")
+  const endpoints = (readVariable(env, "ETCD_ENDPOINTS") ?? "")
     .split(",")
     .map((endpoint) => endpoint.trim())
     .filter((endpoint) => endpoint !== "");
   const fields = {
     endpoints: endpoints.length > 0 ? endpoints : undefined,
-    discoverySrv: read("ETCD_DISCOVERY_SRV"),
-    username: read("ETCD_USERNAME"),
-    password: read("ETCD_PASSWORD"),
-    keyFile: read("ETCD_KEY_FILE"),
-    certFile: read("ETCD_CERT_FILE"),
-    caFile: read("ETCD_CA_CERT_FILE"),
+    discoverySrv: readVariable(env, "ETCD_DISCOVERY_SRV"),
+    username: readVariable(env, "ETCD_USERNAME"),
+    password: readVariable(env, "ETCD_PASSWORD"),
+    keyFile: readVariable(env, "ETCD_KEY_FILE"),
+    certFile: readVariable(env, "ETCD_CERT_FILE"),
+    caFile: readVariable(env, "ETCD_CA_CERT_FILE"),
   };
   return validateEtcdConfig({
     type: "etcdv3",
-    usePodCIDR: /^(?:1|true|yes|y|t)$/i.test(read("USE_POD_CIDR") ?? ""),
-    ...(Object.fromEntries(
-      Object.entries(fields).filter(([, value]) => value !== undefined),
-    ) as Partial<EtcdDatastoreConfig>),
+    usePodCIDR: isTrue(readVariable(env, "USE_POD_CIDR")),
+    ...omitUndefined(fields),
   });
 }
 
@@ -89,8 +84,4 @@ export function validateEtcdConfig(config: EtcdDatastoreConfig): EtcdDatastoreCo
       throw badConfig(`ETCD_ENDPOINTS contains "${text}", expected http://HOST:PORT or https://HOST:PORT`);
   }
   return config;
-}
-
-function badConfig(message: string): DatastoreError {
-  return new DatastoreError(message, { code: "DATASTORE_BAD_CONFIG" });
 }

@@ -1,4 +1,4 @@
-type Env = Readonly<Record<string, string | undefined>>;
+import { type Env, readVariable } from "../../api/environment.ts";
 
 /** The etcd settings in Felix's or Typha's configuration, such as FELIX_ETCDADDR. An empty string means unset. */
 export interface EtcdSettings {
@@ -15,7 +15,7 @@ export interface EtcdSettings {
 
 /** Returns a copy of `env` with the settings as CALICO_ETCD_* variables, which override the ETCD_* variables. */
 export function withEtcdSettings(env: Env, settings: EtcdSettings): Env {
-  const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
+  const read = (name: string): string => readVariable(env, name) ?? "";
   const endpoints = [...settings.EtcdEndpoints];
   const type = settings.DatastoreType || read("DATASTORE_TYPE");
   if (endpoints.length === 0 && type === "etcdv3" && read("ETCD_ENDPOINTS") === "" && read("ETCD_DISCOVERY_SRV") === "")
