@@ -156,20 +156,20 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
 function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSignal) {
   const { clock, random, newEpoch, logger, metrics } = deps;
   const settings = syncServerSettings(config, deps.serverName);
-  const pipelineMetrics = createPipelineMetrics(metrics);
+  const cacheMetrics = createPipelineMetrics(metrics, () => pipelines.map(({ cache }) => cache));
   const serverMetrics = createServerMetrics(metrics);
   const instance = newEpoch();
   const history = new History(clock);
   const service = typhaService(config, deps.openServices);
   const nodes = new NodeCounter(config.AgentNodeSelector);
 
-  const pipelines = SYNCER_TYPES.map(
+  const pipelines: readonly Pipeline[] = SYNCER_TYPES.map(
     (type) =>
       new Pipeline({
         type,
         clock,
         logger: logger.child({ syncer: type }),
-        metrics: pipelineMetrics.cache(type),
+        metrics: cacheMetrics(type),
         epoch: newEpoch(),
         yieldToEventLoop,
         clients: () => server.connectionCount,
@@ -271,7 +271,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       return problem === undefined ? [] : [`failed to reload TLS certificates: ${problem}`];
     },
     streams: () => server.sessions().length,
-    onReport: () => pipelineMetrics.collect(pipelines.map(({ cache }) => cache)),
   });
 
   return { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth };

@@ -42,7 +42,6 @@ function harness(staleAfterMs = 0) {
     serverProblem: () => undefined,
     serverNotices: () => [],
     streams: () => 0,
-    onReport: () => undefined,
   });
   typha.report();
   /** Advances the clock by one second and returns the readiness text of the felix cache. */

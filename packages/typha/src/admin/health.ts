@@ -17,8 +17,6 @@ export interface TyphaHealthOptions {
   readonly serverNotices: () => readonly string[];
   /** Returns the number of client streams. */
   readonly streams: () => number;
-  /** Called after each health report. */
-  readonly onReport: () => void;
 }
 
 /** Interval between health reports. */
@@ -48,7 +46,7 @@ export class TyphaHealth {
 
   /** Reports health immediately, and then every second. */
   report(): void {
-    const { clock, datastoreProblem, serverProblem, serverNotices, streams, onReport } = this.#options;
+    const { clock, datastoreProblem, serverProblem, serverNotices, streams } = this.#options;
     this.#cancelTimer();
     this.#datastoreSinceMs = datastoreProblem() === undefined ? undefined : (this.#datastoreSinceMs ?? clock.nowMs());
     this.#statuses = this.#readStatuses();
@@ -56,7 +54,6 @@ export class TyphaHealth {
     const problem = serverProblem();
     const detail = problem ?? [`${streams()} streams`, ...serverNotices()].join("; ");
     this.#server.report({ live: true, ready: problem === undefined, detail });
-    onReport();
     this.#cancelTimer = clock.after(REPORT_MS, () => this.report());
   }
 

@@ -12,12 +12,10 @@ const MAX_REASON_LENGTH = 240;
  *     NetworkPolicy is not in sync: ... (DATASTORE_UNAUTHORIZED, since ...); 2 invalid Tier objects (since ...), ...
  */
 export function formatKindProblems(reports: readonly KindReport[]): string {
-  const groups = new Map<string, KindReport[]>();
-  for (const report of reports.toSorted((a, b) => Number(a.status === "in-sync") - Number(b.status === "in-sync"))) {
-    if (report.reason === undefined) continue;
-    const id = `${report.status === "in-sync"} ${report.code ?? ""}`;
-    groups.set(id, [...(groups.get(id) ?? []), report]);
-  }
+  const degraded = reports
+    .filter(({ reason }) => reason !== undefined)
+    .toSorted((a, b) => Number(a.status === "in-sync") - Number(b.status === "in-sync"));
+  const groups = Map.groupBy(degraded, ({ status, code = "" }) => `${status === "in-sync"} ${code}`);
   return [...[...groups.values()].map(formatGroup), ...reports.flatMap(formatInvalidObjects)].join("; ");
 }
 

@@ -3,7 +3,7 @@ import { ManualClock } from "@bulrush/testkit";
 import { createPipelineMetrics } from "../pipeline/pipeline-metrics.ts";
 import { Pipeline, type PipelineOptions } from "../pipeline/pipeline.ts";
 
-const METRICS = createPipelineMetrics(createMetrics()).cache("felix");
+const METRICS = createPipelineMetrics(createMetrics(), () => [])("felix");
 
 /** Creates a felix pipeline without a syncer. Feed it through `consumer.callbacks`. */
 export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline {
