@@ -46,7 +46,7 @@ function startRace(...hosts: readonly string[]): Fixture {
 }
 
 test("DialRace starts one attempt per second, up to three, and the first welcome wins", async () => {
-  const { clock, race: attempts, result } = startRace("a", "b", "c", "d");
+  const { clock, attempts, result } = startRace("a", "b", "c", "d");
   await clock.advance(999);
   assert.equal(attempts.length, 1);
   await clock.advance(10_000);

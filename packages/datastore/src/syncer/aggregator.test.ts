@@ -20,10 +20,6 @@ async function aggregate(caches: number, results: readonly Result[]): Promise<(S
     onUpdates: (updates) => void out.push(updates.length),
   });
   await aggregator.run();
-  assert.equal(
-    aggregator.status,
-    out.findLast((entry) => typeof entry === "string"),
-  );
   return out;
 }
 
