@@ -14,6 +14,7 @@ export { nearestName } from "./nearest-name.ts";
 export { pluralize } from "./pluralize.ts";
 export { printable, truncate } from "./printable.ts";
 export { putRecent } from "./put-recent.ts";
+export { readAtMost } from "./read-at-most.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
 export { copyString } from "./copy-string.ts";
 export { hashSuffix, InternPool, internString } from "./intern.ts";

@@ -2,7 +2,7 @@ import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { abortable, type Clock, hasCode, messageOf, sleep, type Throttle } from "@bulrush/base";
+import { abortable, type Clock, hasCode, messageOf, readAtMost, sleep, type Throttle } from "@bulrush/base";
 import type { Credentials, CredentialSource } from "./credentials.ts";
 import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
 import { KubeError, networkError, statusError } from "./errors.ts";
@@ -232,18 +232,12 @@ export async function readBody(
 ): Promise<Buffer> {
   const tooLarge = (): KubeError =>
     new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${maxBytes} bytes`);
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of body) {
-    length += chunk.length;
-    if (length > maxBytes) throw tooLarge();
-    chunks.push(chunk);
-  }
-  const bytes = Buffer.concat(chunks);
+  const bytes = await readAtMost(body, maxBytes);
+  if (bytes === undefined) throw tooLarge();
   if (!isCompressed) return bytes;
   try {
     // The gzip trailer ends with the uncompressed size (RFC 1952). One output chunk of that size avoids copying.
-    const size = Math.min(bytes.readUInt32LE(length - 4), maxBytes);
+    const size = Math.min(bytes.readUInt32LE(bytes.length - 4), maxBytes);
     return await promisify(gunzip)(bytes, { maxOutputLength: maxBytes, chunkSize: size + MIN_CHUNK_BYTES });
   } catch (cause) {
     if (hasCode(cause, "ERR_BUFFER_TOO_LARGE")) throw tooLarge();

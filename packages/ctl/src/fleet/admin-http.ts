@@ -1,6 +1,6 @@
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
-import { hasCode, messageOf } from "@bulrush/base";
+import { hasCode, messageOf, readAtMost } from "@bulrush/base";
 import { inputError } from "../errors.ts";
 
 const TIMEOUT_MS = 20_000;
@@ -95,11 +95,7 @@ async function readJson<T>(response: IncomingMessage): Promise<T> {
 
 /** Reads a response body. Throws if it exceeds 256 MiB. */
 export async function readText(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
-    if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("the response exceeds the size limit");
-  }
-  return Buffer.concat(chunks).toString("utf8");
+  const body = await readAtMost(response, MAX_RESPONSE_BYTES);
+  if (body === undefined) throw new Error("the response exceeds the size limit");
+  return body.toString("utf8");
 }

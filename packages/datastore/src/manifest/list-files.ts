@@ -60,14 +60,9 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     visited.add(identity);
     directories.set(absolute, identity);
     const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
-    const stats: (BigIntStats | { readonly error: unknown })[] = [];
-    await pMap(
-      names,
-      async (name, i) => {
-        stats[i] = await fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
-      },
-      { concurrency: FILE_CONCURRENCY },
-    );
+    const statOf = (name: string) =>
+      fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
+    const stats = await pMap(names, statOf, { concurrency: FILE_CONCURRENCY });
     for (const [i, name] of names.entries()) {
       const child = path === "" ? name : `${path}/${name}`;
       const childAbsolute = join(absolute, name);

@@ -1,6 +1,6 @@
 import { promises as fs } from "node:fs";
 import { basename, relative } from "node:path";
-import { pushAll } from "@bulrush/base";
+import { pushAll, readAtMost } from "@bulrush/base";
 import {
   identityOf,
   type ManifestResource,
@@ -12,7 +12,7 @@ import {
 import { isObject, sameValue, warningAt } from "@bulrush/model";
 import pMap from "p-map";
 import { hasManifestExtension, isToolPath, kubectlItemsOf, mayDefineObjects, walkDirectory } from "./kubectl.ts";
-import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles } from "./list-files.ts";
+import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles, type ManifestFile } from "./list-files.ts";
 import { EMPTY_MANIFEST, type ParsedManifest, parseManifest, readObject } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -58,13 +58,8 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   else if (await isDirectory(path)) {
     const listing = await listManifestFiles(path, maxFiles);
     pushAll(problems, listing.problems);
-    await pMap(
-      listing.files,
-      async ({ absolute, path: file }, i) => {
-        parsed[i] = await readManifestFile(absolute, file, maxFileBytes, parse);
-      },
-      { concurrency: FILE_CONCURRENCY },
-    );
+    const read = ({ absolute, path: file }: ManifestFile) => readManifestFile(absolute, file, maxFileBytes, parse);
+    pushAll(parsed, await pMap(listing.files, read, { concurrency: FILE_CONCURRENCY }));
   } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes, parse));
   for (const file of parsed) pushAll(problems, file.problems);
   const merged = mergeManifests(parsed.map((file) => file.resources));
@@ -135,12 +130,7 @@ export async function readStream(
   maxBytes: number,
   parse?: ManifestParser,
 ): Promise<ParsedManifest> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of stream) {
-    bytes += chunk.length;
-    if (bytes > maxBytes) return failedManifest("-", `Input exceeds the limit of ${maxBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return parseManifestBytes(Buffer.concat(chunks), "-", parse);
+  const bytes = await readAtMost(stream, maxBytes);
+  if (bytes === undefined) return failedManifest("-", `Input exceeds the limit of ${maxBytes} bytes`);
+  return parseManifestBytes(bytes, "-", parse);
 }

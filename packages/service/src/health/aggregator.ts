@@ -25,7 +25,6 @@ export interface HealthReport {
 
 /** The handle through which a single component reports its health. */
 export interface HealthReporter {
-  readonly name: string;
   /** Replaces the last health report and resets its timeout. Has no effect after `remove`. */
   report(report: HealthReport): void;
   /** Unregisters the health reporter and frees its name. */
@@ -78,7 +77,6 @@ export class HealthAggregator {
     };
     this.#entries.set(name, entry);
     return {
-      name,
       report: (report) => {
         entry.report = report;
         entry.reportedAtMs = this.#clock.monotonicMs();

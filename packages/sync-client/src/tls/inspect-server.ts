@@ -8,7 +8,7 @@ import { Connection } from "../connection.ts";
 import { SyncClientError } from "../errors.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { TLSMaterial } from "../tls.ts";
-import { isHangUp } from "../tls-check.ts";
+import { isHangUp, serverRule } from "../tls-check.ts";
 import { checkValidity, subjectOf, checkKeyUsage, type TLSFinding } from "./inspect-files.ts";
 
 /** The server address, client credentials and timeouts for {@link inspectServer}. */
@@ -50,10 +50,7 @@ export async function inspectServer(options: InspectOptions): Promise<readonly T
       ok: problem === undefined,
       detail: problem ?? `issued by ${certificate.issuer.replaceAll("\n", ", ")}`,
     },
-    identityFinding(certificate, {
-      ...(tls.serverCN !== undefined && { commonName: tls.serverCN }),
-      ...(tls.serverURISAN !== undefined && { uri: tls.serverURISAN }),
-    }),
+    identityFinding(certificate, serverRule(tls)),
   ];
   if (findings.every(({ ok }) => ok)) findings.push(await checkClientAccepted(options));
   return findings;

@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import * as v from "valibot";
+import { readAtMost } from "@bulrush/base";
 import { checkIdentity, identityOf } from "@bulrush/proto";
 import { readTlsMaterial, type SyncTlsSettings } from "./tls-material.ts";
 
@@ -32,18 +33,11 @@ export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
     request.on("error", reject);
     request.end();
   });
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
-    if ((bytes += chunk.length) > maxBytes)
-      throw new Error(`The ${name} from replica ${address} exceeds ${maxBytes} bytes`);
-  }
+  const bytes = await readAtMost(response, maxBytes);
+  if (bytes === undefined) throw new Error(`The ${name} from replica ${address} exceeds ${maxBytes} bytes`);
   if (response.statusCode !== 200)
     throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
-  const body = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), Buffer.concat(chunks).toString(), {
-    abortEarly: true,
-  });
+  const body = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), bytes.toString(), { abortEarly: true });
   if (!body.success) throw new Error(`Invalid ${name} from replica ${address}: ${body.issues[0].message}`);
   return body.output;
 }
