@@ -7,8 +7,6 @@ export interface Polled<T> {
   readonly error: string | undefined;
   /** Whether the latest request failed for lack of an authorized token. */
   readonly needsToken?: boolean;
-  /** The time at which `value` was fetched, in Unix milliseconds. */
-  readonly atMs: number;
 }
 
 const POLL_INTERVAL_MS = 2000;
@@ -30,7 +28,7 @@ export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T
  * large fleet. Keeps the last successful response after a failure.
  */
 export function usePolled<T>(url: string): Polled<T> {
-  const [polled, setPolled] = useState<Polled<T>>({ value: undefined, error: undefined, atMs: 0 });
+  const [polled, setPolled] = useState<Polled<T>>({ value: undefined, error: undefined });
   useEffect(() => {
     const abort = new AbortController();
     let timer = 0;
@@ -38,7 +36,7 @@ export function usePolled<T>(url: string): Polled<T> {
       const startMs = performance.now();
       try {
         const value = document.hidden ? undefined : await fetchJson<T>(url, abort.signal);
-        if (value !== undefined) setPolled({ value, error: undefined, atMs: Date.now() });
+        if (value !== undefined) setPolled({ value, error: undefined });
       } catch (error) {
         if (abort.signal.aborted) return;
         const text = error instanceof TypeError ? "Cannot reach this Typha" : (error as Error).message;

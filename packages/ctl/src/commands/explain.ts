@@ -126,9 +126,9 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     icmpCode: args.get("icmp-code"),
     ipVersion: args.get("ip-version"),
   };
+  const withSteps = args.has("steps") || format === "json";
   if (args.has("agent")) {
     const verdict = await explainByAgent(args, text);
-    const withSteps = args.has("steps") || format === "json";
     if (format !== "text") await printValue(io.out, format, verdictRecord(verdict, withSteps));
     else await io.out.write(verdictText(titleOf(text, String(text.to)), verdict, io.out, withSteps));
     return 0;
@@ -139,11 +139,10 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
   if ("problem" in targets) throw inputError(targets.problem);
   const { service } = targets;
   const blocked = await readBlockedPods(explainer, args, io);
-  const parsed = targets.flows.map((target) => ({ ...target, ...parseFlow(target, explainer.ends) }));
-  const withSteps = args.has("steps") || format === "json";
-  const flows = parsed.map((target) => {
-    if ("problem" in target) throw inputError(blocked.annotateError(target.problem, target));
-    return { from: target.from, to: String(target.to), flow: target.flow };
+  const flows = targets.flows.map((target) => {
+    const parsed = parseFlow(target, explainer.ends);
+    if ("problem" in parsed) throw inputError(blocked.annotateError(parsed.problem, target));
+    return { from: target.from, to: String(target.to), flow: parsed.flow };
   });
   const verdicts = await withSources(
     flows.map(({ flow }) => blocked.annotate(withNote(explainer.explain(flow, true), targets.note), flow)),

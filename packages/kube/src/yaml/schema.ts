@@ -42,7 +42,7 @@ const nonStringTag: ScalarTag = {
   test: { test: (text) => resolvePlainScalar(text) !== text } as RegExp,
   resolve: resolvePlainScalar,
   identify: (value) => value === null || typeof value === "boolean" || typeof value === "number",
-  stringify: ({ source, value }) => source ?? JSON.stringify(value),
+  stringify: ({ value }) => JSON.stringify(value),
 };
 
 /** Characters that JSON leaves unescaped, but that kubectl rejects or reads as line breaks. */
@@ -54,9 +54,8 @@ const portableStringTag: ScalarTag = {
     const text = String(node.value);
     const quoted = JSON.stringify(text);
     const escaped = quoted.replace(NEEDS_ESCAPE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
-    // Quote generated strings that contain a tab, a newline or "?", because YAML parsers disagree on their unquoted
-    // form. This does not apply to strings parsed from a user's file.
-    const isAmbiguous = node.source === undefined && /[\t\n?]/.test(text);
+    // Quote strings that contain a tab, a newline or "?", because YAML parsers disagree on their unquoted form.
+    const isAmbiguous = /[\t\n?]/.test(text);
     return isAmbiguous || escaped !== quoted ? escaped : (stringTag.stringify?.(node, ...context) ?? escaped);
   },
 };
