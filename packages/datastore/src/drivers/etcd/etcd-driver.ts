@@ -93,28 +93,19 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    const initialPages: (readonly Item[])[] = [];
-    let { revision } = request;
-    if (parseRevision(revision).revision === 0) {
-      for await (const page of this.list(request)) {
-        if (page.items.length > 0) initialPages.push(page.items);
-        revision = page.revision;
-      }
-    }
     const { watchIdleMs: idleMs = DEFAULT_WATCH_IDLE_MS } = this.#config;
     const { watchResponseTimeoutMs: responseTimeoutMs = DEFAULT_WATCH_RESPONSE_TIMEOUT_MS } = this.#config;
-    const from = parseRevision(revision);
+    const from = parseRevision(request.revision);
     try {
       const watch = await EtcdWatch.open({
         client: this.#client,
         clock: this.#clock,
         range,
-        request: { ...request, revision },
+        request,
         idleMs,
         responseTimeoutMs,
         from,
         read: (event, eventRevision) => this.#eventOf(event, eventRevision, request),
-        initialPages,
       });
       await this.#checkWatch(watch, from, range, signal);
       pacer.succeeded();

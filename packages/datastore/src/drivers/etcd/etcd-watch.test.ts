@@ -286,23 +286,6 @@ test("watch() succeeds on a member that lags behind the cluster", async () => {
   (await opening).close();
 });
 
-test("watch() from revision 0 returns the existing items first", async () => {
-  const fixture = await createFixture({
-    onRange: () => ({
-      header: header(100),
-      kvs: [put("a", 90).kv, put("b", 95, 80).kv].filter((kv) => kv !== undefined),
-    }),
-  });
-  const { server, stream } = await openWatch(fixture, "0");
-  assert.equal(server.requests[0]?.create_request?.start_revision, 101);
-  const events = await stream.next();
-  assert.equal(formatEvents(events), "added a@100, added b@100");
-  assert.ok(events?.every((event) => event.type === "added" && event.revision === `100@${CLUSTER_ID.toString(16)}`));
-  server.send({ header: header(101), events: [put("c", 101)] });
-  assert.equal(formatEvents(await stream.next()), "added c@101");
-  stream.close();
-});
-
 test("aborting the signal ends a pending next()", async () => {
   const fixture = await createFixture();
   const abort = new AbortController();

@@ -1,5 +1,5 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
-import type { Item, WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts";
+import type { WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import type { EtcdClient, OpenWatch } from "./client/etcd-client.ts";
 import {
@@ -29,8 +29,6 @@ export interface EtcdWatchOptions {
    * does not match the request.
    */
   readonly read: (event: Event, revision: string) => WatchEvent | undefined;
-  /** Pages of existing items to deliver before the first event. */
-  readonly initialPages: readonly (readonly Item[])[];
 }
 
 /**
@@ -48,7 +46,6 @@ export class EtcdWatch implements WatchStream {
   serverRevision = 0;
   readonly #options: EtcdWatchOptions;
   readonly #open: OpenWatch;
-  readonly #initialPages: (readonly Item[])[];
   /** Events held back because the next fragment of etcd's watch response may have more events of the same revision. */
   #bufferedEvents: readonly Event[] = [];
   #failure: unknown;
@@ -61,7 +58,6 @@ export class EtcdWatch implements WatchStream {
   private constructor(options: EtcdWatchOptions, open: OpenWatch) {
     this.#options = options;
     this.#open = open;
-    this.#initialPages = [...options.initialPages];
     const { call } = open;
     call.on("error", (error) => {
       this.#failure ??= error;
@@ -112,9 +108,7 @@ export class EtcdWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { idleMs, responseTimeoutMs, request } = this.#options;
-    const items = this.#isClosed ? undefined : this.#initialPages.shift();
-    if (items !== undefined) return items.map((item) => ({ type: "added", item, revision: request.revision }));
+    const { idleMs, responseTimeoutMs } = this.#options;
     let progressRequested = false;
     for (;;) {
       const response = await this.#receive(progressRequested ? responseTimeoutMs : idleMs);

@@ -48,8 +48,8 @@ export class FileStore {
     return String(this.#revision);
   }
 
-  /** Replaces the store's contents with `items`, which must have unique keys. Returns the number of changed items. */
-  replaceAll(items: Iterable<SourcedItem>): number {
+  /** Replaces the store's contents with `items`, which must have unique keys. */
+  replaceAll(items: Iterable<SourcedItem>): void {
     // Compact the event history before appending new events, so that an up-to-date watch does not expire.
     for (const [kind, bytes] of this.#staleBytes) {
       if (bytes <= MAX_STALE_BYTES) continue;
@@ -58,7 +58,6 @@ export class FileStore {
     }
     const next = new Map<DatastoreKind, Map<string, StoredItem>>();
     const startRevision = this.#revision;
-    let changes = 0;
     for (const { item, source } of items) {
       const id = idOf(item);
       let itemsById = next.get(item.kind);
@@ -69,7 +68,6 @@ export class FileStore {
         itemsById.set(id, existing);
         continue;
       }
-      changes++;
       const revision = String(++this.#revision);
       const stored: Item = { ...item, revision, ...(source !== undefined && { source }) };
       itemsById.set(id, { item: stored, digest });
@@ -82,7 +80,6 @@ export class FileStore {
     for (const [kind, itemsById] of this.#items) {
       for (const [id, { item, digest }] of itemsById) {
         if (next.get(kind)?.has(id) === true) continue;
-        changes++;
         const key: ItemKey = { kind, namespace: item.namespace, name: item.name };
         this.#revision++;
         this.#log(kind, { type: "deleted", item: key, revision: this.revision }, digest.bytes);
@@ -90,13 +87,12 @@ export class FileStore {
     }
     this.#items.clear();
     for (const [kind, itemsById] of next) this.#items.set(kind, itemsById);
-    if (changes === 0) return 0;
+    if (this.#revision === startRevision) return;
     if (this.#changeSets.push(startRevision) > MAX_CHANGE_SETS) this.#changeSets.shift();
     const [oldest = 0] = this.#changeSets;
     for (const [kind, log] of this.#logs)
       this.#compact(kind, log.length - 1 - log.findLastIndex(({ revision }) => revision <= oldest));
     for (const listener of this.#listeners) listener();
-    return changes;
   }
 
   list(kind: DatastoreKind): Item[] {
