@@ -29,3 +29,4 @@ export { sourceToRemotePod } from "./flow/node-source.ts";
 export { type Packet, endAddresses, hasPorts, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
 export { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
+export { protocolText } from "./flow/packet.ts";

@@ -1,9 +1,9 @@
 import type { DeniedConnection, ShadowReport } from "@bulrush/dataplane";
+import { protocolText } from "@bulrush/verdict";
 import type { Command } from "../cli/command.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
-import { PROTOCOL_NAMES } from "./staged.ts";
 
 export const shadow: Command = withOutputFormat({
   usage: ["shadow [--node NAME | --socket PATH] [-o FORMAT]"],
@@ -35,7 +35,7 @@ function rowOf({ by, direction, endpoint, from, fromName, port, protocol, to, to
   return [
     fromName ?? from,
     toName ?? to,
-    PROTOCOL_NAMES.get(protocol) ?? String(protocol),
+    protocolText(protocol),
     String(port ?? "-"),
     via ?? "-",
     [endpoint, direction].filter(Boolean).join(" ") || "-",

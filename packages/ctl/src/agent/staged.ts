@@ -1,13 +1,9 @@
 import type { StagedConnections } from "@bulrush/dataplane";
-import { PROTOCOL_NUMBERS } from "@bulrush/model";
+import { protocolText } from "@bulrush/verdict";
 import type { Command } from "../cli/command.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
-
-export const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
-  [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),
-);
 
 export const staged: Command = withOutputFormat({
   usage: ["staged [--node NAME | --socket PATH] [-o FORMAT]"],
@@ -35,7 +31,7 @@ export const staged: Command = withOutputFormat({
         changes.map(({ by, from, fromPod, now, port, protocol, staged: stagedVerdict, to, toPod }) => [
           fromPod ?? from,
           toPod ?? to,
-          PROTOCOL_NAMES.get(protocol) ?? String(protocol),
+          protocolText(protocol),
           port === undefined ? "-" : String(port),
           now,
           stagedVerdict,
