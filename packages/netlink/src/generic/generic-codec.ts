@@ -1,4 +1,3 @@
-import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 
@@ -22,7 +21,5 @@ export function writeFamilyRequest(writer: MessageWriter, name: string): void {
 }
 
 export function decodeFamilyId(message: MessageReader): number | undefined {
-  const attributes: AttributeReader = message.attributes(GENL_BODY_BYTES);
-  while (attributes.next()) if (attributes.type === CTRL_ATTR.FAMILY_ID) return attributes.u16();
-  return undefined;
+  return message.attributes(GENL_BODY_BYTES).find(CTRL_ATTR.FAMILY_ID)?.u16();
 }

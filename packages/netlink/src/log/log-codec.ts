@@ -34,8 +34,8 @@ export function writeBindGroup(writer: MessageWriter, seq: number, group: number
   new DataView(mode.buffer).setUint32(0, snapBytes);
   mode[4] = NFULNL_COPY_PACKET;
   writer.attrBytes(NFULA_CFG.MODE, mode);
-  writer.attrBytes(NFULA_CFG.TIMEOUT, be32(BATCH_TIMEOUT));
-  writer.attrBytes(NFULA_CFG.QTHRESH, be32(BATCH_PACKETS));
+  writer.attrU32be(NFULA_CFG.TIMEOUT, BATCH_TIMEOUT);
+  writer.attrU32be(NFULA_CFG.QTHRESH, BATCH_PACKETS);
   writer.endMessage();
 }
 
@@ -44,51 +44,20 @@ export function decodeLogPacket(message: MessageReader): LogPacket | undefined {
   if (message.type !== NFULNL_MSG_PACKET) return undefined;
   // The NFLOG group is the big-endian `res_id` field of `struct nfgenmsg`.
   const group = (message.u8(2) << 8) | message.u8(3);
-  let hook = 0;
-  let mark = 0;
-  let prefix = "";
-  let inDevice: number | undefined;
-  let outDevice: number | undefined;
-  let headers: ReturnType<typeof readHeaders>;
   const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next())
-    switch (attributes.type) {
-      case NFULA.PACKET_HDR:
-        // struct nfulnl_msg_packet_hdr: be16 hw_protocol, u8 hook.
-        attributes.u16be();
-        hook = attributes.bytes()[2] ?? 0;
-        break;
-      case NFULA.MARK:
-        mark = attributes.u32be();
-        break;
-      case NFULA.IFINDEX_INDEV:
-        inDevice = attributes.u32be();
-        break;
-      case NFULA.IFINDEX_OUTDEV:
-        outDevice = attributes.u32be();
-        break;
-      case NFULA.PREFIX:
-        prefix = attributes.string();
-        break;
-      case NFULA.PAYLOAD:
-        headers = readHeaders(attributes.bytes());
-        break;
-      default:
-    }
+  const payload = attributes.find(NFULA.PAYLOAD);
+  const headers = payload && readHeaders(payload.bytes());
   if (headers === undefined) return undefined;
+  const inDevice = attributes.find(NFULA.IFINDEX_INDEV)?.u32be();
+  const outDevice = attributes.find(NFULA.IFINDEX_OUTDEV)?.u32be();
   return {
     group,
-    prefix,
-    hook,
-    mark,
+    prefix: attributes.find(NFULA.PREFIX)?.string() ?? "",
+    // struct nfulnl_msg_packet_hdr: be16 hw_protocol, u8 hook.
+    hook: attributes.find(NFULA.PACKET_HDR)?.bytes()[2] ?? 0,
+    mark: attributes.find(NFULA.MARK)?.u32be() ?? 0,
     ...(inDevice === undefined ? {} : { inDevice }),
     ...(outDevice === undefined ? {} : { outDevice }),
     ...headers,
   };
-}
-
-function be32(value: number): Uint8Array {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setUint32(0, value);
-  return bytes;
 }

@@ -19,6 +19,7 @@ const stringCache = weakCache(() => Array.from<string | undefined>({ length: STR
  */
 export class AttributeReader {
   readonly #view: DataView;
+  readonly #firstOffset: number;
   readonly #end: number;
   #nextOffset: number;
   /** Type of the current attribute, without its flag bits. */
@@ -30,6 +31,7 @@ export class AttributeReader {
 
   constructor(view: DataView, start: number, end: number) {
     this.#view = view;
+    this.#firstOffset = start;
     this.#nextOffset = start;
     this.#end = end;
   }
@@ -47,6 +49,16 @@ export class AttributeReader {
     this.length = length - 4;
     this.#nextOffset = offset + align4(length);
     return true;
+  }
+
+  /**
+   * Returns a new reader at the first attribute of a type, or `undefined` if there is none. Each call scans from the
+   * start, so decoders of large dumps, such as routes and conntrack entries, iterate once instead.
+   */
+  find(type: number): AttributeReader | undefined {
+    const reader = new AttributeReader(this.#view, this.#firstOffset, this.#end);
+    while (reader.next()) if (reader.type === type) return reader;
+    return undefined;
   }
 
   u8(): number {

@@ -26,12 +26,8 @@ export function decodeKernelAck(message: MessageReader): KernelAck {
   const echoedBytes = (message.flags & NLM_F.CAPPED) !== 0 ? NLMSG_HEADER_BYTES : message.u32(4);
   message.requireLength(4 + echoedBytes);
   const attributes = new AttributeReader(message.view, message.bodyStart + 4 + align4(echoedBytes), message.bodyEnd);
-  let extAck: string | undefined;
-  let offset: number | undefined;
-  while (attributes.next()) {
-    if (attributes.type === NLMSGERR_ATTR_MSG) extAck = attributes.string();
-    else if (attributes.type === NLMSGERR_ATTR_OFFS) offset = attributes.u32();
-  }
+  const extAck = attributes.find(NLMSGERR_ATTR_MSG)?.string();
+  const offset = attributes.find(NLMSGERR_ATTR_OFFS)?.u32();
   return {
     seq: message.seq,
     errno,

@@ -38,18 +38,13 @@ export function writeAddress(writer: MessageWriter, address: InterfaceAddress): 
 
 /** Decodes an interface address. Returns `undefined` if it is neither IPv4 nor IPv6. */
 export function decodeAddress(message: MessageReader): InterfaceAddress | undefined {
+  const attributes = message.attributes(ADDRESS_BODY_BYTES);
   const prefixLength = message.u8(1);
-  let flags = message.u8(2);
+  const flags = attributes.find(IFA.FLAGS)?.u32() ?? message.u8(2);
   const scope = scopeName(message.u8(3));
   const device = message.u32(4);
-  let address: string | undefined;
-  let local: string | undefined;
-  const attributes = message.attributes(ADDRESS_BODY_BYTES);
-  while (attributes.next()) {
-    if (attributes.type === IFA.ADDRESS) address = addressText(attributes.bytes());
-    else if (attributes.type === IFA.LOCAL) local = addressText(attributes.bytes());
-    else if (attributes.type === IFA.FLAGS) flags = attributes.u32();
-  }
+  const address = addressText(attributes.find(IFA.ADDRESS)?.bytes());
+  const local = addressText(attributes.find(IFA.LOCAL)?.bytes());
   const assigned = local ?? address;
   if (assigned === undefined) return undefined;
   const peer = address !== undefined && address !== assigned ? { peer: address } : {};

@@ -53,46 +53,20 @@ export function decodeRule(message: MessageReader): RoutingRule | undefined {
   const addressFamily = message.u8(0);
   if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
   if (message.u8(7) !== FR_ACT_TO_TBL) return undefined;
-  const sourceLength = message.u8(2);
-  const rule: { -readonly [K in keyof RoutingRule]: RoutingRule[K] } = {
-    family: addressFamily === AF_INET ? 4 : 6,
-    priority: 0,
-    table: message.u8(4),
-  };
-  if ((message.u32(8) & FIB_RULE_INVERT) !== 0) rule.invert = true;
-  let value: number | undefined;
-  let mask = ALL_BITS;
   const attributes = message.attributes(RULE_BODY_BYTES);
-  while (attributes.next())
-    switch (attributes.type) {
-      case FRA.PRIORITY:
-        rule.priority = attributes.u32();
-        break;
-      case FRA.TABLE:
-        rule.table = attributes.u32();
-        break;
-      case FRA.SRC: {
-        const address = addressText(attributes.bytes());
-        if (address !== undefined) rule.source = `${address}/${sourceLength}`;
-        break;
-      }
-      case FRA.FWMARK:
-        value = attributes.u32();
-        break;
-      case FRA.FWMASK:
-        mask = attributes.u32();
-        break;
-      case FRA.PROTOCOL:
-        if (attributes.u8() !== 0) rule.protocol = attributes.u8();
-        break;
-      case FRA.DST:
-      case FRA.IIFNAME:
-      case FRA.OIFNAME:
-        return undefined;
-      default:
-    }
-  if (value !== undefined) rule.mark = { value, mask };
-  return rule;
+  if ([FRA.DST, FRA.IIFNAME, FRA.OIFNAME].some((type) => attributes.find(type))) return undefined;
+  const source = addressText(attributes.find(FRA.SRC)?.bytes());
+  const value = attributes.find(FRA.FWMARK)?.u32();
+  const protocol = attributes.find(FRA.PROTOCOL)?.u8() ?? 0;
+  return {
+    family: addressFamily === AF_INET ? 4 : 6,
+    priority: attributes.find(FRA.PRIORITY)?.u32() ?? 0,
+    table: attributes.find(FRA.TABLE)?.u32() ?? message.u8(4),
+    ...((message.u32(8) & FIB_RULE_INVERT) !== 0 && { invert: true }),
+    ...(source !== undefined && { source: `${source}/${message.u8(2)}` }),
+    ...(protocol !== 0 && { protocol }),
+    ...(value !== undefined && { mark: { value, mask: attributes.find(FRA.FWMASK)?.u32() ?? ALL_BITS } }),
+  };
 }
 
 function writeBody(writer: MessageWriter, family: number, sourceLength: number, action: number, flags: number): void {

@@ -40,9 +40,9 @@ export function kernelFamily(family: 4 | 6): number {
 }
 
 /** Formats a 4-byte or 16-byte IP address. Returns `undefined` for any other length. */
-export function addressText(bytes: Uint8Array): string | undefined {
-  if (bytes.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
-  return bytes.length === 16 ? formatAddress(addressFromBytes(bytes)) : undefined;
+export function addressText(bytes: Uint8Array | undefined): string | undefined {
+  if (bytes?.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
+  return bytes?.length === 16 ? formatAddress(addressFromBytes(bytes)) : undefined;
 }
 
 const MAC = /^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$/;

@@ -35,47 +35,20 @@ export function writeVxlanData(writer: MessageWriter, vxlan: VxlanLink): void {
 }
 
 export function decodeVxlanData(attributes: AttributeReader): VxlanInfo {
-  const info: { -readonly [K in keyof VxlanInfo]: VxlanInfo[K] } = {
-    vni: 0,
-    port: 0,
-    learning: false,
-    l2miss: false,
-    gbp: false,
-    external: false,
+  const parent = attributes.find(IFLA_VXLAN.LINK)?.u32() ?? 0;
+  const local = attributes.find(IFLA_VXLAN.LOCAL) ?? attributes.find(IFLA_VXLAN.LOCAL6);
+  const group = attributes.find(IFLA_VXLAN.GROUP) ?? attributes.find(IFLA_VXLAN.GROUP6);
+  const metadata = attributes.find(IFLA_VXLAN.COLLECT_METADATA);
+  return {
+    vni: attributes.find(IFLA_VXLAN.ID)?.u32() ?? 0,
+    port: attributes.find(IFLA_VXLAN.PORT)?.u16be() ?? 0,
+    learning: Boolean(attributes.find(IFLA_VXLAN.LEARNING)?.u8()),
+    l2miss: Boolean(attributes.find(IFLA_VXLAN.L2MISS)?.u8()),
+    // A flag attribute has no payload; its presence means true.
+    gbp: attributes.find(IFLA_VXLAN.GBP) !== undefined,
+    external: metadata !== undefined && (metadata.length === 0 || metadata.u8() !== 0),
+    ...(parent !== 0 && { parent }),
+    ...(local && { local: addressText(local.bytes()) ?? "" }),
+    ...(group && { group: addressText(group.bytes()) ?? "" }),
   };
-  while (attributes.next()) {
-    switch (attributes.type) {
-      case IFLA_VXLAN.ID:
-        info.vni = attributes.u32();
-        break;
-      case IFLA_VXLAN.LINK:
-        if (attributes.u32() !== 0) info.parent = attributes.u32();
-        break;
-      case IFLA_VXLAN.LOCAL:
-      case IFLA_VXLAN.LOCAL6:
-        info.local = addressText(attributes.bytes()) ?? "";
-        break;
-      case IFLA_VXLAN.GROUP:
-      case IFLA_VXLAN.GROUP6:
-        info.group = addressText(attributes.bytes()) ?? "";
-        break;
-      case IFLA_VXLAN.PORT:
-        info.port = attributes.u16be();
-        break;
-      case IFLA_VXLAN.LEARNING:
-        info.learning = attributes.u8() !== 0;
-        break;
-      case IFLA_VXLAN.L2MISS:
-        info.l2miss = attributes.u8() !== 0;
-        break;
-      // A flag attribute has no payload; its presence means true.
-      case IFLA_VXLAN.GBP:
-        info.gbp = true;
-        break;
-      case IFLA_VXLAN.COLLECT_METADATA:
-        info.external = attributes.bytes().length === 0 || attributes.u8() !== 0;
-        break;
-    }
-  }
-  return info;
 }

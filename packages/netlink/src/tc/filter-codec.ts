@@ -54,21 +54,14 @@ export function writeRedirect(writer: MessageWriter, { device, to }: Redirect): 
 /** Decodes a traffic control filter. Returns `undefined` for u32 hash tables and entries without options. */
 export function decodeFilter(message: MessageReader): Filter | undefined {
   const device = message.i32(4);
-  let kind = "";
-  let redirectTo: number | undefined;
-  let isFilter = false;
   const attributes = message.attributes(TC_BODY_BYTES);
-  while (attributes.next())
-    if (attributes.type === TCA.KIND) kind = attributes.string();
-    else if (attributes.type === TCA.OPTIONS) {
-      const options = attributes.nested();
-      // A filter dump also includes u32 hash tables, which have no selector or action.
-      isFilter = kind !== "u32";
-      while (options.next())
-        if (kind === "u32" && options.type === TCA_U32.SEL) isFilter = true;
-        else if (kind === "u32" && options.type === TCA_U32.ACT) redirectTo = findRedirectTarget(options.nested());
-    }
-  if (!isFilter) return undefined;
+  const kind = attributes.find(TCA.KIND)?.string() ?? "";
+  const options = attributes.find(TCA.OPTIONS)?.nested();
+  if (kind !== "u32") return options && { device, kind };
+  // A filter dump also includes u32 hash tables, which have no selector or action.
+  if (options?.find(TCA_U32.SEL) === undefined) return undefined;
+  const actions = options.find(TCA_U32.ACT)?.nested();
+  const redirectTo = actions && findRedirectTarget(actions);
   return { device, kind, ...(redirectTo === undefined ? {} : { redirectTo }) };
 }
 
@@ -76,18 +69,10 @@ export function decodeFilter(message: MessageReader): Filter | undefined {
 function findRedirectTarget(actions: AttributeReader): number | undefined {
   while (actions.next()) {
     const action = actions.nested();
-    let kind = "";
-    while (action.next())
-      if (action.type === TCA_ACT.KIND) kind = action.string();
-      else if (action.type === TCA_ACT.OPTIONS && kind === "mirred") {
-        const options = action.nested();
-        while (options.next())
-          if (options.type === TCA_MIRRED_PARMS && options.length >= MIRRED_BYTES) {
-            const bytes = options.bytes();
-            const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-            if (view.getInt32(20, true) === TCA_EGRESS_REDIR) return view.getUint32(MIRRED_IFINDEX, true);
-          }
-      }
+    if (action.find(TCA_ACT.KIND)?.string() !== "mirred") continue;
+    const parms = action.find(TCA_ACT.OPTIONS)?.nested().find(TCA_MIRRED_PARMS);
+    if (parms && parms.length >= MIRRED_BYTES && parms.u32At(20) === TCA_EGRESS_REDIR)
+      return parms.u32At(MIRRED_IFINDEX);
   }
   return undefined;
 }

@@ -79,42 +79,23 @@ function writeTokenBucket(writer: MessageWriter, { burst, limit, peakBurst, peak
 }
 
 export function decodeQdisc(message: MessageReader): Qdisc {
-  const qdisc: { -readonly [K in keyof Qdisc]: Qdisc[K] } = {
-    device: message.i32(4),
-    kind: "",
-    handle: message.u32(8),
-    parent: message.u32(12),
-  };
   const attributes = message.attributes(TC_BODY_BYTES);
-  // The kernel sends TCA_KIND before TCA_OPTIONS, so the qdisc type is known in time.
-  while (attributes.next())
-    if (attributes.type === TCA.KIND) qdisc.kind = attributes.string();
-    else if (attributes.type === TCA.OPTIONS && qdisc.kind === "tbf") {
-      const bucket = decodeTokenBucket(attributes.nested());
-      if (bucket !== undefined) qdisc.bucket = bucket;
-    }
-  return qdisc;
+  const kind = attributes.find(TCA.KIND)?.string() ?? "";
+  const options = kind === "tbf" ? attributes.find(TCA.OPTIONS) : undefined;
+  const bucket = options && decodeTokenBucket(options.nested());
+  return { device: message.i32(4), kind, handle: message.u32(8), parent: message.u32(12), ...(bucket && { bucket }) };
 }
 
 function decodeTokenBucket(attributes: AttributeReader): TokenBucket | undefined {
-  let parms: DataView | undefined;
-  let rate64: bigint | undefined;
-  let peakRate64: bigint | undefined;
-  while (attributes.next())
-    if (attributes.type === TCA_TBF.RATE64) rate64 = attributes.u64();
-    else if (attributes.type === TCA_TBF.PRATE64) peakRate64 = attributes.u64();
-    else if (attributes.type === TCA_TBF.PARMS && attributes.length >= TBF_PARMS_BYTES) {
-      const bytes = attributes.bytes();
-      parms = new DataView(bytes.buffer, bytes.byteOffset, TBF_PARMS_BYTES);
-    }
-  if (parms === undefined) return undefined;
-  const rate = Number(rate64 ?? parms.getUint32(8, true));
-  const peakRate = Number(peakRate64 ?? parms.getUint32(20, true));
+  const parms = attributes.find(TCA_TBF.PARMS);
+  if (parms === undefined || parms.length < TBF_PARMS_BYTES) return undefined;
+  const rate = Number(attributes.find(TCA_TBF.RATE64)?.u64() ?? parms.u32At(8));
+  const peakRate = Number(attributes.find(TCA_TBF.PRATE64)?.u64() ?? parms.u32At(20));
   return {
     rate,
-    limit: parms.getUint32(24, true),
-    burst: ticksToBytes(parms.getUint32(28, true), rate),
-    ...(peakRate === 0 ? {} : { peakRate, peakBurst: ticksToBytes(parms.getUint32(32, true), peakRate) }),
+    limit: parms.u32At(24),
+    burst: ticksToBytes(parms.u32At(28), rate),
+    ...(peakRate === 0 ? {} : { peakRate, peakBurst: ticksToBytes(parms.u32At(32), peakRate) }),
   };
 }
 

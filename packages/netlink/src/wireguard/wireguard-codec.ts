@@ -90,40 +90,18 @@ function writePeer(writer: MessageWriter, peer: WireguardPeerChange): void {
  * joinDevices} merges.
  */
 export function decodeDevice(message: MessageReader): WireguardDevice {
-  const device: { -readonly [K in keyof WireguardDevice]: WireguardDevice[K] } = {
-    index: 0,
-    name: "",
-    port: 0,
-    mark: 0,
-    peers: [],
-  };
   const attributes = message.attributes(GENL_BODY_BYTES);
-  while (attributes.next())
-    switch (attributes.type) {
-      case WGDEVICE.IFINDEX:
-        device.index = attributes.u32();
-        break;
-      case WGDEVICE.IFNAME:
-        device.name = attributes.string();
-        break;
-      case WGDEVICE.PRIVATE_KEY:
-        device.privateKey = keyText(attributes.bytes());
-        break;
-      case WGDEVICE.PUBLIC_KEY:
-        device.publicKey = keyText(attributes.bytes());
-        break;
-      case WGDEVICE.LISTEN_PORT:
-        device.port = attributes.u16();
-        break;
-      case WGDEVICE.FWMARK:
-        device.mark = attributes.u32();
-        break;
-      case WGDEVICE.PEERS:
-        device.peers = decodePeers(attributes.nested());
-        break;
-      default:
-    }
-  return device;
+  const privateKey = attributes.find(WGDEVICE.PRIVATE_KEY);
+  const publicKey = attributes.find(WGDEVICE.PUBLIC_KEY);
+  return {
+    index: attributes.find(WGDEVICE.IFINDEX)?.u32() ?? 0,
+    name: attributes.find(WGDEVICE.IFNAME)?.string() ?? "",
+    port: attributes.find(WGDEVICE.LISTEN_PORT)?.u16() ?? 0,
+    mark: attributes.find(WGDEVICE.FWMARK)?.u32() ?? 0,
+    peers: decodeList(attributes.find(WGDEVICE.PEERS), decodePeer),
+    ...(privateKey && { privateKey: keyText(privateKey) }),
+    ...(publicKey && { publicKey: keyText(publicKey) }),
+  };
 }
 
 /** Merges the messages of a WireGuard device dump. Returns `undefined` if `parts` is empty. */
@@ -140,65 +118,30 @@ export function joinDevices(parts: readonly WireguardDevice[]): WireguardDevice 
   return { ...first, peers: [...peers.values()] };
 }
 
-function decodePeers(list: AttributeReader): WireguardPeer[] {
-  const peers: WireguardPeer[] = [];
-  while (list.next()) peers.push(decodePeer(list.nested()));
-  return peers;
+function decodeList<T>(attribute: AttributeReader | undefined, decode: (entry: AttributeReader) => T): T[] {
+  const entries: T[] = [];
+  const list = attribute?.nested();
+  while (list?.next()) entries.push(decode(list.nested()));
+  return entries;
 }
 
 function decodePeer(attributes: AttributeReader): WireguardPeer {
-  const allowedIps: string[] = [];
-  const peer: { -readonly [K in keyof WireguardPeer]: WireguardPeer[K] } = {
-    publicKey: "",
-    allowedIps,
-    keepaliveSeconds: 0,
-    lastHandshakeSeconds: 0,
-    receivedBytes: 0n,
-    sentBytes: 0n,
+  const endpoint = endpointText(attributes.find(WGPEER.ENDPOINT)?.bytes());
+  return {
+    publicKey: keyText(attributes.find(WGPEER.PUBLIC_KEY)),
+    allowedIps: decodeList(attributes.find(WGPEER.ALLOWEDIPS), decodeAllowedIp).filter((cidr) => cidr !== undefined),
+    keepaliveSeconds: attributes.find(WGPEER.KEEPALIVE)?.u16() ?? 0,
+    // The handshake time is a `struct __kernel_timespec`, which starts with the seconds.
+    lastHandshakeSeconds: Number(attributes.find(WGPEER.LAST_HANDSHAKE)?.u64() ?? 0),
+    receivedBytes: attributes.find(WGPEER.RX_BYTES)?.u64() ?? 0n,
+    sentBytes: attributes.find(WGPEER.TX_BYTES)?.u64() ?? 0n,
+    ...(endpoint !== undefined && { endpoint }),
   };
-  while (attributes.next())
-    switch (attributes.type) {
-      case WGPEER.PUBLIC_KEY:
-        peer.publicKey = keyText(attributes.bytes());
-        break;
-      case WGPEER.ENDPOINT: {
-        const endpoint = endpointText(attributes.bytes());
-        if (endpoint !== undefined) peer.endpoint = endpoint;
-        break;
-      }
-      case WGPEER.KEEPALIVE:
-        peer.keepaliveSeconds = attributes.u16();
-        break;
-      // The handshake time is a `struct __kernel_timespec`, which starts with the seconds.
-      case WGPEER.LAST_HANDSHAKE:
-        peer.lastHandshakeSeconds = Number(attributes.u64());
-        break;
-      case WGPEER.RX_BYTES:
-        peer.receivedBytes = attributes.u64();
-        break;
-      case WGPEER.TX_BYTES:
-        peer.sentBytes = attributes.u64();
-        break;
-      case WGPEER.ALLOWEDIPS: {
-        const list = attributes.nested();
-        while (list.next()) {
-          const cidr = decodeAllowedIp(list.nested());
-          if (cidr !== undefined) allowedIps.push(cidr);
-        }
-        break;
-      }
-      default:
-    }
-  return peer;
 }
 
 function decodeAllowedIp(attributes: AttributeReader): string | undefined {
-  let address: string | undefined;
-  let length = 0;
-  while (attributes.next())
-    if (attributes.type === WGALLOWEDIP.IPADDR) address = addressText(attributes.bytes());
-    else if (attributes.type === WGALLOWEDIP.CIDR_MASK) length = attributes.u8();
-  return address === undefined ? undefined : `${address}/${length}`;
+  const address = addressText(attributes.find(WGALLOWEDIP.IPADDR)?.bytes());
+  return address && `${address}/${attributes.find(WGALLOWEDIP.CIDR_MASK)?.u8() ?? 0}`;
 }
 
 function keyBytes(key: string): Uint8Array {
@@ -208,8 +151,8 @@ function keyBytes(key: string): Uint8Array {
   return bytes;
 }
 
-function keyText(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("base64");
+function keyText(key: AttributeReader | undefined): string {
+  return Buffer.from(key?.bytes() ?? []).toString("base64");
 }
 
 function endpointBytes(endpoint: string): Uint8Array {
@@ -225,8 +168,8 @@ function endpointBytes(endpoint: string): Uint8Array {
   return bytes;
 }
 
-function endpointText(bytes: Uint8Array): string | undefined {
-  if (bytes.length < SOCKADDR_BYTES[4]) return undefined;
+function endpointText(bytes: Uint8Array | undefined): string | undefined {
+  if (bytes === undefined || bytes.length < SOCKADDR_BYTES[4]) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const family = view.getUint16(0, true);
   const port = view.getUint16(2, false);

@@ -1,6 +1,6 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
+import type { Codec } from "./codec.ts";
 
 /** Matches if `register op data` is true, comparing `data.length` bytes lexicographically. */
 export interface CmpExpression {
@@ -17,24 +17,18 @@ const OPS: readonly CmpOp[] = ["eq", "neq", "lt", "lte", "gt", "gte"];
 /** Constants from linux/netfilter/nf_tables.h: enum nft_cmp_attributes. */
 const NFTA_CMP = { SREG: 1, OP: 2, DATA: 3 } as const;
 
-export function writeCmp(writer: MessageWriter, cmp: CmpExpression): void {
-  writer.attrU32be(NFTA_CMP.SREG, cmp.sreg);
-  writer.attrU32be(NFTA_CMP.OP, OPS.indexOf(cmp.op));
-  writeValue(writer, NFTA_CMP.DATA, cmp.data);
-}
-
-export function readCmp(attributes: AttributeReader): CmpExpression {
-  let sreg = 0;
-  let op: CmpOp = "eq";
-  let data = new Uint8Array(0);
-  while (attributes.next()) {
-    if (attributes.type === NFTA_CMP.SREG) sreg = attributes.u32be();
-    else if (attributes.type === NFTA_CMP.OP) op = OPS[attributes.u32be()] ?? "eq";
-    else if (attributes.type === NFTA_CMP.DATA) data = new Uint8Array(readValue(attributes));
-  }
-  return { name: "cmp", sreg, op, data };
-}
-
-export function cmpKey(cmp: CmpExpression): string {
-  return `cmp ${cmp.op} ${cmp.sreg} ${hex(cmp.data)}`;
-}
+export const CMP_CODEC: Codec<CmpExpression> = {
+  attributes: NFTA_CMP,
+  write(writer, cmp) {
+    writer.attrU32be(NFTA_CMP.SREG, cmp.sreg);
+    writer.attrU32be(NFTA_CMP.OP, OPS.indexOf(cmp.op));
+    writeValue(writer, NFTA_CMP.DATA, cmp.data);
+  },
+  read: (attributes) => ({
+    name: "cmp",
+    sreg: attributes.find(NFTA_CMP.SREG)?.u32be() ?? 0,
+    op: OPS[attributes.find(NFTA_CMP.OP)?.u32be() ?? 0] ?? "eq",
+    data: readValue(attributes.find(NFTA_CMP.DATA)),
+  }),
+  key: (cmp) => `cmp ${cmp.op} ${cmp.sreg} ${hex(cmp.data)}`,
+};

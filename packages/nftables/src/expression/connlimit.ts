@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Matches while the rule has at most `count` live connections, or more than `count` if `over` is set. */
 export interface ConnlimitExpression {
@@ -11,21 +11,16 @@ export interface ConnlimitExpression {
 const NFTA_CONNLIMIT = { COUNT: 1, FLAGS: 2 } as const;
 const NFT_CONNLIMIT_F_INV = 1;
 
-export function writeConnlimit(writer: MessageWriter, connlimit: ConnlimitExpression): void {
-  writer.attrU32be(NFTA_CONNLIMIT.COUNT, connlimit.count);
-  writer.attrU32be(NFTA_CONNLIMIT.FLAGS, connlimit.over ? NFT_CONNLIMIT_F_INV : 0);
-}
-
-export function readConnlimit(attributes: AttributeReader): ConnlimitExpression {
-  let count = 0;
-  let over = false;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_CONNLIMIT.COUNT) count = attributes.u32be();
-    else if (attributes.type === NFTA_CONNLIMIT.FLAGS) over = (attributes.u32be() & NFT_CONNLIMIT_F_INV) !== 0;
-  }
-  return { name: "connlimit", count, over };
-}
-
-export function connlimitKey(connlimit: ConnlimitExpression): string {
-  return `connlimit${connlimit.over ? " over" : ""} ${connlimit.count}`;
-}
+export const CONNLIMIT_CODEC: Codec<ConnlimitExpression> = {
+  attributes: NFTA_CONNLIMIT,
+  write(writer, connlimit) {
+    writer.attrU32be(NFTA_CONNLIMIT.COUNT, connlimit.count);
+    writer.attrU32be(NFTA_CONNLIMIT.FLAGS, connlimit.over ? NFT_CONNLIMIT_F_INV : 0);
+  },
+  read: (attributes) => ({
+    name: "connlimit",
+    count: attributes.find(NFTA_CONNLIMIT.COUNT)?.u32be() ?? 0,
+    over: ((attributes.find(NFTA_CONNLIMIT.FLAGS)?.u32be() ?? 0) & NFT_CONNLIMIT_F_INV) !== 0,
+  }),
+  key: (connlimit) => `connlimit${connlimit.over ? " over" : ""} ${connlimit.count}`,
+};

@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Counts the packets and bytes that reach this point in the rule. */
 export interface CounterExpression {
@@ -8,24 +8,19 @@ export interface CounterExpression {
 }
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_counter_attributes. */
-const NFTA_COUNTER = { BYTES: 1, PACKETS: 2 } as const;
+const NFTA_COUNTER = { BYTES: 1, PACKETS: 2, PAD: 3 } as const;
 
-export function writeCounter(writer: MessageWriter, counter: CounterExpression): void {
-  writer.attrU64be(NFTA_COUNTER.BYTES, counter.bytes);
-  writer.attrU64be(NFTA_COUNTER.PACKETS, counter.packets);
-}
-
-export function readCounter(attributes: AttributeReader): CounterExpression {
-  let packets = 0n;
-  let bytes = 0n;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_COUNTER.BYTES) bytes = attributes.u64be();
-    else if (attributes.type === NFTA_COUNTER.PACKETS) packets = attributes.u64be();
-  }
-  return { name: "counter", packets, bytes };
-}
-
-/** Returns the canonical text of a counter. Its values are omitted because they do not affect the rule's behavior. */
-export function counterKey(_counter: CounterExpression): string {
-  return "counter";
-}
+export const COUNTER_CODEC: Codec<CounterExpression> = {
+  attributes: NFTA_COUNTER,
+  write(writer, counter) {
+    writer.attrU64be(NFTA_COUNTER.BYTES, counter.bytes);
+    writer.attrU64be(NFTA_COUNTER.PACKETS, counter.packets);
+  },
+  read: (attributes) => ({
+    name: "counter",
+    packets: attributes.find(NFTA_COUNTER.PACKETS)?.u64be() ?? 0n,
+    bytes: attributes.find(NFTA_COUNTER.BYTES)?.u64be() ?? 0n,
+  }),
+  // The values are omitted because they do not affect the rule's behavior.
+  key: () => "counter",
+};

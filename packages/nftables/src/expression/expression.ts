@@ -1,23 +1,24 @@
-import { unreachable, weakCache } from "@bulrush/base";
+import { weakCache } from "@bulrush/base";
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
-import { type BitwiseExpression, bitwiseKey, readBitwise, writeBitwise } from "./bitwise.ts";
-import { type CmpExpression, cmpKey, readCmp, writeCmp } from "./cmp.ts";
-import { type ConnlimitExpression, connlimitKey, readConnlimit, writeConnlimit } from "./connlimit.ts";
-import { type CounterExpression, counterKey, readCounter, writeCounter } from "./counter.ts";
-import { type CtExpression, ctKey, readCt, writeCt } from "./ct.ts";
-import { type FibExpression, fibKey, readFib, writeFib } from "./fib.ts";
-import { type FlowOffloadExpression, flowOffloadKey, readFlowOffload, writeFlowOffload } from "./flow-offload.ts";
-import { type ImmediateExpression, immediateKey, readImmediate, writeImmediate } from "./immediate.ts";
-import { type LimitExpression, limitKey, readLimit, writeLimit } from "./limit.ts";
-import { type LogExpression, logKey, readLog, writeLog } from "./log.ts";
-import { type LookupExpression, lookupKey, readLookup, writeLookup } from "./lookup.ts";
-import { type MasqExpression, masqKey, readMasq, writeMasq } from "./masq.ts";
-import { type MetaExpression, metaKey, readMeta, writeMeta } from "./meta.ts";
-import { type NatExpression, natKey, readNat, writeNat } from "./nat.ts";
-import type { NotrackExpression } from "./notrack.ts";
-import { type PayloadExpression, payloadKey, readPayload, writePayload } from "./payload.ts";
-import { type RangeExpression, rangeKey, readRange, writeRange } from "./range.ts";
-import { readReject, type RejectExpression, rejectKey, writeReject } from "./reject.ts";
+import { BITWISE_CODEC, type BitwiseExpression } from "./bitwise.ts";
+import { CMP_CODEC, type CmpExpression } from "./cmp.ts";
+import type { Codec, SetText } from "./codec.ts";
+import { CONNLIMIT_CODEC, type ConnlimitExpression } from "./connlimit.ts";
+import { COUNTER_CODEC, type CounterExpression } from "./counter.ts";
+import { CT_CODEC, type CtExpression } from "./ct.ts";
+import { FIB_CODEC, type FibExpression } from "./fib.ts";
+import { FLOW_OFFLOAD_CODEC, type FlowOffloadExpression } from "./flow-offload.ts";
+import { IMMEDIATE_CODEC, type ImmediateExpression } from "./immediate.ts";
+import { LIMIT_CODEC, type LimitExpression } from "./limit.ts";
+import { LOG_CODEC, type LogExpression } from "./log.ts";
+import { LOOKUP_CODEC, type LookupExpression } from "./lookup.ts";
+import { MASQ_CODEC, type MasqExpression } from "./masq.ts";
+import { META_CODEC, type MetaExpression } from "./meta.ts";
+import { NAT_CODEC, type NatExpression } from "./nat.ts";
+import { NOTRACK_CODEC, type NotrackExpression } from "./notrack.ts";
+import { PAYLOAD_CODEC, type PayloadExpression } from "./payload.ts";
+import { RANGE_CODEC, type RangeExpression } from "./range.ts";
+import { REJECT_CODEC, type RejectExpression } from "./reject.ts";
 import { type UnknownExpression, unknownKey } from "./unknown.ts";
 
 /** One instruction of a kernel rule. `name` is the kernel's name for the expression type. */
@@ -42,6 +43,29 @@ export type Expression =
   | RejectExpression
   | UnknownExpression;
 
+/** The codec of each supported expression type. */
+const CODECS: Readonly<Record<Exclude<Expression["name"], "unknown">, Codec<Expression>>> = {
+  bitwise: BITWISE_CODEC,
+  cmp: CMP_CODEC,
+  connlimit: CONNLIMIT_CODEC,
+  counter: COUNTER_CODEC,
+  ct: CT_CODEC,
+  fib: FIB_CODEC,
+  flow_offload: FLOW_OFFLOAD_CODEC,
+  immediate: IMMEDIATE_CODEC,
+  limit: LIMIT_CODEC,
+  log: LOG_CODEC,
+  lookup: LOOKUP_CODEC,
+  masq: MASQ_CODEC,
+  meta: META_CODEC,
+  nat: NAT_CODEC,
+  notrack: NOTRACK_CODEC,
+  payload: PAYLOAD_CODEC,
+  range: RANGE_CODEC,
+  reject: REJECT_CODEC,
+};
+const CODECS_BY_KERNEL_NAME = new Map(Object.entries(CODECS));
+
 /** Constants from linux/netfilter/nf_tables.h: enum nft_list_attributes, nft_expr_attributes. */
 const NFTA_LIST_ELEM = 1;
 const NFTA_EXPR = { NAME: 1, DATA: 2 } as const;
@@ -51,54 +75,10 @@ export function writeExpression(writer: MessageWriter, expression: Expression): 
   const element = writer.nest(NFTA_LIST_ELEM);
   writer.attrString(NFTA_EXPR.NAME, expression.name === "unknown" ? expression.kernelName : expression.name);
   const data = writer.nest(NFTA_EXPR.DATA);
-  writeData(writer, expression);
+  if (expression.name === "unknown") writer.raw(expression.data);
+  else CODECS[expression.name].write(writer, expression);
   writer.endNest(data);
   writer.endNest(element);
-}
-
-function writeData(writer: MessageWriter, expression: Expression): void {
-  switch (expression.name) {
-    case "bitwise":
-      return writeBitwise(writer, expression);
-    case "cmp":
-      return writeCmp(writer, expression);
-    case "connlimit":
-      return writeConnlimit(writer, expression);
-    case "counter":
-      return writeCounter(writer, expression);
-    case "ct":
-      return writeCt(writer, expression);
-    case "fib":
-      return writeFib(writer, expression);
-    case "flow_offload":
-      return writeFlowOffload(writer, expression);
-    case "immediate":
-      return writeImmediate(writer, expression);
-    case "limit":
-      return writeLimit(writer, expression);
-    case "log":
-      return writeLog(writer, expression);
-    case "lookup":
-      return writeLookup(writer, expression);
-    case "masq":
-      return writeMasq(writer, expression);
-    case "meta":
-      return writeMeta(writer, expression);
-    case "nat":
-      return writeNat(writer, expression);
-    case "notrack":
-      return;
-    case "payload":
-      return writePayload(writer, expression);
-    case "range":
-      return writeRange(writer, expression);
-    case "reject":
-      return writeReject(writer, expression);
-    case "unknown":
-      return writer.raw(expression.data);
-    default:
-      return unreachable(expression);
-  }
 }
 
 /** An expression decoded from a rule dump. Instances are cached and shared between rules. */
@@ -147,104 +127,27 @@ function readElement(element: AttributeReader): DecodedExpression {
   return decoded;
 }
 
-interface Reader {
-  readonly read: (attributes: AttributeReader) => Expression;
-  /**
-   * A bitmask of the attribute types that `read` supports. An expression with any other attribute decodes as "unknown".
-   */
-  readonly supportedTypes: number;
-}
-
-function reader(read: Reader["read"], ...types: readonly number[]): Reader {
-  let supportedTypes = 0;
-  for (const type of types) supportedTypes |= 1 << type;
-  return { read, supportedTypes };
-}
-
-const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
-  ["bitwise", reader(readBitwise, 1, 2, 3, 4, 5, 6)],
-  ["cmp", reader(readCmp, 1, 2, 3)],
-  ["connlimit", reader(readConnlimit, 1, 2)],
-  ["counter", reader(readCounter, 1, 2, 3)],
-  ["ct", reader(readCt, 1, 2, 4)],
-  ["fib", reader(readFib, 1, 2, 3)],
-  ["flow_offload", reader(readFlowOffload, 1)],
-  ["immediate", reader(readImmediate, 1, 2)],
-  ["limit", reader(readLimit, 1, 2, 3, 4, 5, 6)],
-  ["log", reader(readLog, 1, 2, 3, 5)],
-  ["lookup", reader(readLookup, 1, 2, 3, 5)],
-  ["masq", reader(readMasq, 1, 2, 3)],
-  ["meta", reader(readMeta, 1, 2, 3)],
-  ["nat", reader(readNat, 1, 2, 3, 4, 5, 6, 7)],
-  ["notrack", reader(() => ({ name: "notrack" }))],
-  ["payload", reader(readPayload, 1, 2, 3, 4, 5, 6, 7, 8)],
-  ["range", reader(readRange, 1, 2, 3, 4)],
-  ["reject", reader(readReject, 1, 2)],
-]);
-
 function readExpression(attributes: AttributeReader): Expression {
   let kernelName = "";
   // The kernel always sends NFTA_EXPR_NAME before NFTA_EXPR_DATA.
   while (attributes.next()) {
     if (attributes.type === NFTA_EXPR.NAME) kernelName = attributes.string();
     else if (attributes.type === NFTA_EXPR.DATA) {
-      const decoder = READERS.get(kernelName);
-      if (decoder !== undefined && (attributeTypes(attributes.nested()) & ~decoder.supportedTypes) === 0)
-        return decoder.read(attributes.nested());
+      const codec = CODECS_BY_KERNEL_NAME.get(kernelName);
+      if (codec !== undefined && supportsAll(codec, attributes.nested())) return codec.read(attributes.nested());
       return { name: "unknown", kernelName, data: attributes.bytes().slice() };
     }
   }
   return kernelName === "notrack" ? { name: "notrack" } : { name: "unknown", kernelName, data: new Uint8Array(0) };
 }
 
-function attributeTypes(attributes: AttributeReader): number {
-  let types = 0;
-  while (attributes.next()) types |= attributes.type < 31 ? 1 << attributes.type : 1 << 31;
-  return types;
+function supportsAll(codec: Codec<Expression>, attributes: AttributeReader): boolean {
+  const supported = Object.values(codec.attributes);
+  while (attributes.next()) if (!supported.includes(attributes.type)) return false;
+  return true;
 }
 
-/** Returns the canonical text of an expression, for comparing rules. `setText` formats the set of a lookup. */
-export function expressionKey(expression: Expression, setText: (lookup: LookupExpression) => string): string {
-  switch (expression.name) {
-    case "bitwise":
-      return bitwiseKey(expression);
-    case "cmp":
-      return cmpKey(expression);
-    case "connlimit":
-      return connlimitKey(expression);
-    case "counter":
-      return counterKey(expression);
-    case "ct":
-      return ctKey(expression);
-    case "fib":
-      return fibKey(expression);
-    case "flow_offload":
-      return flowOffloadKey(expression);
-    case "immediate":
-      return immediateKey(expression);
-    case "limit":
-      return limitKey(expression);
-    case "log":
-      return logKey(expression);
-    case "lookup":
-      return lookupKey(expression, setText(expression));
-    case "masq":
-      return masqKey(expression);
-    case "meta":
-      return metaKey(expression);
-    case "nat":
-      return natKey(expression);
-    case "notrack":
-      return "notrack";
-    case "payload":
-      return payloadKey(expression);
-    case "range":
-      return rangeKey(expression);
-    case "reject":
-      return rejectKey(expression);
-    case "unknown":
-      return unknownKey(expression);
-    default:
-      return unreachable(expression);
-  }
+/** Returns the canonical text of an expression, for comparing rules. */
+export function expressionKey(expression: Expression, setText: SetText): string {
+  return expression.name === "unknown" ? unknownKey(expression) : CODECS[expression.name].key(expression, setText);
 }

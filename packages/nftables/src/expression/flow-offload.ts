@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Offloads the packet's connection to a flowtable in the same table. */
 export interface FlowOffloadExpression {
@@ -7,18 +7,16 @@ export interface FlowOffloadExpression {
 }
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_offload_attributes. */
-const NFTA_FLOW_TABLE_NAME = 1;
+const NFTA_FLOW = { TABLE_NAME: 1 } as const;
 
-export function writeFlowOffload(writer: MessageWriter, offload: FlowOffloadExpression): void {
-  writer.attrString(NFTA_FLOW_TABLE_NAME, offload.flowtable);
-}
-
-export function readFlowOffload(attributes: AttributeReader): FlowOffloadExpression {
-  let flowtable = "";
-  while (attributes.next()) if (attributes.type === NFTA_FLOW_TABLE_NAME) flowtable = attributes.string();
-  return { name: "flow_offload", flowtable };
-}
-
-export function flowOffloadKey(offload: FlowOffloadExpression): string {
-  return `flow_offload ${offload.flowtable}`;
-}
+export const FLOW_OFFLOAD_CODEC: Codec<FlowOffloadExpression> = {
+  attributes: NFTA_FLOW,
+  write(writer, offload) {
+    writer.attrString(NFTA_FLOW.TABLE_NAME, offload.flowtable);
+  },
+  read: (attributes) => ({
+    name: "flow_offload",
+    flowtable: attributes.find(NFTA_FLOW.TABLE_NAME)?.string() ?? "",
+  }),
+  key: (offload) => `flow_offload ${offload.flowtable}`,
+};

@@ -1,7 +1,7 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import type { Verdict } from "../statement.ts";
 import { readData, verdictText, writeValue, writeVerdict } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
+import type { Codec } from "./codec.ts";
 
 /** Loads a constant into a register. A verdict is loaded into register 0, which ends the rule. */
 export interface ImmediateExpression {
@@ -14,24 +14,24 @@ export interface ImmediateExpression {
 /** Constants from linux/netfilter/nf_tables.h: enum nft_immediate_attributes. */
 const NFTA_IMMEDIATE = { DREG: 1, DATA: 2 } as const;
 
-export function writeImmediate(writer: MessageWriter, immediate: ImmediateExpression): void {
-  writer.attrU32be(NFTA_IMMEDIATE.DREG, immediate.dreg);
-  if (immediate.data instanceof Uint8Array) writeValue(writer, NFTA_IMMEDIATE.DATA, immediate.data);
-  else if (immediate.data !== undefined) writeVerdict(writer, NFTA_IMMEDIATE.DATA, immediate.data);
-}
-
-export function readImmediate(attributes: AttributeReader): ImmediateExpression {
-  let dreg = 0;
-  let data: Uint8Array | Verdict | undefined;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_IMMEDIATE.DREG) dreg = attributes.u32be();
-    else if (attributes.type === NFTA_IMMEDIATE.DATA) data = readData(attributes);
-  }
-  return { name: "immediate", dreg, data };
-}
-
-export function immediateKey(immediate: ImmediateExpression): string {
-  const { data, dreg } = immediate;
-  if (data === undefined) return `immediate ${dreg} unknown`;
-  return `immediate ${dreg} ${data instanceof Uint8Array ? hex(data) : verdictText(data)}`;
-}
+export const IMMEDIATE_CODEC: Codec<ImmediateExpression> = {
+  attributes: NFTA_IMMEDIATE,
+  write(writer, immediate) {
+    writer.attrU32be(NFTA_IMMEDIATE.DREG, immediate.dreg);
+    if (immediate.data instanceof Uint8Array) writeValue(writer, NFTA_IMMEDIATE.DATA, immediate.data);
+    else if (immediate.data !== undefined) writeVerdict(writer, NFTA_IMMEDIATE.DATA, immediate.data);
+  },
+  read(attributes) {
+    const data = attributes.find(NFTA_IMMEDIATE.DATA);
+    return {
+      name: "immediate",
+      dreg: attributes.find(NFTA_IMMEDIATE.DREG)?.u32be() ?? 0,
+      data: data && readData(data),
+    };
+  },
+  key(immediate) {
+    const { data, dreg } = immediate;
+    if (data === undefined) return `immediate ${dreg} unknown`;
+    return `immediate ${dreg} ${data instanceof Uint8Array ? hex(data) : verdictText(data)}`;
+  },
+};

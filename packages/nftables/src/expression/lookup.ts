@@ -1,5 +1,5 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { REG_VERDICT } from "../wire/register.ts";
+import type { Codec } from "./codec.ts";
 
 /** Tests whether a register's value is in a set. For a verdict map, applies the verdict of the matching element. */
 export interface LookupExpression {
@@ -15,32 +15,27 @@ export interface LookupExpression {
 }
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_lookup_attributes, nft_lookup_flags. */
-const NFTA_LOOKUP = { SET: 1, SREG: 2, DREG: 3, SET_ID: 4, FLAGS: 5 } as const;
+const NFTA_LOOKUP = { SET: 1, SREG: 2, DREG: 3, FLAGS: 5 } as const;
+/** Only written: the kernel never lists a set ID. */
+const NFTA_LOOKUP_SET_ID = 4;
 const NFT_LOOKUP_F_INV = 1;
 
-export function writeLookup(writer: MessageWriter, lookup: LookupExpression): void {
-  writer.attrString(NFTA_LOOKUP.SET, lookup.set);
-  writer.attrU32be(NFTA_LOOKUP.SREG, lookup.sreg);
-  if (lookup.map) writer.attrU32be(NFTA_LOOKUP.DREG, REG_VERDICT);
-  if (lookup.setId !== undefined) writer.attrU32be(NFTA_LOOKUP.SET_ID, lookup.setId);
-  if (lookup.inverted) writer.attrU32be(NFTA_LOOKUP.FLAGS, NFT_LOOKUP_F_INV);
-}
-
-export function readLookup(attributes: AttributeReader): LookupExpression {
-  let sreg = 0;
-  let set = "";
-  let map = false;
-  let inverted = false;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_LOOKUP.SET) set = attributes.string();
-    else if (attributes.type === NFTA_LOOKUP.SREG) sreg = attributes.u32be();
-    else if (attributes.type === NFTA_LOOKUP.DREG) map = true;
-    else if (attributes.type === NFTA_LOOKUP.FLAGS) inverted = (attributes.u32be() & NFT_LOOKUP_F_INV) !== 0;
-  }
-  return { name: "lookup", sreg, set, map, inverted };
-}
-
-/** Returns the canonical text of a lookup. `set` is the set's name, or its contents if the set is anonymous. */
-export function lookupKey(lookup: LookupExpression, set: string): string {
-  return `lookup ${lookup.sreg} ${set}${lookup.map ? " map" : ""}${lookup.inverted ? " inverted" : ""}`;
-}
+export const LOOKUP_CODEC: Codec<LookupExpression> = {
+  attributes: NFTA_LOOKUP,
+  write(writer, lookup) {
+    writer.attrString(NFTA_LOOKUP.SET, lookup.set);
+    writer.attrU32be(NFTA_LOOKUP.SREG, lookup.sreg);
+    if (lookup.map) writer.attrU32be(NFTA_LOOKUP.DREG, REG_VERDICT);
+    if (lookup.setId !== undefined) writer.attrU32be(NFTA_LOOKUP_SET_ID, lookup.setId);
+    if (lookup.inverted) writer.attrU32be(NFTA_LOOKUP.FLAGS, NFT_LOOKUP_F_INV);
+  },
+  read: (attributes) => ({
+    name: "lookup",
+    sreg: attributes.find(NFTA_LOOKUP.SREG)?.u32be() ?? 0,
+    set: attributes.find(NFTA_LOOKUP.SET)?.string() ?? "",
+    map: attributes.find(NFTA_LOOKUP.DREG) !== undefined,
+    inverted: ((attributes.find(NFTA_LOOKUP.FLAGS)?.u32be() ?? 0) & NFT_LOOKUP_F_INV) !== 0,
+  }),
+  key: (lookup, setText) =>
+    `lookup ${lookup.sreg} ${setText(lookup)}${lookup.map ? " map" : ""}${lookup.inverted ? " inverted" : ""}`,
+};

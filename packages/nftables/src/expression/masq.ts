@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Rewrites the connection's source address to an address of the outgoing interface. */
 export interface MasqExpression {
@@ -17,28 +17,24 @@ const MAP_IPS = 1;
 const PROTO_SPECIFIED = 2;
 export const NAT_FULLY_RANDOM = 0x10;
 
-export function writeMasq(writer: MessageWriter, masq: MasqExpression): void {
-  const ports = masq.firstPortRegister !== 0;
-  const flags = masq.flags | (ports ? PROTO_SPECIFIED : 0);
-  if (flags !== 0) writer.attrU32be(NFTA_MASQ.FLAGS, flags);
-  if (!ports) return;
-  writer.attrU32be(NFTA_MASQ.PROTO_MIN, masq.firstPortRegister);
-  writer.attrU32be(NFTA_MASQ.PROTO_MAX, masq.lastPortRegister);
-}
-
-export function readMasq(attributes: AttributeReader): MasqExpression {
-  let flags = 0;
-  let firstPortRegister = 0;
-  let lastPortRegister = 0;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_MASQ.FLAGS) flags = attributes.u32be() & ~(MAP_IPS | PROTO_SPECIFIED);
-    else if (attributes.type === NFTA_MASQ.PROTO_MIN) firstPortRegister = attributes.u32be();
-    else if (attributes.type === NFTA_MASQ.PROTO_MAX) lastPortRegister = attributes.u32be();
-  }
-  return { name: "masq", flags, firstPortRegister, lastPortRegister };
-}
-
-export function masqKey(masq: MasqExpression): string {
-  const ports = masq.firstPortRegister === 0 ? "" : ` ports ${masq.firstPortRegister} ${masq.lastPortRegister}`;
-  return `masq ${masq.flags}${ports}`;
-}
+export const MASQ_CODEC: Codec<MasqExpression> = {
+  attributes: NFTA_MASQ,
+  write(writer, masq) {
+    const ports = masq.firstPortRegister !== 0;
+    const flags = masq.flags | (ports ? PROTO_SPECIFIED : 0);
+    if (flags !== 0) writer.attrU32be(NFTA_MASQ.FLAGS, flags);
+    if (!ports) return;
+    writer.attrU32be(NFTA_MASQ.PROTO_MIN, masq.firstPortRegister);
+    writer.attrU32be(NFTA_MASQ.PROTO_MAX, masq.lastPortRegister);
+  },
+  read: (attributes) => ({
+    name: "masq",
+    flags: (attributes.find(NFTA_MASQ.FLAGS)?.u32be() ?? 0) & ~(MAP_IPS | PROTO_SPECIFIED),
+    firstPortRegister: attributes.find(NFTA_MASQ.PROTO_MIN)?.u32be() ?? 0,
+    lastPortRegister: attributes.find(NFTA_MASQ.PROTO_MAX)?.u32be() ?? 0,
+  }),
+  key(masq) {
+    const ports = masq.firstPortRegister === 0 ? "" : ` ports ${masq.firstPortRegister} ${masq.lastPortRegister}`;
+    return `masq ${masq.flags}${ports}`;
+  },
+};

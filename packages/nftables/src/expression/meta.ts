@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Loads packet metadata, such as the mark or interface name, into a register, or sets it from a register. */
 export interface MetaExpression {
@@ -15,26 +15,17 @@ export const META_KEY = { mark: 3, iif: 4, iifname: 6, oifname: 7, skuid: 10, nf
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_attributes. */
 const NFTA_META = { DREG: 1, KEY: 2, SREG: 3 } as const;
 
-export function writeMeta(writer: MessageWriter, meta: MetaExpression): void {
-  writer.attrU32be(NFTA_META.KEY, meta.key);
-  writer.attrU32be(meta.direction === "load" ? NFTA_META.DREG : NFTA_META.SREG, meta.register);
-}
-
-export function readMeta(attributes: AttributeReader): MetaExpression {
-  let key = -1;
-  let direction: "load" | "set" = "load";
-  let register = 0;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_META.KEY) key = attributes.u32be();
-    else if (attributes.type === NFTA_META.DREG) register = attributes.u32be();
-    else if (attributes.type === NFTA_META.SREG) {
-      register = attributes.u32be();
-      direction = "set";
-    }
-  }
-  return { name: "meta", key, direction, register };
-}
-
-export function metaKey(meta: MetaExpression): string {
-  return `meta ${meta.direction} ${meta.key} ${meta.register}`;
-}
+export const META_CODEC: Codec<MetaExpression> = {
+  attributes: NFTA_META,
+  write(writer, meta) {
+    writer.attrU32be(NFTA_META.KEY, meta.key);
+    writer.attrU32be(meta.direction === "load" ? NFTA_META.DREG : NFTA_META.SREG, meta.register);
+  },
+  read: (attributes) => ({
+    name: "meta",
+    key: attributes.find(NFTA_META.KEY)?.u32be() ?? -1,
+    direction: attributes.find(NFTA_META.SREG) ? "set" : "load",
+    register: (attributes.find(NFTA_META.SREG) ?? attributes.find(NFTA_META.DREG))?.u32be() ?? 0,
+  }),
+  key: (meta) => `meta ${meta.direction} ${meta.key} ${meta.register}`,
+};

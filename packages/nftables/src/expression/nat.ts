@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Applies SNAT or DNAT, using addresses and ports held in registers. */
 export interface NatExpression {
@@ -24,47 +24,30 @@ const PROTO_SPECIFIED = 2;
 const NFPROTO_IPV6 = 10;
 const NFPROTO_IPV4 = 2;
 
-export function writeNat(writer: MessageWriter, nat: NatExpression): void {
-  writer.attrU32be(NFTA_NAT.TYPE, nat.type === "dnat" ? NFT_NAT_DNAT : 0);
-  writer.attrU32be(NFTA_NAT.FAMILY, nat.family === 4 ? NFPROTO_IPV4 : NFPROTO_IPV6);
-  writer.attrU32be(NFTA_NAT.ADDR_MIN, nat.firstAddressRegister);
-  writer.attrU32be(NFTA_NAT.ADDR_MAX, nat.lastAddressRegister);
-  if (nat.firstPortRegister === 0) return;
-  writer.attrU32be(NFTA_NAT.PROTO_MIN, nat.firstPortRegister);
-  writer.attrU32be(NFTA_NAT.PROTO_MAX, nat.lastPortRegister);
-}
-
-export function readNat(attributes: AttributeReader): NatExpression {
-  let type: "snat" | "dnat" = "snat";
-  let family: 4 | 6 = 4;
-  let firstAddressRegister = 0;
-  let lastAddressRegister = 0;
-  let flags = 0;
-  let firstPortRegister = 0;
-  let lastPortRegister = 0;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_NAT.TYPE) type = attributes.u32be() === NFT_NAT_DNAT ? "dnat" : "snat";
-    else if (attributes.type === NFTA_NAT.FAMILY) family = attributes.u32be() === NFPROTO_IPV6 ? 6 : 4;
-    else if (attributes.type === NFTA_NAT.ADDR_MIN) firstAddressRegister = attributes.u32be();
-    else if (attributes.type === NFTA_NAT.ADDR_MAX) lastAddressRegister = attributes.u32be();
-    else if (attributes.type === NFTA_NAT.FLAGS) flags = attributes.u32be() & ~(MAP_IPS | PROTO_SPECIFIED);
-    else if (attributes.type === NFTA_NAT.PROTO_MIN) firstPortRegister = attributes.u32be();
-    else if (attributes.type === NFTA_NAT.PROTO_MAX) lastPortRegister = attributes.u32be();
-  }
-  return {
+export const NAT_CODEC: Codec<NatExpression> = {
+  attributes: NFTA_NAT,
+  write(writer, nat) {
+    writer.attrU32be(NFTA_NAT.TYPE, nat.type === "dnat" ? NFT_NAT_DNAT : 0);
+    writer.attrU32be(NFTA_NAT.FAMILY, nat.family === 4 ? NFPROTO_IPV4 : NFPROTO_IPV6);
+    writer.attrU32be(NFTA_NAT.ADDR_MIN, nat.firstAddressRegister);
+    writer.attrU32be(NFTA_NAT.ADDR_MAX, nat.lastAddressRegister);
+    if (nat.firstPortRegister === 0) return;
+    writer.attrU32be(NFTA_NAT.PROTO_MIN, nat.firstPortRegister);
+    writer.attrU32be(NFTA_NAT.PROTO_MAX, nat.lastPortRegister);
+  },
+  read: (attributes) => ({
     name: "nat",
-    type,
-    family,
-    firstAddressRegister,
-    lastAddressRegister,
-    firstPortRegister,
-    lastPortRegister,
-    flags,
-  };
-}
-
-export function natKey(nat: NatExpression): string {
-  const ports = nat.firstPortRegister === 0 ? "" : ` ports ${nat.firstPortRegister} ${nat.lastPortRegister}`;
-  const addresses = `${nat.firstAddressRegister} ${nat.lastAddressRegister}`;
-  return `nat ${nat.type} ${nat.family} ${addresses}${ports} flags ${nat.flags}`;
-}
+    type: attributes.find(NFTA_NAT.TYPE)?.u32be() === NFT_NAT_DNAT ? "dnat" : "snat",
+    family: attributes.find(NFTA_NAT.FAMILY)?.u32be() === NFPROTO_IPV6 ? 6 : 4,
+    firstAddressRegister: attributes.find(NFTA_NAT.ADDR_MIN)?.u32be() ?? 0,
+    lastAddressRegister: attributes.find(NFTA_NAT.ADDR_MAX)?.u32be() ?? 0,
+    firstPortRegister: attributes.find(NFTA_NAT.PROTO_MIN)?.u32be() ?? 0,
+    lastPortRegister: attributes.find(NFTA_NAT.PROTO_MAX)?.u32be() ?? 0,
+    flags: (attributes.find(NFTA_NAT.FLAGS)?.u32be() ?? 0) & ~(MAP_IPS | PROTO_SPECIFIED),
+  }),
+  key(nat) {
+    const ports = nat.firstPortRegister === 0 ? "" : ` ports ${nat.firstPortRegister} ${nat.lastPortRegister}`;
+    const addresses = `${nat.firstAddressRegister} ${nat.lastAddressRegister}`;
+    return `nat ${nat.type} ${nat.family} ${addresses}${ports} flags ${nat.flags}`;
+  },
+};

@@ -1,4 +1,13 @@
+import type { Codec } from "./codec.ts";
+
 /** Disables connection tracking for the packet. */
 export interface NotrackExpression {
   readonly name: "notrack";
 }
+
+export const NOTRACK_CODEC: Codec<NotrackExpression> = {
+  attributes: {},
+  write() {},
+  read: () => ({ name: "notrack" }),
+  key: () => "notrack",
+};

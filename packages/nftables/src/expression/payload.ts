@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Copies packet header bytes into a register, or from a register into the packet. */
 export interface PayloadExpression {
@@ -28,61 +28,33 @@ const NFTA_PAYLOAD = {
 } as const;
 const NFT_PAYLOAD_CSUM_INET = 1;
 
-export function writePayload(writer: MessageWriter, payload: PayloadExpression): void {
-  const load = payload.direction === "load";
-  writer.attrU32be(load ? NFTA_PAYLOAD.DREG : NFTA_PAYLOAD.SREG, payload.register);
-  writer.attrU32be(NFTA_PAYLOAD.BASE, BASES.indexOf(payload.base));
-  writer.attrU32be(NFTA_PAYLOAD.OFFSET, payload.offset);
-  writer.attrU32be(NFTA_PAYLOAD.LEN, payload.length);
-  if (load) return;
-  writer.attrU32be(NFTA_PAYLOAD.CSUM_TYPE, payload.checksumOffset === undefined ? 0 : NFT_PAYLOAD_CSUM_INET);
-  writer.attrU32be(NFTA_PAYLOAD.CSUM_OFFSET, payload.checksumOffset ?? 0);
-  writer.attrU32be(NFTA_PAYLOAD.CSUM_FLAGS, 0);
-}
-
-export function readPayload(attributes: AttributeReader): PayloadExpression {
-  const payload: { -readonly [K in keyof PayloadExpression]: PayloadExpression[K] } = {
+export const PAYLOAD_CODEC: Codec<PayloadExpression> = {
+  attributes: NFTA_PAYLOAD,
+  write(writer, payload) {
+    const load = payload.direction === "load";
+    writer.attrU32be(load ? NFTA_PAYLOAD.DREG : NFTA_PAYLOAD.SREG, payload.register);
+    writer.attrU32be(NFTA_PAYLOAD.BASE, BASES.indexOf(payload.base));
+    writer.attrU32be(NFTA_PAYLOAD.OFFSET, payload.offset);
+    writer.attrU32be(NFTA_PAYLOAD.LEN, payload.length);
+    if (load) return;
+    writer.attrU32be(NFTA_PAYLOAD.CSUM_TYPE, payload.checksumOffset === undefined ? 0 : NFT_PAYLOAD_CSUM_INET);
+    writer.attrU32be(NFTA_PAYLOAD.CSUM_OFFSET, payload.checksumOffset ?? 0);
+    writer.attrU32be(NFTA_PAYLOAD.CSUM_FLAGS, 0);
+  },
+  read: (attributes) => ({
     name: "payload",
-    direction: "load",
-    register: 0,
-    base: "link",
-    offset: 0,
-    length: 0,
-  };
-  let checksumType = 0;
-  let checksumOffset = 0;
-  while (attributes.next()) {
-    switch (attributes.type) {
-      case NFTA_PAYLOAD.DREG:
-        payload.register = attributes.u32be();
-        break;
-      case NFTA_PAYLOAD.SREG:
-        payload.register = attributes.u32be();
-        payload.direction = "write";
-        break;
-      case NFTA_PAYLOAD.BASE:
-        payload.base = BASES[attributes.u32be()] ?? "inner";
-        break;
-      case NFTA_PAYLOAD.OFFSET:
-        payload.offset = attributes.u32be();
-        break;
-      case NFTA_PAYLOAD.LEN:
-        payload.length = attributes.u32be();
-        break;
-      case NFTA_PAYLOAD.CSUM_TYPE:
-        checksumType = attributes.u32be();
-        break;
-      case NFTA_PAYLOAD.CSUM_OFFSET:
-        checksumOffset = attributes.u32be();
-        break;
-    }
-  }
-  if (checksumType === NFT_PAYLOAD_CSUM_INET) payload.checksumOffset = checksumOffset;
-  return payload;
-}
-
-export function payloadKey(payload: PayloadExpression): string {
-  const { direction, register, base, offset, length, checksumOffset } = payload;
-  const checksum = checksumOffset === undefined ? "" : ` csum ${checksumOffset}`;
-  return `payload ${direction} ${register} ${base} ${offset} ${length}${checksum}`;
-}
+    direction: attributes.find(NFTA_PAYLOAD.SREG) ? "write" : "load",
+    register: (attributes.find(NFTA_PAYLOAD.SREG) ?? attributes.find(NFTA_PAYLOAD.DREG))?.u32be() ?? 0,
+    base: BASES[attributes.find(NFTA_PAYLOAD.BASE)?.u32be() ?? 0] ?? "inner",
+    offset: attributes.find(NFTA_PAYLOAD.OFFSET)?.u32be() ?? 0,
+    length: attributes.find(NFTA_PAYLOAD.LEN)?.u32be() ?? 0,
+    ...(attributes.find(NFTA_PAYLOAD.CSUM_TYPE)?.u32be() === NFT_PAYLOAD_CSUM_INET && {
+      checksumOffset: attributes.find(NFTA_PAYLOAD.CSUM_OFFSET)?.u32be() ?? 0,
+    }),
+  }),
+  key(payload) {
+    const { direction, register, base, offset, length, checksumOffset } = payload;
+    const checksum = checksumOffset === undefined ? "" : ` csum ${checksumOffset}`;
+    return `payload ${direction} ${register} ${base} ${offset} ${length}${checksum}`;
+  },
+};

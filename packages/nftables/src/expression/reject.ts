@@ -1,4 +1,4 @@
-import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
+import type { Codec } from "./codec.ts";
 
 /** Drops the packet and replies with an ICMP error or a TCP reset. */
 export interface RejectExpression {
@@ -15,21 +15,16 @@ const TYPES: readonly RejectType[] = ["icmp", "tcp-reset", "icmpx"];
 /** Constants from linux/netfilter/nf_tables.h: enum nft_reject_attributes. */
 const NFTA_REJECT = { TYPE: 1, CODE: 2 } as const;
 
-export function writeReject(writer: MessageWriter, reject: RejectExpression): void {
-  writer.attrU32be(NFTA_REJECT.TYPE, TYPES.indexOf(reject.type));
-  writer.attrU8(NFTA_REJECT.CODE, reject.code);
-}
-
-export function readReject(attributes: AttributeReader): RejectExpression {
-  let type: RejectType = "icmp";
-  let code = 0;
-  while (attributes.next()) {
-    if (attributes.type === NFTA_REJECT.TYPE) type = TYPES[attributes.u32be()] ?? "icmp";
-    else if (attributes.type === NFTA_REJECT.CODE) code = attributes.u8();
-  }
-  return { name: "reject", type, code };
-}
-
-export function rejectKey(reject: RejectExpression): string {
-  return `reject ${reject.type} ${reject.code}`;
-}
+export const REJECT_CODEC: Codec<RejectExpression> = {
+  attributes: NFTA_REJECT,
+  write(writer, reject) {
+    writer.attrU32be(NFTA_REJECT.TYPE, TYPES.indexOf(reject.type));
+    writer.attrU8(NFTA_REJECT.CODE, reject.code);
+  },
+  read: (attributes) => ({
+    name: "reject",
+    type: TYPES[attributes.find(NFTA_REJECT.TYPE)?.u32be() ?? 0] ?? "icmp",
+    code: attributes.find(NFTA_REJECT.CODE)?.u8() ?? 0,
+  }),
+  key: (reject) => `reject ${reject.type} ${reject.code}`,
+};

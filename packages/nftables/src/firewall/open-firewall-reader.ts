@@ -148,14 +148,13 @@ function decodeExtension({ expression }: DecodedExpression): FirewallRule[number
   if (expression.name !== "unknown") return expression;
   const { kernelName: name, data } = expression;
   if (name !== "match" && name !== "target") return expression;
-  const fields = { extension: "", revision: 0, info: Buffer.alloc(0) };
   const attributes = new AttributeReader(new DataView(data.buffer, data.byteOffset, data.length), 0, data.length);
-  while (attributes.next()) {
-    if (attributes.type === NFTA_XT.NAME) fields.extension = attributes.string();
-    else if (attributes.type === NFTA_XT.REVISION) fields.revision = attributes.u32be();
-    else if (attributes.type === NFTA_XT.INFO) fields.info = Buffer.from(attributes.bytes());
-  }
-  return { name, ...fields };
+  return {
+    name,
+    extension: attributes.find(NFTA_XT.NAME)?.string() ?? "",
+    revision: attributes.find(NFTA_XT.REVISION)?.u32be() ?? 0,
+    info: Buffer.from(attributes.find(NFTA_XT.INFO)?.bytes() ?? []),
+  };
 }
 
 function cached<T>(read: (name: string) => T): (name: string) => T {

@@ -53,8 +53,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
       0,
       (writer) => writeNfgen(writer, 0),
       (message) => {
-        const attributes = message.attributes(NFGEN_BYTES);
-        while (attributes.next()) if (attributes.type === NFTA_GEN_ID) id = attributes.u32be();
+        id ??= message.attributes(NFGEN_BYTES).find(NFTA_GEN_ID)?.u32be();
       },
     );
     if (id === undefined)

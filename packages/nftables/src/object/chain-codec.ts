@@ -3,7 +3,7 @@ import { invalid } from "../invalid.ts";
 import type { BaseChain, TableFamily } from "../state.ts";
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_chain_attributes, nft_hook_attributes. */
-const NFTA_CHAIN = { TABLE: 1, HANDLE: 2, NAME: 3, HOOK: 4, POLICY: 5, USE: 6, TYPE: 7 } as const;
+const NFTA_CHAIN = { TABLE: 1, NAME: 3, HOOK: 4, POLICY: 5, USE: 6, TYPE: 7 } as const;
 const NFTA_HOOK = { NUM: 1, PRIORITY: 2 } as const;
 
 type Hook = BaseChain["hook"];
@@ -46,30 +46,17 @@ export interface DecodedChain {
 
 /** Decodes a chain. A base chain on an unsupported hook, such as ingress, is returned without `base`. */
 export function readChain(message: MessageReader, family: TableFamily): DecodedChain {
-  let table = "";
-  let name = "";
-  let hook: Hook | undefined;
-  let priority = 0;
-  let policy: BaseChain["policy"] = "accept";
-  let type: BaseChain["type"] | undefined;
-  let uses = 0;
   const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) {
-    if (attributes.type === NFTA_CHAIN.TABLE) table = attributes.string();
-    else if (attributes.type === NFTA_CHAIN.NAME) name = attributes.string();
-    else if (attributes.type === NFTA_CHAIN.USE) uses = attributes.u32be();
-    else if (attributes.type === NFTA_CHAIN.POLICY) policy = POLICIES[attributes.u32be()] ?? "accept";
-    else if (attributes.type === NFTA_CHAIN.TYPE) {
-      const text = attributes.string();
-      type = TYPES.find((known) => known === text);
-    } else if (attributes.type === NFTA_CHAIN.HOOK) {
-      const nested = attributes.nested();
-      while (nested.next()) {
-        if (nested.type === NFTA_HOOK.NUM) hook = (family === "arp" ? ARP_HOOKS : IP_HOOKS)[nested.u32be()];
-        else if (nested.type === NFTA_HOOK.PRIORITY) priority = nested.u32be() | 0;
-      }
-    }
-  }
-  const base = hook === undefined || type === undefined ? undefined : { type, hook, priority, policy };
-  return { table, name, base, uses };
+  const hookAttributes = attributes.find(NFTA_CHAIN.HOOK)?.nested();
+  const hook = (family === "arp" ? ARP_HOOKS : IP_HOOKS)[hookAttributes?.find(NFTA_HOOK.NUM)?.u32be() ?? -1];
+  const priority = (hookAttributes?.find(NFTA_HOOK.PRIORITY)?.u32be() ?? 0) | 0;
+  const policy = POLICIES[attributes.find(NFTA_CHAIN.POLICY)?.u32be() ?? -1] ?? "accept";
+  const typeName = attributes.find(NFTA_CHAIN.TYPE)?.string();
+  const type = TYPES.find((known) => known === typeName);
+  return {
+    table: attributes.find(NFTA_CHAIN.TABLE)?.string() ?? "",
+    name: attributes.find(NFTA_CHAIN.NAME)?.string() ?? "",
+    base: hook && type && { type, hook, priority, policy },
+    uses: attributes.find(NFTA_CHAIN.USE)?.u32be() ?? 0,
+  };
 }

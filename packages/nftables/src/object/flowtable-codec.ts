@@ -1,4 +1,4 @@
-import { type AttributeReader, type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
+import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
 import type { FlowtableShape } from "../operation.ts";
 
 /**
@@ -48,38 +48,18 @@ export interface DecodedFlowtable {
 }
 
 export function readFlowtable(message: MessageReader): DecodedFlowtable {
-  let table = "";
-  let name = "";
-  let flags = 0;
-  let hook: HookParts = { number: -1, priority: 0, devices: [] };
   const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) {
-    if (attributes.type === NFTA_FLOWTABLE.TABLE) table = attributes.string();
-    else if (attributes.type === NFTA_FLOWTABLE.NAME) name = attributes.string();
-    else if (attributes.type === NFTA_FLOWTABLE.FLAGS) flags = attributes.u32be();
-    else if (attributes.type === NFTA_FLOWTABLE.HOOK) hook = readHook(attributes.nested());
-  }
-  const isSupported = hook.number === INGRESS && hook.priority === PRIORITY && flags === NFT_FLOWTABLE_COUNTER;
-  return { table, name, isSupported, devices: hook.devices };
-}
-
-interface HookParts {
-  readonly number: number;
-  readonly priority: number;
-  readonly devices: readonly string[];
-}
-
-function readHook(attributes: AttributeReader): HookParts {
-  let number = -1;
-  let priority = 0;
+  const hook = attributes.find(NFTA_FLOWTABLE.HOOK)?.nested();
   const devices: string[] = [];
-  while (attributes.next()) {
-    if (attributes.type === NFTA_FLOWTABLE_HOOK.NUM) number = attributes.u32be();
-    else if (attributes.type === NFTA_FLOWTABLE_HOOK.PRIORITY) priority = attributes.u32be() | 0;
-    else if (attributes.type === NFTA_FLOWTABLE_HOOK.DEVS) {
-      const names = attributes.nested();
-      while (names.next()) if (names.type === NFTA_DEVICE_NAME) devices.push(names.string());
-    }
-  }
-  return { number, priority, devices };
+  const names = hook?.find(NFTA_FLOWTABLE_HOOK.DEVS)?.nested();
+  while (names?.next()) if (names.type === NFTA_DEVICE_NAME) devices.push(names.string());
+  return {
+    table: attributes.find(NFTA_FLOWTABLE.TABLE)?.string() ?? "",
+    name: attributes.find(NFTA_FLOWTABLE.NAME)?.string() ?? "",
+    isSupported:
+      hook?.find(NFTA_FLOWTABLE_HOOK.NUM)?.u32be() === INGRESS &&
+      (hook.find(NFTA_FLOWTABLE_HOOK.PRIORITY)?.u32be() ?? 0) === PRIORITY &&
+      attributes.find(NFTA_FLOWTABLE.FLAGS)?.u32be() === NFT_FLOWTABLE_COUNTER,
+    devices,
+  };
 }

@@ -61,40 +61,14 @@ export interface DecodedSet extends KernelSet {
 }
 
 export function readSet(message: MessageReader): DecodedSet {
-  let table = "";
-  let name = "";
-  let flags = 0;
-  let keyDatatype = 0;
-  let keyBytes = 0;
-  let verdicts = false;
-  let size: number | undefined;
   const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) {
-    switch (attributes.type) {
-      case NFTA_SET.TABLE:
-        table = attributes.string();
-        break;
-      case NFTA_SET.NAME:
-        name = attributes.string();
-        break;
-      case NFTA_SET.FLAGS:
-        flags = attributes.u32be();
-        break;
-      case NFTA_SET.KEY_TYPE:
-        keyDatatype = attributes.u32be();
-        break;
-      case NFTA_SET.KEY_LEN:
-        keyBytes = attributes.u32be();
-        break;
-      case NFTA_SET.DATA_TYPE:
-        verdicts = attributes.u32be() === DATATYPE_VERDICT;
-        break;
-      case NFTA_SET.DESC: {
-        const desc = attributes.nested();
-        while (desc.next()) if (desc.type === NFTA_SET_DESC_SIZE) size = desc.u32be();
-        break;
-      }
-    }
-  }
-  return { table, name, flags, keyDatatype, keyBytes, verdicts, size };
+  return {
+    table: attributes.find(NFTA_SET.TABLE)?.string() ?? "",
+    name: attributes.find(NFTA_SET.NAME)?.string() ?? "",
+    flags: attributes.find(NFTA_SET.FLAGS)?.u32be() ?? 0,
+    keyDatatype: attributes.find(NFTA_SET.KEY_TYPE)?.u32be() ?? 0,
+    keyBytes: attributes.find(NFTA_SET.KEY_LEN)?.u32be() ?? 0,
+    verdicts: attributes.find(NFTA_SET.DATA_TYPE)?.u32be() === DATATYPE_VERDICT,
+    size: attributes.find(NFTA_SET.DESC)?.nested().find(NFTA_SET_DESC_SIZE)?.u32be(),
+  };
 }

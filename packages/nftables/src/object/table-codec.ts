@@ -11,15 +11,11 @@ export function writeTable(writer: MessageWriter, name: string, dormant?: boolea
 }
 
 export function readTableName(message: MessageReader): string | undefined {
-  const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) if (attributes.type === NFTA_TABLE.NAME) return attributes.string();
-  return undefined;
+  return message.attributes(NFGEN_BYTES).find(NFTA_TABLE.NAME)?.string();
 }
 
 /** Returns whether the table is dormant, which means that its base chains receive no packets. */
 export function readIsDormant(message: MessageReader): boolean {
-  const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next())
-    if (attributes.type === NFTA_TABLE.FLAGS) return (attributes.u32be() & NFT_TABLE_F_DORMANT) !== 0;
-  return false;
+  const flags = message.attributes(NFGEN_BYTES).find(NFTA_TABLE.FLAGS)?.u32be() ?? 0;
+  return (flags & NFT_TABLE_F_DORMANT) !== 0;
 }

@@ -42,17 +42,12 @@ export class ChangeReader {
 function tableOf(message: MessageReader): string | undefined {
   const family = FAMILY_NAME.get(message.u8(0));
   if (family === undefined) return undefined;
-  const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) if (attributes.type === NFTA_TABLE) return `${family} ${attributes.string()}`;
-  return undefined;
+  const table = message.attributes(NFGEN_BYTES).find(NFTA_TABLE);
+  return table && `${family} ${table.string()}`;
 }
 
 function programOf(message: MessageReader): string {
-  let pid = 0;
-  let name = "";
   const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next())
-    if (attributes.type === NFTA_GEN_PROC_PID) pid = attributes.u32be();
-    else if (attributes.type === NFTA_GEN_PROC_NAME) name = attributes.string();
-  return name === "" ? "" : `${name} (${pid})`;
+  const name = attributes.find(NFTA_GEN_PROC_NAME)?.string();
+  return name ? `${name} (${attributes.find(NFTA_GEN_PROC_PID)?.u32be() ?? 0})` : "";
 }

@@ -15,6 +15,7 @@ const VERDICT_CODES: Readonly<Record<Verdict["kind"], number>> = {
   goto: -4,
   return: -5,
 };
+const VERDICT_KINDS = new Map(Object.entries(VERDICT_CODES).map(([kind, code]) => [code, kind as Verdict["kind"]]));
 
 /** Writes an attribute that holds a value for a register. */
 export function writeValue(writer: MessageWriter, attribute: number, bytes: Uint8Array): void {
@@ -42,35 +43,16 @@ export function readData(attribute: AttributeReader): Uint8Array | Verdict | und
   return undefined;
 }
 
-/** Decodes a data attribute as bytes. Returns an empty array if the attribute has no value. */
-export function readValue(attribute: AttributeReader): Uint8Array {
-  const data = readData(attribute);
+/** Decodes a data attribute as bytes. Returns an empty array if the attribute is missing or has no value. */
+export function readValue(attribute: AttributeReader | undefined): Uint8Array {
+  const data = attribute && readData(attribute);
   return data instanceof Uint8Array ? data : new Uint8Array(0);
 }
 
 function readVerdict(attributes: AttributeReader): Verdict | undefined {
-  let code = 0;
-  let chain = "";
-  while (attributes.next()) {
-    if (attributes.type === NFTA_VERDICT.CODE) code = attributes.u32be() | 0;
-    else if (attributes.type === NFTA_VERDICT.CHAIN) chain = attributes.string();
-  }
-  switch (code) {
-    case 0:
-      return { kind: "drop" };
-    case 1:
-      return { kind: "accept" };
-    case -1:
-      return { kind: "continue" };
-    case -3:
-      return { kind: "jump", chain };
-    case -4:
-      return { kind: "goto", chain };
-    case -5:
-      return { kind: "return" };
-    default:
-      return undefined;
-  }
+  const kind = VERDICT_KINDS.get((attributes.find(NFTA_VERDICT.CODE)?.u32be() ?? 0) | 0);
+  if (kind === "jump" || kind === "goto") return { kind, chain: attributes.find(NFTA_VERDICT.CHAIN)?.string() ?? "" };
+  return kind && { kind };
 }
 
 /** Formats a verdict in nft syntax. */
