@@ -48,15 +48,11 @@ export interface FlowtableShape {
 /** The kernel-assigned ID of a rule. */
 export type RuleHandle = number;
 
-/**
- * One operation of a transaction. Except for rules, adding an identical object again succeeds, or fails with EEXIST if
- * `exclusive` is set.
- */
+/** One operation of a transaction. Except for rules, adding an identical object again succeeds. */
 export type NftOperation =
   | {
       readonly kind: "add-table";
       readonly table: TableRef;
-      readonly exclusive?: boolean;
       /** Sets or clears the dormant flag of a new or existing table. A dormant table receives no packets. */
       readonly dormant?: boolean;
     }
@@ -67,7 +63,6 @@ export type NftOperation =
       readonly table: TableRef;
       readonly chain: string;
       readonly base?: BaseChain;
-      readonly exclusive?: boolean;
     }
   /** Deletes a chain and its rules. Fails with EBUSY while a rule or verdict map refers to the chain. */
   | { readonly kind: "delete-chain"; readonly table: TableRef; readonly chain: string }
@@ -82,7 +77,7 @@ export type NftOperation =
       readonly before?: RuleHandle;
     }
   | { readonly kind: "delete-rule"; readonly table: TableRef; readonly chain: string; readonly handle: RuleHandle }
-  | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape; readonly exclusive?: boolean }
+  | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape }
   | { readonly kind: "delete-set"; readonly table: TableRef; readonly set: string }
   | { readonly kind: "flush-set"; readonly table: TableRef; readonly set: string }
   /** Adds elements to a set, ignoring duplicates. Fails with ENOENT if the set does not exist. */
@@ -91,7 +86,6 @@ export type NftOperation =
       readonly table: TableRef;
       readonly set: SetShape;
       readonly elements: readonly string[];
-      readonly exclusive?: boolean;
     }
   /** Adds elements to a set with timeouts. Whether an existing element is renewed depends on the kernel version. */
   | {
@@ -107,7 +101,7 @@ export type NftOperation =
       readonly set: SetShape;
       readonly elements: readonly string[];
     }
-  | { readonly kind: "add-map"; readonly table: TableRef; readonly map: MapShape; readonly exclusive?: boolean }
+  | { readonly kind: "add-map"; readonly table: TableRef; readonly map: MapShape }
   | { readonly kind: "delete-map"; readonly table: TableRef; readonly map: string }
   | {
       readonly kind: "add-map-elements";
@@ -126,7 +120,6 @@ export type NftOperation =
       readonly kind: "add-flowtable";
       readonly table: TableRef;
       readonly flowtable: FlowtableShape;
-      readonly exclusive?: boolean;
     }
   /** Deletes a flowtable, which detaches its devices and stops offloading its flows. */
   | { readonly kind: "delete-flowtable"; readonly table: TableRef; readonly flowtable: string }

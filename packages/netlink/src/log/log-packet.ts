@@ -24,8 +24,6 @@ export interface LogPacket {
 export interface LogMonitorOptions {
   /** NFLOG groups to bind. Only one socket per network namespace can bind a group; a second bind fails with EPERM. */
   readonly groups: readonly number[];
-  /** Number of bytes to copy from each packet. Defaults to 128, which covers the headers. */
-  readonly snapBytes?: number;
   /** Socket receive buffer size. Defaults to 1 MiB. An overflow drops packets and calls `onLost`. */
   readonly receiveBufferBytes?: number;
   /** Receives a batch of packets in kernel order. Never called synchronously from `open` or `close`. */

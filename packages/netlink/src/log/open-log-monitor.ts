@@ -4,6 +4,7 @@ import { openMonitor, sendSubscription } from "../socket/open-monitor.ts";
 import { decodeLogPacket, writeBindGroup } from "./log-codec.ts";
 import type { LogMonitor, LogMonitorOptions, LogPacket } from "./log-packet.ts";
 
+/** Number of bytes to copy from each packet, which covers the headers. */
 const SNAP_BYTES = 128;
 const RECEIVE_BUFFER_BYTES = 1024 * 1024;
 
@@ -19,7 +20,7 @@ export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
     groups: 0,
     receiveBufferBytes: options.receiveBufferBytes ?? RECEIVE_BUFFER_BYTES,
     subscribe: (fd) => {
-      for (const group of options.groups) bindGroup(fd, group, options.snapBytes ?? SNAP_BYTES);
+      for (const group of options.groups) bindGroup(fd, group);
     },
     onDatagram(reader) {
       while (reader.next()) {
@@ -38,8 +39,8 @@ export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
   return { close: () => monitor.close() };
 }
 
-function bindGroup(fd: number, group: number, snapBytes: number): void {
+function bindGroup(fd: number, group: number): void {
   const writer = new MessageWriter(64);
-  writeBindGroup(writer, group, group, snapBytes);
+  writeBindGroup(writer, group, group, SNAP_BYTES);
   sendSubscription(fd, `Bind NFLOG group ${group}`, writer.bytes);
 }

@@ -2,25 +2,20 @@
 export const NLMSG_HEADER_BYTES = 16;
 
 /** Netlink control message types (linux/netlink.h). Protocol-specific types start at 16. */
-export const NLMSG = { NOOP: 1, ERROR: 2, DONE: 3, OVERRUN: 4 } as const;
+export const NLMSG = { NOOP: 1, ERROR: 2, DONE: 3 } as const;
 
 /** Netlink message flags (linux/netlink.h). The meaning of bits 0x100 and above depends on the request type. */
 export const NLM_F = {
   REQUEST: 1,
-  MULTI: 2,
   ACK: 4,
-  ECHO: 8,
   DUMP_INTR: 0x10,
   // Flags for GET requests.
-  ROOT: 0x100,
   DUMP: 0x300,
   // Flags for netlink requests that create an object, such as RTM_NEWROUTE.
   REPLACE: 0x100,
   EXCL: 0x200,
   CREATE: 0x400,
   APPEND: 0x800,
-  // Flags for DELETE requests.
-  NONREC: 0x100,
   // Flags that the kernel sets on netlink acknowledgments.
   CAPPED: 0x100,
   ACK_TLVS: 0x200,

@@ -19,7 +19,6 @@ export const RTM = {
   DELQDISC: 37,
   GETQDISC: 38,
   NEWTFILTER: 44,
-  DELTFILTER: 45,
   GETTFILTER: 46,
 } as const;
 

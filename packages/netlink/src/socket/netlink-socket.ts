@@ -17,8 +17,6 @@ export interface ConnectionOptions {
 
 export interface NetlinkSocketOptions extends ConnectionOptions {
   readonly clock?: Pick<Clock, "monotonicMs">;
-  /** Enables strict request checking and kernel-side dump filtering (NETLINK_GET_STRICT_CHK). Defaults to true. */
-  readonly strictDumps?: boolean;
   /** Requested buffer sizes, by default 1 MiB for sending and 4 MiB for receiving. The kernel may grant less. */
   readonly sendBufferBytes?: number;
   readonly receiveBufferBytes?: number;
@@ -102,7 +100,7 @@ export class NetlinkSocket {
       // Extended acknowledgments, capped acknowledgments and strict checking are optional, so errors are ignored.
       trySetOption(fd, SOL_NETLINK, NETLINK_EXT_ACK, 1);
       trySetOption(fd, SOL_NETLINK, NETLINK_CAP_ACK, 1);
-      if (options.strictDumps !== false) trySetOption(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
+      trySetOption(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
       const sendBytes = growBuffer(fd, "send", options.sendBufferBytes ?? 1024 * 1024);
       const receiveBytes = growBuffer(fd, "receive", options.receiveBufferBytes ?? 4 * 1024 * 1024);
       bindFd(fd, sockaddrNetlink(0));

@@ -4,7 +4,6 @@ import { native } from "./native.ts";
 
 /** Socket constants, which are the same on x86-64 and arm64 (asm-generic/socket.h, linux/net.h). */
 export const SOCKET = {
-  SOCK_STREAM: 1,
   SOCK_DGRAM: 2,
   SOCK_RAW: 3,
   SOCK_NONBLOCK: 0x800,

@@ -18,7 +18,6 @@ import {
   writeRuleStatements,
 } from "../object/rule-codec.ts";
 import { type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
-import { SetIds } from "../object/set-id.ts";
 import { writeTable } from "../object/table-codec.ts";
 import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
@@ -36,7 +35,8 @@ export type BeginMessage = (type: number, flags: number) => void;
 export class OperationWriter {
   readonly #writer: MessageWriter;
   readonly #begin: BeginMessage;
-  readonly #ids = new SetIds();
+  /** Batch-local set IDs let later messages refer to a set that is not committed yet. */
+  #lastSetId = 0;
   #lastRuleRef: { readonly table: string; readonly chain: string; readonly bytes: Uint8Array } | undefined;
 
   constructor(writer: MessageWriter, begin: BeginMessage) {
@@ -50,13 +50,13 @@ export class OperationWriter {
     const writer = this.#writer;
     switch (operation.kind) {
       case "add-table":
-        return this.#writeMessage(NFT_MSG.NEWTABLE, createFlags(operation), table, () =>
+        return this.#writeMessage(NFT_MSG.NEWTABLE, NLM_F.CREATE, table, () =>
           writeTable(writer, table.name, operation.dormant),
         );
       case "delete-table":
         return this.#writeMessage(NFT_MSG.DELTABLE, 0, table, () => writeTable(writer, table.name));
       case "add-chain":
-        return this.#writeMessage(NFT_MSG.NEWCHAIN, createFlags(operation), table, () =>
+        return this.#writeMessage(NFT_MSG.NEWCHAIN, NLM_F.CREATE, table, () =>
           writeChain(writer, table.family, table.name, operation.chain, operation.base),
         );
       case "delete-chain":
@@ -70,15 +70,15 @@ export class OperationWriter {
       case "add-rule":
         return this.#writeRule(operation);
       case "add-set":
-        return this.#writeMessage(NFT_MSG.NEWSET, createFlags(operation), table, () => {
+        return this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () => {
           const shape = setKeyShape(operation.set);
           const order = shape.fields[0]?.order ?? "big";
-          writeSet(writer, table.name, kernelSet(operation.set), this.#ids.next(), order);
+          writeSet(writer, table.name, kernelSet(operation.set), ++this.#lastSetId, order);
         });
       case "add-map":
-        return this.#writeMessage(NFT_MSG.NEWSET, createFlags(operation), table, () => {
+        return this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () => {
           const order = keyShape([operation.map.key]).fields[0]?.order ?? "big";
-          writeSet(writer, table.name, kernelMap(operation.map), this.#ids.next(), order);
+          writeSet(writer, table.name, kernelMap(operation.map), ++this.#lastSetId, order);
         });
       case "delete-set":
         return this.#writeMessage(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.set));
@@ -88,10 +88,8 @@ export class OperationWriter {
         return this.#writeMessage(NFT_MSG.DELSETELEM, 0, table, () =>
           writeElementsHeader(writer, table.name, operation.set),
         );
-      case "add-elements": {
-        const flags = NLM_F.CREATE | (operation.exclusive === true ? NLM_F.EXCL : 0);
-        return this.#writeSetElements(NFT_MSG.NEWSETELEM, flags, table, operation.set, operation.elements);
-      }
+      case "add-elements":
+        return this.#writeSetElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.set, operation.elements);
       case "add-expiring-elements": {
         const shape = setKeyShape(operation.set);
         const elements = operation.elements.map(({ element, timeoutMs, comment }) => {
@@ -115,7 +113,7 @@ export class OperationWriter {
         return this.#writeElements(NFT_MSG.DELSETELEM, 0, table, operation.map.name, elements);
       }
       case "add-flowtable":
-        return this.#writeMessage(NFT_MSG.NEWFLOWTABLE, createFlags(operation), table, () =>
+        return this.#writeMessage(NFT_MSG.NEWFLOWTABLE, NLM_F.CREATE, table, () =>
           writeFlowtable(writer, table.name, operation.flowtable),
         );
       case "delete-flowtable":
@@ -154,7 +152,7 @@ export class OperationWriter {
     }
     const compiled = compileRule(rule, table.family);
     const setIds = compiled.sets.map((set) => {
-      const id = this.#ids.next();
+      const id = ++this.#lastSetId;
       const anonymous: KernelSet = {
         name: ANONYMOUS_SET_NAME,
         flags: SET_FLAG.anonymous | SET_FLAG.constant | (set.interval ? SET_FLAG.interval : 0),
@@ -221,10 +219,6 @@ export class OperationWriter {
         next = writeElements(this.#writer, elements, next);
       });
   }
-}
-
-function createFlags(operation: { readonly exclusive?: boolean }): number {
-  return NLM_F.CREATE | (operation.exclusive === true ? NLM_F.EXCL : 0);
 }
 
 function kernelSet(set: SetShape): KernelSet {

@@ -85,7 +85,6 @@ export class FakeOperations {
     const key = tableKey(operation.table);
     if (operation.kind === "add-table") {
       if (this.tables.has(key)) {
-        if (operation.exclusive === true) reject("EEXIST");
         this.#setDormant(key, operation.dormant);
         return;
       }
@@ -119,7 +118,7 @@ export class FakeOperations {
         return true;
       case "add-chain":
         if (operation.base !== undefined && this.#dormantChanged.has(tableKey(table.ref))) reject("EINVAL");
-        return addChain(table, operation.chain, operation.base, operation.exclusive === true);
+        return addChain(table, operation.chain, operation.base);
       case "delete-chain":
         return deleteChain(table, operation.chain);
       case "flush-chain":
@@ -129,9 +128,9 @@ export class FakeOperations {
       case "delete-rule":
         return setRules(table, operation.chain, (rules) => rules.toSpliced(indexOfHandle(rules, operation.handle), 1));
       case "add-set":
-        return addSet(table, { kind: "set", shape: operation.set, elements: new Map() }, operation.exclusive === true);
+        return addSet(table, { kind: "set", shape: operation.set, elements: new Map() });
       case "add-map":
-        return addSet(table, { kind: "map", shape: operation.map, elements: new Map() }, operation.exclusive === true);
+        return addSet(table, { kind: "map", shape: operation.map, elements: new Map() });
       case "delete-set":
         return deleteSet(table, operation.set);
       case "delete-map":
@@ -142,11 +141,11 @@ export class FakeOperations {
         return set.elements.size > 0;
       }
       case "add-elements":
-        return addElements(table, operation.set, operation.elements, operation.exclusive === true);
+        return addElements(table, operation.set, operation.elements);
       case "add-expiring-elements": {
         // The fake has no clock, so these elements never expire.
         const elements = operation.elements.map(({ element }) => element);
-        return addElements(table, operation.set, elements, false);
+        return addElements(table, operation.set, elements);
       }
       case "delete-elements":
         return deleteElements(table, operation.set, operation.elements);
@@ -156,7 +155,7 @@ export class FakeOperations {
         return deleteMapElements(table, operation.map, operation.keys);
       case "add-flowtable":
         if (!this.#hasFlowtables || !operation.flowtable.devices.every(this.#hasDevice)) reject("ENOENT");
-        return addFlowtable(table, operation.flowtable, operation.exclusive === true);
+        return addFlowtable(table, operation.flowtable);
       case "delete-flowtable":
         return deleteFlowtable(table, operation.flowtable);
       case "delete-flowtable-devices":
@@ -202,14 +201,13 @@ function checkTarget(table: FakeTable, name: string): void {
   if (chain.base !== undefined) reject("EOPNOTSUPP");
 }
 
-function addChain(table: FakeTable, name: string, base: BaseChain | undefined, exclusive: boolean): boolean {
+function addChain(table: FakeTable, name: string, base: BaseChain | undefined): boolean {
   checkName(name);
   const existing = table.chains.get(name);
   if (existing === undefined) {
     table.chains.set(name, { base, rules: [] });
     return true;
   }
-  if (exclusive) reject("EEXIST");
   if (base === undefined) return true;
   const currentBase = existing.base ?? reject("EOPNOTSUPP");
   if (currentBase.type !== base.type || currentBase.hook !== base.hook || currentBase.priority !== base.priority)
@@ -249,14 +247,14 @@ function indexOfHandle(rules: readonly FakeRule[], handle: RuleHandle): number {
   return index < 0 ? reject("ENOENT") : index;
 }
 
-function addSet(table: FakeTable, set: FakeSet | FakeMap, exclusive: boolean): boolean {
+function addSet(table: FakeTable, set: FakeSet | FakeMap): boolean {
   checkName(set.shape.name);
   const existing = table.sets.get(set.shape.name);
   if (existing === undefined) {
     table.sets.set(set.shape.name, set);
     return true;
   }
-  if (exclusive || shapeText(existing) !== shapeText(set)) reject("EEXIST");
+  if (shapeText(existing) !== shapeText(set)) reject("EEXIST");
   return true;
 }
 
@@ -289,17 +287,14 @@ function sameRange(a: Interval, b: Interval): boolean {
   return compareBytes(a.first, b.first) === 0 && compareBytes(a.last, b.last) === 0;
 }
 
-function addElements(table: FakeTable, shape: SetShape, texts: readonly string[], exclusive: boolean): boolean {
+function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]): boolean {
   const set = findSet(table, shape.name);
   if (set.kind !== "set") reject("EINVAL");
   const elements = new Map<string, FakeElement>(set.elements);
   for (const text of texts) {
     const range = rangeOf(set.shape, text);
     const existing = elements.get(hex(range.first));
-    if (existing !== undefined && sameRange(existing.range, range)) {
-      if (exclusive) reject("EEXIST");
-      continue;
-    }
+    if (existing !== undefined && sameRange(existing.range, range)) continue;
     for (const other of set.shape.interval ? elements.values() : [])
       if (compareBytes(range.first, other.range.last) <= 0 && compareBytes(other.range.first, range.last) <= 0)
         reject("EEXIST");
@@ -349,10 +344,9 @@ function deleteMapElements(table: FakeTable, shape: MapShape, keys: readonly str
   return true;
 }
 
-function addFlowtable(table: FakeTable, { devices, name }: FlowtableShape, exclusive: boolean): boolean {
+function addFlowtable(table: FakeTable, { devices, name }: FlowtableShape): boolean {
   checkName(name);
   const existing = table.flowtables.get(name);
-  if (existing !== undefined && exclusive) reject("EEXIST");
   for (const [other, attached] of table.flowtables)
     if (other !== name && devices.some((device) => attached.has(device))) reject("EEXIST");
   table.flowtables.set(name, new Set([...(existing ?? []), ...devices]));

@@ -20,12 +20,6 @@ export const FLOWTABLE_CASES: readonly ComplianceCase[] = [
     run: (tx) => tx.addFlowtable(T, WITH_DEVICE),
   },
   {
-    name: "add-flowtable exclusive fails if the object exists",
-    before: (tx) => tx.addFlowtable(T, EMPTY),
-    run: (tx) => tx.push({ kind: "add-flowtable", table: T, flowtable: EMPTY, exclusive: true }),
-    fails: ["0 EEXIST"],
-  },
-  {
     name: "add-flowtable in a missing table fails",
     run: (tx) => tx.addFlowtable({ family: "ip", name: "none" }, EMPTY),
     fails: ["0 ENOENT"],

@@ -20,12 +20,6 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     run: (tx) => tx.addSet(T, { name: "map", key: ["ifname"], interval: false }),
     fails: ["0 EEXIST"],
   },
-  {
-    name: "add-set exclusive fails if the object exists",
-    before: (tx) => tx.addSet(T, HASH),
-    run: (tx) => tx.push({ kind: "add-set", table: T, set: HASH, exclusive: true }),
-    fails: ["0 EEXIST"],
-  },
   { name: "delete-set of a missing set fails", run: (tx) => tx.deleteSet(T, "none"), fails: ["0 ENOENT"] },
   {
     name: "delete-set with elements succeeds",
@@ -61,12 +55,6 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     name: "add-elements accepts a mix of new and existing elements",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.addElements(T, HASH, ["10.0.0.1", "10.0.0.2"]),
-  },
-  {
-    name: "add-elements exclusive fails if an element exists",
-    before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
-    run: (tx) => tx.push({ kind: "add-elements", table: T, set: HASH, elements: ["10.0.0.1"], exclusive: true }),
-    fails: ["0 EEXIST"],
   },
   {
     name: "add-expiring-elements adds to a set with timeouts",

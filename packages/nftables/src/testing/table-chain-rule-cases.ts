@@ -32,11 +32,6 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
   },
   { name: "reactivating an active table is a no-op", isNoop: true, run: (tx) => tx.addTable(T, false) },
   {
-    name: "add-table exclusive fails if the object exists",
-    run: (tx) => tx.push({ kind: "add-table", table: T, exclusive: true }),
-    fails: ["0 EEXIST"],
-  },
-  {
     name: "add-table with a name of 300 bytes fails",
     run: (tx) => tx.addTable({ family: "ip", name: "x".repeat(300) }),
     fails: ["0 ERANGE"],
@@ -66,12 +61,6 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     name: "add-chain is idempotent",
     before: (tx) => tx.addChain(T, "a").addRule(T, "a", ACCEPT),
     run: (tx) => tx.addChain(T, "a"),
-  },
-  {
-    name: "add-chain exclusive fails if the object exists",
-    before: (tx) => tx.addChain(T, "a"),
-    run: (tx) => tx.push({ kind: "add-chain", table: T, chain: "a", exclusive: true }),
-    fails: ["0 EEXIST"],
   },
   { name: "add-chain with a name of 255 bytes succeeds", run: (tx) => tx.addChain(T, "x".repeat(255)) },
   {
