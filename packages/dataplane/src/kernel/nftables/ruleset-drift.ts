@@ -15,10 +15,10 @@ interface Tally {
   readonly object: DriftedObject;
   created: boolean;
   deleted: boolean;
-  rulesDeleted: number;
-  rulesAdded: number;
-  elementsDeleted: number;
-  elementsAdded: number;
+  /** Number of rules or elements that the repair adds. */
+  missing: number;
+  /** Number of rules or elements that the repair deletes. */
+  unknown: number;
 }
 
 export interface RulesetDrift {
@@ -44,20 +44,8 @@ export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string>
     const object = objectOf(operation);
     if (object === undefined || pendingKeys.has(objectKey(object))) continue;
     const key = objectKey(object);
-    let tally = tallies.get(key);
-    if (tally === undefined)
-      tallies.set(
-        key,
-        (tally = {
-          object,
-          created: false,
-          deleted: false,
-          rulesDeleted: 0,
-          rulesAdded: 0,
-          elementsDeleted: 0,
-          elementsAdded: 0,
-        }),
-      );
+    const tally = tallies.get(key) ?? { object, created: false, deleted: false, missing: 0, unknown: 0 };
+    tallies.set(key, tally);
     count(operation, tally);
   }
   const drifted = [...tallies.values()];
@@ -101,13 +89,8 @@ function objectItems(missing: ReadonlySet<string>, drifted: readonly Tally[]): D
     }));
 }
 
-function detailOf({ elementsAdded, elementsDeleted, object, rulesAdded, rulesDeleted }: Tally): string {
-  if (object.kind === "chain")
-    return rulesDeleted + rulesAdded === 0 ? "" : formatCounts(rulesAdded, rulesDeleted, "rule");
-  return elementsDeleted + elementsAdded === 0 ? "" : formatCounts(elementsAdded, elementsDeleted, "element");
-}
-
-function formatCounts(missing: number, unknown: number, noun: string): string {
+function detailOf({ missing, object, unknown }: Tally): string {
+  const noun = object.kind === "chain" ? "rule" : "element";
   const parts: string[] = [];
   if (missing > 0) parts.push(`${pluralize(missing, noun)} missing`);
   if (unknown > 0) parts.push(`${pluralize(unknown, noun)} unknown`);
@@ -127,24 +110,22 @@ function count(operation: NftOperation, tally: Tally): void {
       tally.deleted = true;
       return;
     case "add-rule":
-      tally.rulesAdded++;
+      tally.missing++;
       return;
     case "delete-rule":
     case "flush-chain":
-      tally.rulesDeleted++;
+      tally.unknown++;
       return;
     case "add-elements":
     case "add-expiring-elements":
-      tally.elementsAdded += operation.elements.length;
+    case "add-map-elements":
+      tally.missing += operation.elements.length;
       return;
     case "delete-elements":
-      tally.elementsDeleted += operation.elements.length;
-      return;
-    case "add-map-elements":
-      tally.elementsAdded += operation.elements.length;
+      tally.unknown += operation.elements.length;
       return;
     case "delete-map-elements":
-      tally.elementsDeleted += operation.keys.length;
+      tally.unknown += operation.keys.length;
       return;
     case "add-table":
     case "delete-table":
