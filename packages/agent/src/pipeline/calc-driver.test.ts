@@ -65,7 +65,6 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
         policies: 0,
         profiles: 0,
         tiers: 0,
-        applicationLayerPolicies: 0,
       },
       onUpdates: (updates) =>
         void log.push(`graph ${updates.map(({ key }) => ("name" in key ? key.name : "")).join(" ")}`),

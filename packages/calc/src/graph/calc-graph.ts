@@ -65,7 +65,7 @@ export type IpSetDescription =
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean };
 
-/** Counts of the objects that are active on this host, exported as metrics. */
+/** Counts of the objects that are active on this host, for leak and cost checks. */
 export interface GraphActivity {
   readonly localEndpoints: number;
   /** Number of policies currently active in the dataplane. */
@@ -204,9 +204,6 @@ export class CalcGraph {
     this.#wirePassthrough();
     this.#wireRoutes(config.routeSource === "WorkloadIPs");
     this.#wireConfig();
-    this.#dispatcher.onStatus((status) => {
-      if (status === "in-sync") this.#inSync = true;
-    });
   }
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
@@ -234,7 +231,7 @@ export class CalcGraph {
    * messages.
    */
   onStatusUpdated(status: SyncStatus): void {
-    this.#dispatcher.dispatchStatus(status);
+    if (status === "in-sync") this.#inSync = true;
   }
 
   /** Emits the dataplane messages for all changes since the last flush. */
@@ -298,14 +295,6 @@ export class CalcGraph {
     return (kind === "node" ? this.#nodes : this.#members).itemsAt(address, 3);
   }
 
-  /**
-   * Returns the sorted names of profiles that local endpoints reference but that do not exist. Each acts as a deny-all
-   * profile.
-   */
-  missingProfiles(): string[] {
-    return this.#rules.missingProfiles();
-  }
-
   /** Counts of the objects that are active on this host. */
   get activity(): GraphActivity {
     return {
@@ -348,7 +337,7 @@ export class CalcGraph {
     this.#dispatcher.on("Policy", (key, value, path) => {
       rules.setPolicy(key, path, value);
       this.#services.setRules(path, value);
-      this.#stats.setPolicy(path, value);
+      this.#stats.setPolicy(path, value !== undefined);
     });
     this.#dispatcher.on("ProfileRules", (key, value, path) => {
       rules.setProfileRules(key.name, value);

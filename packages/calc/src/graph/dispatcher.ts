@@ -1,4 +1,4 @@
-import type { Key, KeyType, SyncStatus, Update, ValueOf } from "@bulrush/model";
+import type { Key, KeyType, Update, ValueOf } from "@bulrush/model";
 
 type KeyOf<T extends KeyType> = Extract<Key, { readonly type: T }>;
 type Handler = (update: Update) => void;
@@ -9,7 +9,6 @@ type Handler = (update: Update) => void;
  */
 export class Dispatcher {
   readonly #handlers = new Map<KeyType, Handler[]>();
-  readonly #statusHandlers: ((status: SyncStatus) => void)[] = [];
 
   on<T extends KeyType>(
     type: T,
@@ -21,16 +20,8 @@ export class Dispatcher {
     this.#handlers.set(type, list);
   }
 
-  onStatus(handler: (status: SyncStatus) => void): void {
-    this.#statusHandlers.push(handler);
-  }
-
   dispatch(update: Update): void {
     const handlers = this.#handlers.get(update.key.type);
     if (handlers !== undefined) for (const handler of handlers) handler(update);
-  }
-
-  dispatchStatus(status: SyncStatus): void {
-    for (const handler of this.#statusHandlers) handler(status);
   }
 }

@@ -410,10 +410,9 @@ test("stats count the objects and distinct hosts in the cluster", () => {
     policies: 3,
     profiles: 1,
     tiers: 1,
-    applicationLayerPolicies: 2,
   });
   harness.setState([plain]);
-  assert.deepEqual(Object.values(harness.graph.stats), [0, 0, 0, 1, 0, 0, 0]);
+  assert.deepEqual(Object.values(harness.graph.stats), [0, 0, 0, 1, 0, 0]);
 });
 
 test("stats count each host once, including hosts known only from their settings", () => {

@@ -8,14 +8,12 @@ import {
 } from "@bulrush/model";
 import type {
   GlobalBGPConfigUpdate,
-  HostMetadataUpdate,
   IPAMPoolUpdate,
-  ServiceUpdate,
   WireguardEndpointUpdate,
   WireguardEndpointV6Update,
 } from "@bulrush/proto";
-import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import type { PendingTable } from "../sequencer/pending-table.ts";
+import type { RemoveOf, UpdateOf } from "../graph/message.ts";
+import type { EventSequencer, TableOf } from "../sequencer/event-sequencer.ts";
 import { globalBgpMessage } from "./bgp-config-message.ts";
 import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
@@ -25,15 +23,15 @@ import { serviceMessage } from "./service-message.ts";
  *
  * Invariant: `#last` contains the most recently queued update of each existing object.
  */
-class Forwarder<U extends object, R> {
-  readonly #table: PendingTable<U, R>;
-  readonly #last = new Map<string, U>();
+class Forwarder<Kind extends string> {
+  readonly #table: TableOf<Kind>;
+  readonly #last = new Map<string, UpdateOf<Kind>>();
 
-  constructor(table: PendingTable<U, R>) {
+  constructor(table: TableOf<Kind>) {
     this.#table = table;
   }
 
-  set(id: string, message: U | undefined, remove: R): void {
+  set(id: string, message: UpdateOf<Kind> | undefined, remove: RemoveOf<Kind>): void {
     const last = this.#last.get(id);
     if (message === undefined) {
       if (!this.#last.delete(id)) return;
@@ -50,20 +48,11 @@ class Forwarder<U extends object, R> {
  */
 export class Passthrough {
   readonly #sequencer: EventSequencer;
-  readonly #pools: Forwarder<IPAMPoolUpdate, { readonly msg: "IPAMPoolRemove"; readonly id: string }>;
-  readonly #hosts: Forwarder<HostMetadataUpdate, { readonly msg: "HostMetadataRemove"; readonly hostname: string }>;
-  readonly #services: Forwarder<
-    ServiceUpdate,
-    { readonly msg: "ServiceRemove"; readonly name: string; readonly namespace: string }
-  >;
-  readonly #wireguard: Forwarder<
-    WireguardEndpointUpdate,
-    { readonly msg: "WireguardEndpointRemove"; readonly hostname: string }
-  >;
-  readonly #wireguardV6: Forwarder<
-    WireguardEndpointV6Update,
-    { readonly msg: "WireguardEndpointV6Remove"; readonly hostname: string }
-  >;
+  readonly #pools: Forwarder<"IPAMPool">;
+  readonly #hosts: Forwarder<"HostMetadata">;
+  readonly #services: Forwarder<"Service">;
+  readonly #wireguard: Forwarder<"WireguardEndpoint">;
+  readonly #wireguardV6: Forwarder<"WireguardEndpointV6">;
   #bgp: GlobalBGPConfigUpdate | undefined;
 
   constructor(sequencer: EventSequencer) {

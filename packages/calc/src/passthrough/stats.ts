@@ -1,5 +1,3 @@
-import type { Policy, Rule } from "@bulrush/model";
-
 /** Cluster-wide object counts. */
 export interface GraphStats {
   readonly hosts: number;
@@ -8,8 +6,6 @@ export interface GraphStats {
   readonly policies: number;
   readonly profiles: number;
   readonly tiers: number;
-  /** Number of policies with an HTTP match or a service account selector. */
-  readonly applicationLayerPolicies: number;
 }
 
 /**
@@ -25,7 +21,6 @@ export class StatsCollector {
   readonly #settings = new Map<string, Set<string>>();
   readonly #hosts = new Map<string, number>();
   readonly #policies = new Set<string>();
-  readonly #applicationLayer = new Set<string>();
   readonly #profiles: { readonly size: number };
   readonly #tiers = new Set<string>();
 
@@ -67,11 +62,8 @@ export class StatsCollector {
     }
   }
 
-  setPolicy(path: string, policy: Policy | undefined): void {
-    toggle(this.#policies, path, policy !== undefined);
-    const isApplicationLayer =
-      policy !== undefined && (hasApplicationLayer(policy.inbound_rules) || hasApplicationLayer(policy.outbound_rules));
-    toggle(this.#applicationLayer, path, isApplicationLayer);
+  setPolicy(path: string, present: boolean): void {
+    toggle(this.#policies, path, present);
   }
 
   setTier(name: string, present: boolean): void {
@@ -86,7 +78,6 @@ export class StatsCollector {
       policies: this.#policies.size,
       profiles: this.#profiles.size,
       tiers: this.#tiers.size,
-      applicationLayerPolicies: this.#applicationLayer.size,
     };
   }
 
@@ -100,11 +91,4 @@ export class StatsCollector {
 function toggle(set: Set<string>, name: string, present: boolean): void {
   if (present) set.add(name);
   else set.delete(name);
-}
-
-function hasApplicationLayer(rules: readonly Rule[] | undefined): boolean {
-  for (const rule of rules ?? [])
-    if (rule.http !== undefined || rule.orig_src_service_acct_selector || rule.orig_dst_service_acct_selector)
-      return true;
-  return false;
 }

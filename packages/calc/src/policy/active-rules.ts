@@ -112,14 +112,6 @@ export class ActiveRules {
     return this.#matcher.evaluations;
   }
 
-  /** Returns the sorted names of profiles that local endpoints reference but that do not exist. */
-  missingProfiles(): string[] {
-    const out: string[] = [];
-    for (const profile of this.#profiles.values())
-      if (profile.refCount > 0 && !this.#profileRules.has(profile.name)) out.push(profile.name);
-    return out.sort();
-  }
-
   /** Calls `visit` for every local endpoint that matches the selector shared by the policies in `group`. */
   forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
     this.#matcher.forEachEndpoint(group, visit);

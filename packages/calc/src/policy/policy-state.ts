@@ -111,10 +111,6 @@ export class PolicyState {
     return this.value?.tier || DEFAULT_TIER;
   }
 
-  get order(): number {
-    return this.value?.order ?? Number.POSITIVE_INFINITY;
-  }
-
   /** Whether the policy must be programmed: it selects a local endpoint or has the AssumeNeededOnEveryNode hint. */
   get isNeeded(): boolean {
     if (this.value === undefined || this.group === undefined) return false;

@@ -1,39 +1,15 @@
 import type {
-  ActivePolicyRemove,
-  ActivePolicyUpdate,
-  ActiveProfileRemove,
-  ActiveProfileUpdate,
   AddressesReleased,
   ConfigUpdate,
   Encapsulation,
   GlobalBGPConfigUpdate,
-  HostEndpointRemove,
-  HostEndpointUpdate,
-  HostMetadataRemove,
-  HostMetadataUpdate,
-  IPAMPoolRemove,
-  IPAMPoolUpdate,
-  NamespaceRemove,
-  NamespaceUpdate,
-  RouteRemove,
-  RouteUpdate,
   SandboxesUpdate,
-  ServiceAccountRemove,
-  ServiceAccountUpdate,
-  ServiceRemove,
-  ServiceUpdate,
-  VXLANTunnelEndpointRemove,
-  VXLANTunnelEndpointUpdate,
-  WireguardEndpointRemove,
-  WireguardEndpointUpdate,
-  WireguardEndpointV6Remove,
-  WireguardEndpointV6Update,
-  WorkloadEndpointRemove,
-  WorkloadEndpointUpdate,
 } from "@bulrush/proto";
-import type { CalcMessage } from "../graph/message.ts";
+import type { CalcMessage, RemoveOf, UpdateOf } from "../graph/message.ts";
 import { PendingIpSets } from "./pending-ip-sets.ts";
 import { PendingTable } from "./pending-table.ts";
+
+export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf<Kind>>;
 
 /**
  * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
@@ -55,19 +31,19 @@ import { PendingTable } from "./pending-table.ts";
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();
-  readonly policies: PendingTable<ActivePolicyUpdate, ActivePolicyRemove> = new PendingTable();
-  readonly profiles: PendingTable<ActiveProfileUpdate, ActiveProfileRemove> = new PendingTable();
-  readonly workloads: PendingTable<WorkloadEndpointUpdate, WorkloadEndpointRemove> = new PendingTable();
-  readonly hosts: PendingTable<HostEndpointUpdate, HostEndpointRemove> = new PendingTable();
-  readonly serviceAccounts: PendingTable<ServiceAccountUpdate, ServiceAccountRemove> = new PendingTable();
-  readonly namespaces: PendingTable<NamespaceUpdate, NamespaceRemove> = new PendingTable();
-  readonly routes: PendingTable<RouteUpdate, RouteRemove> = new PendingTable();
-  readonly vteps: PendingTable<VXLANTunnelEndpointUpdate, VXLANTunnelEndpointRemove> = new PendingTable();
-  readonly wireguard: PendingTable<WireguardEndpointUpdate, WireguardEndpointRemove> = new PendingTable();
-  readonly wireguardV6: PendingTable<WireguardEndpointV6Update, WireguardEndpointV6Remove> = new PendingTable();
-  readonly hostMetadata: PendingTable<HostMetadataUpdate, HostMetadataRemove> = new PendingTable();
-  readonly pools: PendingTable<IPAMPoolUpdate, IPAMPoolRemove> = new PendingTable();
-  readonly services: PendingTable<ServiceUpdate, ServiceRemove> = new PendingTable();
+  readonly policies: TableOf<"ActivePolicy"> = new PendingTable();
+  readonly profiles: TableOf<"ActiveProfile"> = new PendingTable();
+  readonly workloads: TableOf<"WorkloadEndpoint"> = new PendingTable();
+  readonly hosts: TableOf<"HostEndpoint"> = new PendingTable();
+  readonly serviceAccounts: TableOf<"ServiceAccount"> = new PendingTable();
+  readonly namespaces: TableOf<"Namespace"> = new PendingTable();
+  readonly routes: TableOf<"Route"> = new PendingTable();
+  readonly vteps: TableOf<"VXLANTunnelEndpoint"> = new PendingTable();
+  readonly wireguard: TableOf<"WireguardEndpoint"> = new PendingTable();
+  readonly wireguardV6: TableOf<"WireguardEndpointV6"> = new PendingTable();
+  readonly hostMetadata: TableOf<"HostMetadata"> = new PendingTable();
+  readonly pools: TableOf<"IPAMPool"> = new PendingTable();
+  readonly services: TableOf<"Service"> = new PendingTable();
   #notReady = false;
   #config: ConfigUpdate | undefined;
   #encapsulation: Encapsulation | undefined;
