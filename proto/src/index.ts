@@ -21,7 +21,6 @@ export type {
   RouteUpdate,
   Sandbox,
   SandboxesUpdate,
-  ServiceAccountUpdate,
   ServiceUpdate,
   TierInfo,
   ToDataplane,

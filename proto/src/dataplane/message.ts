@@ -28,8 +28,6 @@ export type ToDataplane =
   | HostMetadataRemove
   | IPAMPoolUpdate
   | IPAMPoolRemove
-  | ServiceAccountUpdate
-  | ServiceAccountRemove
   | NamespaceUpdate
   | NamespaceRemove
   | RouteUpdate
@@ -332,23 +330,10 @@ export interface IPAMPoolRemove {
   readonly id: string;
 }
 
-/** A ServiceAccount and its labels, extracted from the Profile that represents it. */
-export interface ServiceAccountUpdate {
-  readonly msg: "ServiceAccountUpdate";
-  readonly id: { readonly namespace: string; readonly name: string };
-  readonly labels: ReadonlyMap<string, string>;
-}
-
-export interface ServiceAccountRemove {
-  readonly msg: "ServiceAccountRemove";
-  readonly id: { readonly namespace: string; readonly name: string };
-}
-
-/** A namespace and its labels; `id` is its name. */
+/** Reports that the namespace named `id` exists. */
 export interface NamespaceUpdate {
   readonly msg: "NamespaceUpdate";
   readonly id: string;
-  readonly labels: ReadonlyMap<string, string>;
 }
 
 export interface NamespaceRemove {

@@ -7,7 +7,6 @@ export function* replay(state: DataplaneState): Generator<ToDataplane> {
   if (state.globalBgpConfig !== undefined) yield state.globalBgpConfig;
   yield* state.hostMetadata.values();
   yield* state.ipamPools.values();
-  yield* state.serviceAccounts.values();
   yield* state.namespaces.values();
   for (const { id, type, members } of state.ipSets.values())
     yield { msg: "IPSetUpdate", id, type, members: [...members] };

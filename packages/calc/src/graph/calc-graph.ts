@@ -21,7 +21,6 @@ import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
 import { Passthrough } from "../passthrough/passthrough.ts";
-import { ProfileDecoder } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
 import { NamespaceBudget } from "../policy/namespace-budget.ts";
@@ -111,7 +110,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                   ^      ^      ^                 ^                  |
  *       +--> L3RouteResolver --+   |      |                 |                  |
  *       +--> VxlanResolver --------+      |                 |                  |
- *       +--> Passthrough, ProfileDecoder -+                 |                  |
+ *       +--> Passthrough -----------------+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
  *       +--> AddressReleases (gated) --> EventSequencer
@@ -145,7 +144,6 @@ export class CalcGraph {
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
   readonly #passthrough: Passthrough;
-  readonly #profiles: ProfileDecoder;
   readonly #encapsulation: EncapsulationResolver;
   readonly #pools: PodCidrPools;
   readonly #config: ConfigBatcher;
@@ -184,7 +182,6 @@ export class CalcGraph {
           },
     );
     this.#passthrough = new Passthrough(this.#sequencer);
-    this.#profiles = new ProfileDecoder(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
     if (options.hostname !== "*" && needsRoutes(config))
@@ -408,7 +405,7 @@ export class CalcGraph {
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         this.#members.onProfileChanged(name, () => this.#limitPending());
-        this.#profiles.setProfile(name, map);
+        this.#passthrough.setProfile(name, map !== undefined);
         return;
       }
       case "KubernetesEndpointSlice":

@@ -231,7 +231,7 @@ sequence("forwards services and the default BGPConfiguration", [
   },
 ]);
 
-sequence("decodes only namespace and service account profiles", [
+sequence("forwards only the profiles of namespaces", [
   {
     name: "four profiles",
     kvs: [
@@ -242,14 +242,7 @@ sequence("decodes only namespace and service account profiles", [
     ],
     expect: {
       others: {
-        namespaces: { x: { msg: "NamespaceUpdate", id: "x", labels: new Map(Object.entries({ a: "b", other: "c" })) } },
-        serviceAccounts: {
-          "x/y": {
-            msg: "ServiceAccountUpdate",
-            id: { namespace: "x", name: "y" },
-            labels: new Map([["a", "b"]]),
-          },
-        },
+        namespaces: { x: { msg: "NamespaceUpdate", id: "x" } },
       },
     },
   },

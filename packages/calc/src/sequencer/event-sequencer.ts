@@ -15,14 +15,14 @@ export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf
  * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
  *
  * ```
- *   1  DatastoreNotReady          9  profile removes          17 route updates
- *   2  ConfigUpdate              10  policy removes           18 wireguard removes, updates
- *   3  new IP sets               11  IP set removes           19 host metadata removes, updates
- *   4  IP set deltas             12  service accounts         20 pool removes, updates
- *   5  policies                  13  namespaces               21 Encapsulation
- *   6  profiles                  14  route removes            22 global BGP configuration
- *   7  endpoint updates          15  VTEP removes             23 service removes, updates
- *   8  endpoint removes          16  VTEP updates            24 sandboxes, released addresses
+ *   1  DatastoreNotReady         9  profile removes          17 wireguard removes, updates
+ *   2  ConfigUpdate              10 policy removes           18 host metadata removes, updates
+ *   3  new IP sets               11 IP set removes           19 pool removes, updates
+ *   4  IP set deltas             12 namespaces               20 Encapsulation
+ *   5  policies                  13 route removes            21 global BGP configuration
+ *   6  profiles                  14 VTEP removes             22 service removes, updates
+ *   7  endpoint updates          15 VTEP updates             23 sandboxes, released addresses
+ *   8  endpoint removes          16 route updates
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
@@ -35,7 +35,6 @@ export class EventSequencer {
   readonly profiles: TableOf<"ActiveProfile"> = new PendingTable();
   readonly workloads: TableOf<"WorkloadEndpoint"> = new PendingTable();
   readonly hosts: TableOf<"HostEndpoint"> = new PendingTable();
-  readonly serviceAccounts: TableOf<"ServiceAccount"> = new PendingTable();
   readonly namespaces: TableOf<"Namespace"> = new PendingTable();
   readonly routes: TableOf<"Route"> = new PendingTable();
   readonly vteps: TableOf<"VXLANTunnelEndpoint"> = new PendingTable();
@@ -97,8 +96,6 @@ export class EventSequencer {
     this.profiles.flushRemoves(sink);
     this.policies.flushRemoves(sink);
     this.ipSets.flushRemoved(sink);
-    this.serviceAccounts.flushRemoves(sink);
-    this.serviceAccounts.flushUpdates(sink);
     this.namespaces.flushRemoves(sink);
     this.namespaces.flushUpdates(sink);
     this.routes.flushRemoves(sink);

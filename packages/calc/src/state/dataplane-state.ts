@@ -14,7 +14,6 @@ import type {
   PolicyID,
   RouteUpdate,
   SandboxesUpdate,
-  ServiceAccountUpdate,
   ServiceUpdate,
   TierInfo,
   ToDataplane,
@@ -69,8 +68,6 @@ export class DataplaneState {
   /** Host metadata, keyed by hostname. The VTEP and WireGuard maps use the same keys. */
   readonly hostMetadata: Map<string, HostMetadataUpdate> = new Map();
   readonly ipamPools: Map<string, IPAMPoolUpdate> = new Map();
-  /** Service accounts, keyed by `namespace/name`. */
-  readonly serviceAccounts: Map<string, ServiceAccountUpdate> = new Map();
   readonly namespaces: Map<string, NamespaceUpdate> = new Map();
   /** Routes, keyed by destination CIDR. */
   readonly routes: Map<string, RouteUpdate> = new Map();
@@ -205,12 +202,6 @@ export class DataplaneState {
         return;
       case "IPAMPoolRemove":
         remove(this.ipamPools, message.id, "pool");
-        return;
-      case "ServiceAccountUpdate":
-        this.serviceAccounts.set(`${message.id.namespace}/${message.id.name}`, message);
-        return;
-      case "ServiceAccountRemove":
-        remove(this.serviceAccounts, `${message.id.namespace}/${message.id.name}`, "service account");
         return;
       case "NamespaceUpdate":
         this.namespaces.set(message.id, message);

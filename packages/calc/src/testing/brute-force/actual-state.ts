@@ -24,7 +24,6 @@ export function actualState(state: DataplaneState, synced: boolean): Record<stri
     ipamPools: state.ipamPools,
     services: state.services,
     namespaces: state.namespaces,
-    serviceAccounts: state.serviceAccounts,
     wireguard: state.wireguard,
     wireguardV6: state.wireguardV6,
     globalBgpConfig: state.globalBgpConfig ?? NO_BGP_CONFIG,

@@ -58,7 +58,6 @@ const SECTIONS = [
   "ipamPools",
   "services",
   "namespaces",
-  "serviceAccounts",
   "wireguard",
   "wireguardV6",
 ];

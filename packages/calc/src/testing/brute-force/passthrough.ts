@@ -80,30 +80,14 @@ function serviceFields({ spec, status }: ServiceResource): object {
   };
 }
 
-/** Returns the namespaces and service accounts that `kns.*` and `ksa.*` profiles represent. */
+/** Returns the namespaces that `kns.*` profiles represent. */
 function profiles(contents: Contents): Sections {
   const namespaces: Record<string, unknown> = {};
-  const serviceAccounts: Record<string, unknown> = {};
-  for (const [{ name: profile }, resource] of resourcesOf(contents, "Profile")) {
-    const labels = (resource.spec as { labelsToApply?: Record<string, string> } | undefined)?.labelsToApply ?? {};
-    const stripped = (prefix: string): ReadonlyMap<string, string> =>
-      new Map(
-        Object.entries(labels).map(([name, value]) => [
-          name.startsWith(prefix) ? name.slice(prefix.length) : name,
-          value,
-        ]),
-      );
-    const [kind, a = "", b = "", ...rest] = profile.split(".");
-    if (kind === "kns" && profile !== "kns.") {
-      const id = profile.slice("kns.".length);
-      namespaces[id] = { msg: "NamespaceUpdate", id, labels: stripped("pcns.") };
-    } else if (kind === "ksa" && a !== "" && b !== "") {
-      const name = [b, ...rest].join(".");
-      const id = { namespace: a, name };
-      serviceAccounts[`${a}/${name}`] = { msg: "ServiceAccountUpdate", id, labels: stripped("pcsa.") };
-    }
+  for (const [{ name: profile }] of resourcesOf(contents, "Profile")) {
+    const id = /^kns\.(.+)$/s.exec(profile)?.[1];
+    if (id !== undefined) namespaces[id] = { msg: "NamespaceUpdate", id };
   }
-  return { namespaces, serviceAccounts };
+  return { namespaces };
 }
 
 /** Returns the expected IPv4 and IPv6 WireGuard endpoints. A family without a public key has no endpoint. */
