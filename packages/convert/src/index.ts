@@ -19,7 +19,6 @@ export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernetes/profile.ts";
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
-export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
 export { builtInResources } from "./store/built-in.ts";
