@@ -24,7 +24,7 @@ export function typeName(type: ResourceType): string {
 }
 
 /** Calico kinds that the Kubernetes datastore derives from native objects, and so cannot take from another datastore. */
-const DERIVED_KINDS: ReadonlySet<string> = new Set(["Node", "WorkloadEndpoint", "Profile", "LiveMigration"]);
+const DERIVED_KINDS: ReadonlySet<string> = new Set(["Node", "WorkloadEndpoint", "Profile"]);
 
 /** Names for several kinds, like kubectl's categories. A datastore need not serve every kind of a category. */
 const CATEGORIES: ReadonlyMap<string, readonly KindInfo[]> = new Map([

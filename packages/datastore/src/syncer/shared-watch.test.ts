@@ -83,7 +83,7 @@ test("createSyncers() lists, watches and relists each kind once, and every synce
   ]);
   await start();
   const requests = driver.takeLog();
-  assert.equal(requests.length, 2 * 28, "25 kinds of felix, 2 more of bgp and 1 of node-status");
+  assert.equal(requests.length, 2 * 27, "24 kinds of felix, 2 more of bgp and 1 of node-status");
   assert.equal(new Set(requests).size, requests.length);
   assert.deepEqual([...observed].filter((entry) => / (Node|BGPFilter)$/.test(entry)).sort(), [
     "bgp BGPFilter",

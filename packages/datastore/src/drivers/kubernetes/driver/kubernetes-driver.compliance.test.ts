@@ -9,6 +9,7 @@ const CRDS = "/apis/crd.projectcalico.org/v1";
 async function start(): Promise<ComplianceServer> {
   const server = new FakeApiServer();
   server.served.delete(`${CRDS}/caliconodestatuses`);
+  server.served.delete("/apis/policy.networking.k8s.io/v1alpha1/adminnetworkpolicies");
   server.forbidden.add(`${CRDS}/ipreservations`);
   await server.start();
   return {

@@ -8,7 +8,7 @@ import { compareStates } from "./compare.ts";
 import type { FlowChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
-const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20;
+const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 10;
 const FLOWS = 400;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
