@@ -1,6 +1,6 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import { withKubeconfigOptions } from "./cli/cluster-options.ts";
-import type { CommandIo, ProcessIo } from "./cli/io.ts";
+import type { CommandIo, Output, ProcessIo } from "./cli/io.ts";
 import { parseCommandLine, PROGRAM } from "./cli/program.ts";
 import { splitCommand } from "./cli/split-command.ts";
 import { COMMANDS } from "./commands/table.ts";
@@ -10,7 +10,9 @@ import { inputError, isOperational } from "./errors.ts";
  * Runs a command line (without the program name) and returns the exit code. Usage and input errors are printed to
  * standard error. Any other error is a bug and is thrown.
  */
-export async function main(argv: readonly string[], io: ProcessIo): Promise<number> {
+export async function main(argv: readonly string[], processIo: ProcessIo): Promise<number> {
+  // The exit code is often the answer, so `status | head` must still arrive at it.
+  const io = { ...processIo, out: discardOnceClosed(processIo.out), err: discardOnceClosed(processIo.err) };
   let failureCode = 1;
   let failure: string | undefined;
   try {
@@ -23,6 +25,7 @@ export async function main(argv: readonly string[], io: ProcessIo): Promise<numb
       failureCode = command.failureCode ?? 1;
       const commandIo: CommandIo = {
         ...io,
+        out: command.canStream ? processIo.out : io.out,
         env: withKubeconfigOptions(args, io.env),
         failAtExit: (reason) => (failure = reason),
       };
@@ -44,6 +47,17 @@ export async function main(argv: readonly string[], io: ProcessIo): Promise<numb
     await io.err.flush();
     return hasCode(error, "CTL_USAGE") ? 2 : failureCode;
   }
+}
+
+function discardOnceClosed(output: Output): Output {
+  const ignoreClosed = (error: unknown): void => {
+    if (!hasCode(error, "CTL_OUTPUT_CLOSED")) throw error;
+  };
+  return {
+    ...output,
+    write: (text) => output.write(text).catch(ignoreClosed),
+    flush: () => output.flush().catch(ignoreClosed),
+  };
 }
 
 function helpHint(argv: readonly string[]): string {

@@ -29,6 +29,8 @@ export interface Command {
   readonly examples: readonly { readonly description: string; readonly command: string }[];
   /** Exit code for invalid input. Defaults to 1; commands that use 1 as a result, such as `diff`, set 2. */
   readonly failureCode?: number;
+  /** Set if the output can be endless. The command then stops, instead of finishing, when its reader closes the pipe. */
+  readonly canStream?: boolean;
   /**
    * Set for a command that inspects the host on which it runs. The command then accepts `--node NAME`, which runs it in
    * that node's agent pod with these additional arguments.

@@ -35,6 +35,7 @@ export const calc: Command = {
       command: `bulrushctl debug calc -f cluster/ --stream --hostname node-1 < changes.ndjson`,
     },
   ],
+  canStream: true,
   run: runCalc,
 };
 

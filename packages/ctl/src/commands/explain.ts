@@ -92,6 +92,7 @@ export const explain: Command = {
     },
   ],
   nodeArguments: ["--agent"],
+  canStream: true,
   run: runExplain,
 };
 

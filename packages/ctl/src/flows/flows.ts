@@ -48,6 +48,7 @@ export const flows: Command = {
     },
     { description: "Print one JSON object per line", command: "bulrushctl flows -A --follow -o json" },
   ],
+  canStream: true,
   run: runFlows,
 };
 

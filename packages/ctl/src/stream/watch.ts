@@ -44,6 +44,7 @@ export const watch: Command = {
       command: "bulrushctl debug watch --syncer bgp --once | grep ippools",
     },
   ],
+  canStream: true,
   run: runWatch,
 };
 
