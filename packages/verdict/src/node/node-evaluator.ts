@@ -22,6 +22,8 @@ export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
   readonly state: PolicyState & TunnelState & Pick<DataplaneState, "hostEndpoints">;
   /** The rules of all policies and profiles in `state`. */
   readonly ruleLists: readonly DataplaneProfile[];
+  /** The interface through which the node sends to itself. */
+  readonly loopback: Link;
   readonly settings: NodeSettings & {
     /** Set if the workloads are OpenStack VMs. */
     readonly openstack:
@@ -73,6 +75,7 @@ const LOCAL_NODE = parseCidr(LOCAL_NODE_MEMBER);
  * Gives the verdict of one node for packets whose interfaces are known.
  *
  *     from the node:   untracked ─> normal egress, unless to a workload
+ *     to itself:       the stages from the node, then those to the node, on the loopback interface
  *     to the node:     untracked ─> pre-DNAT ─> normal ingress, or workload egress ─> DefaultEndpointToHostAction
  *     forwarded:       untracked ─> pre-DNAT ─> forward ingress ─> workload egress ─> workload ingress ─> forward egress
  *
@@ -121,7 +124,7 @@ export class NodeEvaluator {
 
   *#path(flow: NodePacket, staged: boolean): Generator<NodeDecision | undefined> {
     const { from, isResolved, original, packet, to } = flow;
-    const { localAddresses, settings, state } = this.#facts;
+    const { localAddresses, loopback, settings, state } = this.#facts;
     const sideOf = (link: Link | undefined): Hop["from"] => (link ? (link.workload ? "workload" : "network") : "host");
     const hop: Hop = {
       node: settings.FelixHostname,
@@ -165,8 +168,12 @@ export class NodeEvaluator {
     };
 
     if (from === undefined) {
-      yield host(flow.originalTo, "egress", "untracked") ??
-        (hop.to === "network" ? host(to, "egress", "normal") : undefined);
+      yield host(flow.originalTo ?? loopback, "egress", "untracked") ??
+        (hop.to === "workload" ? undefined : host(to ?? loopback, "egress", "normal"));
+      if (to === undefined)
+        yield host(loopback, "ingress", "untracked") ??
+          host(loopback, "ingress", "pre-dnat") ??
+          host(loopback, "ingress", "normal");
       return;
     }
     // An early allow skips only the remaining ingress policy of the host endpoint.

@@ -44,6 +44,7 @@ const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
  * Methods throw a NetlinkError if the kernel cannot be read.
  */
 export class FlowEvaluator {
+  readonly loopback: Link;
   readonly #inputs: FlowInputs;
   readonly #paths: FlowPaths;
   readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
@@ -55,6 +56,7 @@ export class FlowEvaluator {
     this.#inputs = inputs;
     this.#paths = new FlowPaths(inputs, ({ name }, address) => inputs.workloadAt(name, address).workload !== undefined);
     this.#hostEndpoints = matchHostEndpoints(inputs.stateOf(4).hostEndpoints, inputs.interfaces.all());
+    this.loopback = { hostEndpoint: this.#hostEndpoints.byInterface.get("lo") ?? this.#hostEndpoints.wildcard };
   }
 
   /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
@@ -181,6 +183,7 @@ export class FlowEvaluator {
       ruleLists,
       tunnelDevices,
       localAddresses,
+      loopback: this.loopback,
     }));
   }
 }

@@ -224,6 +224,23 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual([denied.length, counts], [2, { evaluated: 7, skipped: 1, omitted: 5 }]);
   });
 
+  test("reports the node's connections to itself, which a wildcard host endpoint covers", options, async (t) => {
+    const state = [...STATE, hostEndpoint("all", { name: "*", tiers: [tier("default", [HOST], [HOST])] })];
+    const connect = () => Promise.all([80, 81, 82].map((port) => lab.connect(undefined, "127.0.0.1", port)));
+    await connect();
+    assert.deepEqual((await shadow(state)).denied.map(describe).sort(), [
+      "hostendpoint:all egress: gnp/host rule 0",
+      "hostendpoint:all ingress: end of tier default (gnp/host)",
+    ]);
+    const { send, stop } = startKernelDataplane(SETTINGS);
+    t.after(stop);
+    await send(...state);
+    assert.deepEqual(
+      (await connect()).map((outcome) => outcome === "connected"),
+      [true, false, false],
+    );
+  });
+
   test("the enforcing dataplane denies exactly the reported connections", options, async (t) => {
     const { send, stop } = startKernelDataplane(SETTINGS);
     t.after(stop);

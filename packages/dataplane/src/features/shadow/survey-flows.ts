@@ -36,8 +36,8 @@ interface Survey {
 }
 
 /**
- * Visits one conntrack entry of each connection that policy can tell apart, except those from the host to itself. It
- * needs no running dataplane and only reads from the kernel. Rejects if a netlink request fails.
+ * Visits one conntrack entry of each connection that policy can tell apart, except those from the host to itself that
+ * no host endpoint covers. It needs no running dataplane and only reads from the kernel. Rejects if a netlink request fails.
  *
  * @returns The number of connections with a verdict, and the number that are uncertain or beyond the limit.
  */
@@ -60,7 +60,8 @@ export async function surveyFlows(
     });
     for (const [i, flow] of [...flows.values()].entries()) {
       if (i % BATCH_SIZE === 0) await setImmediate();
-      if ([flow.original, flow.reply].every(({ source }) => evaluator.ownerOf(source) === "host")) continue;
+      const isToSelf = [flow.original, flow.reply].every(({ source }) => evaluator.ownerOf(source) === "host");
+      if (isToSelf && evaluator.loopback.hostEndpoint === undefined) continue;
       if (visit(flow, evaluator)) evaluated++;
       else skipped++;
     }
