@@ -3,7 +3,13 @@ import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
 import { probeGraphConfig, probeSettings, type Rejection } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
 import { createWireValidator } from "@bulrush/convert";
-import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
+import {
+  dataplaneConfig,
+  type DataplaneEvents,
+  type FromDataplane,
+  type StagedConnections,
+  stagedConnections,
+} from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/verdict";
 import {
   errorAt,
@@ -207,6 +213,12 @@ export class Agent {
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText): HostExplanation | undefined {
     return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()]);
+  }
+
+  /** Lists the connections that staged policies would change. Returns undefined until there is a dataplane. */
+  staged(): Promise<StagedConnections> | undefined {
+    const config = dataplaneConfig(this.#options.settings.current.values);
+    return this.dataplane && stagedConnections(this.dataplane.state, config, this.#driver.lookups.replacedByStaged);
   }
 
   /**

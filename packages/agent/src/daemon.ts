@@ -1,7 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
-import { dataplaneConfig, stagedConnections } from "@bulrush/dataplane";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -128,8 +127,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       report: () => agent.dataplane?.report(),
       rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
-      staged: () =>
-        agent.dataplane && stagedConnections(agent.dataplane.state, dataplaneConfig(settings.current.values)),
+      staged: () => agent.staged(),
     });
     shutdown.onStop("admin socket", closeSocket);
   }

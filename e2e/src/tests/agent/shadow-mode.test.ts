@@ -146,7 +146,8 @@ labTests(import.meta.filename, () => {
     );
     await waitFor("the policy arrives", () => ctl("shadow").status === 1, shadow.whileRunning);
     const { stdout } = ctl("shadow");
-    const rest = "world/server +tcp +7001 +- +world/server ingress +end of tier default \\(knp/world/friends-only\\)$";
+    const rest =
+      "world/server +tcp +7001 +- +world/server ingress +NetworkPolicy world/friends-only \\(no rule allows it\\)$";
     for (const from of ["world/stranger-near", "10.65.2.12"])
       assert.match(stdout, new RegExp(`^${from} +${rest}`, "im"));
     assert.equal((JSON.parse(ctl("shadow", "-o", "json").stdout) as { denied: unknown[] }).denied.length, 2);

@@ -37,7 +37,13 @@ export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flu
   Partial<
     Pick<
       CalcGraph,
-      "describeIpSet" | "itemsAt" | "rejections" | "setSandboxes" | "addressHolders" | "inheritAddressHolders"
+      | "describeIpSet"
+      | "itemsAt"
+      | "rejections"
+      | "replacedByStaged"
+      | "setSandboxes"
+      | "addressHolders"
+      | "inheritAddressHolders"
     >
   >;
 
@@ -156,10 +162,11 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   /** The lookups in the current graph that an explanation needs. */
-  get lookups(): Pick<CalcGraph, "describeIpSet" | "itemsAt"> {
+  get lookups(): Pick<CalcGraph, "describeIpSet" | "itemsAt"> & { readonly replacedByStaged: ReadonlySet<string> } {
     return {
       describeIpSet: (id) => this.#graph?.describeIpSet?.(id),
       itemsAt: (address, kind) => this.#graph?.itemsAt?.(address, kind) ?? [],
+      replacedByStaged: this.#graph?.replacedByStaged?.() ?? new Set(),
     };
   }
 

@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { type CalcGraph, DataplaneState, workloadIdText } from "@bulrush/calc";
+import { DataplaneState, workloadIdText } from "@bulrush/calc";
 import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
 import type {
   DataplaneConfig,
@@ -17,6 +17,7 @@ import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { SerialQueue } from "../serial-queue.ts";
+import type { CalcDriver } from "./calc-driver.ts";
 import { replay } from "./replay.ts";
 
 /**
@@ -131,11 +132,7 @@ export class LiveDataplane implements DataplaneHandle {
    * invalid or names an unknown pod. `lookups` supplies selectors and labels, and `pending` has
    * the local pods without an address.
    */
-  explain(
-    text: FlowText,
-    lookups: Partial<Pick<CalcGraph, "describeIpSet" | "itemsAt">>,
-    pending: readonly Update[] = [],
-  ): HostExplanation {
+  explain(text: FlowText, lookups: Partial<CalcDriver["lookups"]>, pending: readonly Update[] = []): HostExplanation {
     const settings = must(this.#settings, "the settings of a started dataplane");
     const state = withQualifiedHostEndpoints(this.#state, settings.FelixHostname);
     const ends = knownEnds(state, pending);

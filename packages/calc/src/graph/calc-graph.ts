@@ -306,6 +306,11 @@ export class CalcGraph {
     return this.#rules.missingProfiles();
   }
 
+  /** Returns the IDs of the policies that staged policies would replace, even those that select no local endpoint. */
+  replacedByStaged(): Set<string> {
+    return this.#rules.replacedByStaged();
+  }
+
   /** Counts of the objects that are active on this host. */
   get activity(): GraphActivity {
     return {

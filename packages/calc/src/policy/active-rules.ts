@@ -16,7 +16,7 @@ import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
-import { isStaged } from "../state/id-text.ts";
+import { isStaged, policyIdText } from "../state/id-text.ts";
 import type { NamespaceBudget, Reviewer } from "./namespace-budget.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
 import {
@@ -110,6 +110,11 @@ export class ActiveRules {
 
   get evaluations(): number {
     return this.#matcher.evaluations;
+  }
+
+  replacedByStaged(): Set<string> {
+    const staged = this.#policies.values().filter(({ id, value }) => value !== undefined && isStaged(id));
+    return new Set(staged.map(({ id }) => policyIdText({ ...id, kind: id.kind.slice("Staged".length) })));
   }
 
   /** Returns the sorted names of profiles that local endpoints reference but that do not exist. */

@@ -99,7 +99,7 @@ export class Explainer {
       itemsAt: (address, kind) => this.#graph.itemsAt(address, kind),
       unselected: (endpoint, direction) => this.#directory.unselected(endpoint, direction),
       whatIf: true,
-      replacedByStaged: this.#directory.replacedByStaged.union(this.#deletedByStaged),
+      replacedByStaged: this.#graph.replacedByStaged().union(this.#deletedByStaged),
     });
   }
 }

@@ -78,14 +78,6 @@ export class LabelDirectory {
     return this.#nodes.get(name);
   }
 
-  /** IDs of the policies that staged policies would replace. */
-  get replacedByStaged(): ReadonlySet<string> {
-    const out = new Set<string>();
-    for (const { key } of this.#policies.values())
-      if (key.kind.startsWith("Staged")) out.add(policyIdText({ ...key, kind: key.kind.slice("Staged".length) }));
-    return out;
-  }
-
   /** Returns the global and same-namespace policies for `direction` whose selectors do not match the workload. */
   unselected({ id }: StateWorkload, direction: Direction): readonly UnselectedPolicy[] {
     const item = this.#workloads.get(workloadIdText(id));

@@ -111,9 +111,9 @@ export class NodeEvaluator {
 
   /**
    * Returns the decisions on a packet's path, in order. The packet is denied if the last one denies it, and otherwise
-   * allowed. With `staged`, staged policies count as enforced.
+   * allowed. With `staged`, staged policies count as enforced, and the policies with these IDs as replaced by them.
    */
-  evaluate(flow: NodePacket, staged = false): NodeDecision[] {
+  evaluate(flow: NodePacket, staged?: ReadonlySet<string>): NodeDecision[] {
     const decisions: NodeDecision[] = [];
     for (const decision of this.#path(flow, staged)) {
       if (decision !== undefined) decisions.push(decision);
@@ -122,7 +122,7 @@ export class NodeEvaluator {
     return decisions;
   }
 
-  *#path(flow: NodePacket, staged: boolean): Generator<NodeDecision | undefined> {
+  *#path(flow: NodePacket, staged: ReadonlySet<string> | undefined): Generator<NodeDecision | undefined> {
     const { from, isResolved, original, packet, to } = flow;
     const { localAddresses, loopback, settings, state } = this.#facts;
     const sideOf = (link: Link | undefined): Hop["from"] => (link ? (link.workload ? "workload" : "network") : "host");
@@ -146,13 +146,14 @@ export class NodeEvaluator {
         destinationAsNode: isLocal ? LOCAL_NODE : undefined,
       };
     };
+    const options = staged ? { whatIf: true, replacedByStaged: staged } : {};
     /** Returns the decision of one stage of a host endpoint's policy, or `undefined` if the stage does not decide. */
     const host = (link: Link | undefined, direction: Direction, stage: HostVerdict["stage"]) => {
       const id = link?.hostEndpoint ?? "";
       const endpoint = state.hostEndpoints.get(id);
       if (endpoint === undefined) return undefined;
       const context = contextOf(stage === "untracked" || stage === "pre-dnat" ? hop.arriving : packet);
-      const result = evaluateStage(context, hop, { id, endpoint }, direction, stage, { whatIf: staged });
+      const result = evaluateStage(context, hop, { id, endpoint }, direction, stage, options);
       return result && decision(result.staged ?? result, `hostendpoint:${id}`, listsOf(endpoint, direction, stage));
     };
     const pod = ({ workload }: Link, direction: Direction): NodeDecision | undefined => {
@@ -162,9 +163,15 @@ export class NodeEvaluator {
       if (endpoint.state !== "active") return { ...builtIn("deny", "Endpoint admin down"), endpoint: id.workload };
       if (from?.workload === to?.workload) return builtIn("allow", "Service hairpin");
       const context = contextOf(packet);
-      const lists: PolicyLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
+      const lists: PolicyLists = {
+        direction,
+        tiers: endpoint.tiers,
+        profiles: endpoint.profile_ids,
+        defaults: "all",
+        ...(id.orchestrator === "k8s" && { pod: id.workload }),
+      };
       const result = evaluatePolicies(context, lists);
-      return decision((staged && evaluateWhatIfs(context, lists, result).staged) || result, id.workload, lists);
+      return decision((staged && evaluateWhatIfs(context, lists, result, staged).staged) || result, id.workload, lists);
     };
 
     if (from === undefined) {
@@ -209,6 +216,8 @@ export class NodeEvaluator {
 }
 
 function decision(outcome: Outcome, endpoint: string, { direction, tiers }: PolicyLists): NodeDecision | undefined {
-  const { policy, rule, tier, verdict, why } = outcome;
-  return verdict === "none" ? undefined : { verdict, tier, policy, rule, why, endpoint, direction, tiers };
+  const { by, policy, rule, tier, verdict, why } = outcome;
+  return verdict === "none"
+    ? undefined
+    : { verdict, tier, policy, rule, why, ...(by && { by }), endpoint, direction, tiers };
 }

@@ -79,8 +79,8 @@ export class FlowEvaluator {
     return workload === "unknown" ? undefined : workload;
   }
 
-  /** Returns the verdict of a flow's first packet. With `staged`, staged policies count as enforced. */
-  evaluate(flow: Flow, staged = false): FlowVerdict {
+  /** Returns the verdict of a flow's first packet. `staged` is as in `NodeEvaluator`, and the same throughout a pass. */
+  evaluate(flow: Flow, staged?: ReadonlySet<string>): FlowVerdict {
     if (!this.isFiltered(flow)) return UNFILTERED;
     const key = staged ? `staged ${this.keyOf(flow)}` : this.keyOf(flow);
     const result = this.#verdicts.get(key) ?? this.#evaluate(flow, staged);
@@ -88,7 +88,7 @@ export class FlowEvaluator {
     return result;
   }
 
-  #evaluate(flow: Flow, staged: boolean): FlowVerdict {
+  #evaluate(flow: Flow, staged: ReadonlySet<string> | undefined): FlowVerdict {
     let result: FlowVerdict | undefined;
     for (const path of this.#firstPackets(flow)) {
       let hasGuessed = false;

@@ -53,7 +53,7 @@ const STATE: readonly ToDataplane[] = [
   IN_SYNC,
 ];
 
-const DB_ISOLATED = "default/db ingress: end of tier default (knp/default/db)";
+const DB_ISOLATED = "default/db ingress: NetworkPolicy default/db (no rule allows it)";
 /** A client (undefined for the node), an address, a port, and the expected denial, if any. */
 const CASES: readonly (readonly [string | undefined, string, number, string?])[] = [
   ["web", "10.65.0.2", 80],
@@ -179,7 +179,7 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip netns exec web sysctl -qw net.ipv4.ip_local_port_range=32768\t60999");
     const deny = rule("deny", { ...tcp(80), src_ports: [{ first: 5001, last: 5001 }] });
     const { denied, evaluated } = await shadow([...STATE, policy(DB, [deny, rule("allow")])]);
-    assert.deepEqual([evaluated, denied.map(({ by }) => by)], [3, ["knp/default/db rule 0"]]);
+    assert.deepEqual([evaluated, denied.map(({ by }) => by)], [3, ["ingress rule 1 of NetworkPolicy default/db"]]);
   });
 
   test("evaluates ICMP by type", options, async () => {

@@ -60,8 +60,8 @@ function describeFlow({ family, original, protocol, reply }: Flow): Omit<DeniedC
   };
 }
 
-function describeRule({ direction, policy, rule, tier, tiers, why }: NodeDecision): string {
-  if (direction === undefined) return why;
+function describeRule({ by, direction, policy, rule, tier, tiers, why }: NodeDecision): string {
+  if (by !== undefined || direction === undefined) return by ?? why;
   const ids = tiers?.find(({ name }) => name === tier)?.[`${direction}_policies`].filter((id) => !isStaged(id)) ?? [];
   const id = ids.find((candidate) => policyIdText(candidate) === policy);
   if (policy !== "") return `${id === undefined ? policy.replace("/", " ") : shortPolicyId(id)} rule ${rule}`;

@@ -5,6 +5,7 @@ import type { Flow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { testConfig } from "../../testing/config.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
+import { policy, policyId, rule, stateOf, tier, workload } from "../../testing/messages.ts";
 import { stagedConnections } from "./staged-connections.ts";
 
 const ENFORCED = { kind: "NetworkPolicy", namespace: "shop", name: "open" };
@@ -52,7 +53,7 @@ function tracked(source: string, to: string, port: number, backend: string = to,
 }
 
 /** Runs the report on a node with the address 192.0.2.1 that tracks `flows`. */
-function report(state: DataplaneState, flows: readonly Flow[]) {
+function report(state: DataplaneState, flows: readonly Flow[], replaced: readonly string[] = []) {
   const routes = new FakeRoutes();
   routes.setLink(2, "eth0");
   routes.setLink(5, "calia");
@@ -60,7 +61,7 @@ function report(state: DataplaneState, flows: readonly Flow[]) {
   for (const destination of ["0.0.0.0/0", "::/0"]) routes.putRoute({ destination, device: 2 });
   for (const destination of ["10.0.0.9/32", "fd00::9/128"]) routes.putRoute({ destination, device: 5 });
   const forEachFlow = (visit: (flow: Flow) => void): void => flows.forEach(visit);
-  return stagedConnections(state, testConfig(), { routes, forEachFlow, learnedAddresses: () => [] });
+  return stagedConnections(state, testConfig(), new Set(replaced), { routes, forEachFlow, learnedAddresses: () => [] });
 }
 
 test("stagedConnections() lists the connections that staged policies would deny, using post-DNAT destinations", async () => {
@@ -125,4 +126,15 @@ test("stagedConnections() does not list a node's connection to its own pod, such
     changes.map(({ from }) => from),
     ["192.0.2.2"],
   );
+});
+
+test("stagedConnections() omits a policy whose staged version no longer selects the pod", async () => {
+  const [open, isolate] = [policyId("knp/shop/open"), policyId("knp/shop/isolate")];
+  const state = stateOf([
+    policy(open, [rule("allow")]),
+    policy(isolate, []),
+    workload("a", { ipv4_nets: ["10.0.0.9/32"], tiers: [tier("default", [isolate, open])] }),
+  ]);
+  const { changes } = await report(state, [tracked("10.0.0.1", "10.0.0.9", 80)], ["KubernetesNetworkPolicy/shop/open"]);
+  assert.partialDeepStrictEqual(changes, [{ staged: "deny", by: "NetworkPolicy shop/isolate (no rule allows it)" }]);
 });

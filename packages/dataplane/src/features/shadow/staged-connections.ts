@@ -9,11 +9,13 @@ const MAX_EVALUATED = 10_000;
 
 /**
  * Evaluates the conntrack entries of local pods and host endpoints with and without staged policies, and returns the
- * connections whose verdict would change. `kernel` defaults to this network namespace. Rejects if it cannot be read.
+ * connections whose verdict would change. `replaced` has the IDs of the policies that staged policies replace.
+ * `kernel` defaults to this network namespace. Rejects if it cannot be read.
  */
 export async function stagedConnections(
   state: DataplaneState,
   config: DataplaneConfig,
+  replaced: ReadonlySet<string> = new Set(),
   kernel?: SurveyedKernel,
 ): Promise<StagedConnections> {
   const changes: StagedChange[] = [];
@@ -28,7 +30,7 @@ export async function stagedConnections(
       includes: ({ original, reply }) =>
         state.hostEndpoints.size > 0 || (podOf(original.source) ?? podOf(reply.source)) !== undefined,
       visit(flow, evaluator) {
-        const [now, staged] = [evaluator.evaluate(flow), evaluator.evaluate(flow, true)];
+        const [now, staged] = [evaluator.evaluate(flow), evaluator.evaluate(flow, replaced)];
         if (now.verdict === "uncertain" || staged.verdict === "uncertain") return false;
         const [from, to, protocol, port] = [
           flow.original.source,
@@ -64,7 +66,8 @@ export async function stagedConnections(
   return { evaluated: distinct.size, skipped, changes };
 }
 
-function describeRule({ policy, rule, tier, why }: NodeDecision): string {
+function describeRule({ by, policy, rule, tier, why }: NodeDecision): string {
+  if (by !== undefined) return by;
   if (policy !== "") return `${policy}, rule ${rule}`;
   return tier === "" ? why : `the end of tier ${tier}`;
 }
