@@ -124,7 +124,7 @@ export class FlowEvaluator {
     let to = paths.locate(reply.source);
     // The host sends to a group through the interface that has the source address.
     if (paths.isGroup(reply.source)) to = from === "host" ? (paths.localAddresses.get(original.source) ?? to) : "host";
-    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from);
+    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from, this.#mayBePod(reply.source));
 
     const addressOf = (text: string) => must(parseAddress(text), "the address of a conntrack entry");
     const { icmp, sourcePort } = original;

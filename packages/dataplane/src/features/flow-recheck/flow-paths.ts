@@ -39,6 +39,7 @@ export class FlowPaths {
   readonly localAddresses: Map<string, Interface[]> = new Map();
   readonly #inputs: PathInputs;
   readonly #isWorkload: (link: Interface, address: string) => boolean;
+  readonly #tunnels: readonly string[];
   readonly #routes = new Map<string, Route | undefined>();
   readonly #defaults: { [F in Family]?: readonly Interface[] } = {};
   readonly #marks: { [F in Family]?: readonly number[] } = {};
@@ -50,6 +51,7 @@ export class FlowPaths {
   constructor(inputs: PathInputs, isWorkload: (link: Interface, address: string) => boolean) {
     this.#inputs = inputs;
     this.#isWorkload = isWorkload;
+    this.#tunnels = [...tunnelDevices(inputs.config), ...inputs.tunnelDevices.map(({ name }) => name)];
     for (const link of inputs.interfaces.all())
       for (const address of link.addresses)
         this.localAddresses.set(address, [...(this.localAddresses.get(address) ?? []), link]);
@@ -84,9 +86,9 @@ export class FlowPaths {
    * source is on a local link or behind a tunnel, those with a default route and, with `mayBeTunneled`, the tunnels.
    */
   arrivals({ family, original }: Flow, reverse: readonly Interface[], mayBeTunneled: boolean): Interface[] {
-    const { config, interfaces, routes } = this.#inputs;
+    const { interfaces, routes } = this.#inputs;
     const back = this.#lookup({ destination: original.source });
-    const tunnels = [...tunnelDevices(config), ...this.#inputs.tunnelDevices.map(({ name }) => name)];
+    const tunnels = this.#tunnels;
     const isAdjacent =
       LINK_LOCAL.test(original.source) ||
       (back?.device !== undefined && back.via === undefined) ||
@@ -104,7 +106,7 @@ export class FlowPaths {
    * Returns the interfaces through which the first packet of a flow to another host may have left, given where it came
    * from. Its packet mark is unknown, so every mark that a routing rule matches counts.
    */
-  departures({ family, original, protocol, reply }: Flow, from: Location): readonly Interface[] {
+  departures({ family, original, protocol, reply }: Flow, from: Location, mayBePod: boolean): readonly Interface[] {
     const { config, routes } = this.#inputs;
     const { source: destination, sourcePort: port } = reply;
     const marks = (this.#marks[family] ??= [
@@ -112,8 +114,11 @@ export class FlowPaths {
     ].filter((mark) => mark === 0 || mark !== config.wireguardMark));
     const transport = (protocol === TCP || protocol === UDP) && port !== undefined && { transport: { protocol, port } };
     const query = { destination, source: original.source, ...transport };
-    // A socket of the host may be bound to the interface that has its address, or to that interface's VRF.
-    const bound = this.#external(this.localAddresses.get(original.source) ?? [], destination);
+    // A socket of the host may be bound to the interface that has its address, or to that interface's VRF. Such a
+    // socket could not reach a pod behind a tunnel.
+    const isTunneled =
+      mayBePod && this.#devicesOf(this.#lookup({ destination })).some(({ name }) => this.#tunnels.includes(name));
+    const bound = isTunneled ? [] : this.#external(this.localAddresses.get(original.source) ?? [], destination);
     const inputs =
       from === "host"
         ? [{}, ...bound.map(({ index }) => ({ outputDevice: index }))]

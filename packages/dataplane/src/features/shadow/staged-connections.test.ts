@@ -5,7 +5,7 @@ import type { Flow } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { testConfig } from "../../testing/config.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
-import { policy, policyId, rule, stateOf, tier, workload } from "../../testing/messages.ts";
+import { hostEndpoint, policy, policyId, rule, stateOf, tier, workload } from "../../testing/messages.ts";
 import { stagedConnections } from "./staged-connections.ts";
 
 const ENFORCED = { kind: "NetworkPolicy", namespace: "shop", name: "open" };
@@ -57,6 +57,8 @@ function report(state: DataplaneState, flows: readonly Flow[], replaced: readonl
   const routes = new FakeRoutes();
   routes.setLink(2, "eth0");
   routes.setLink(5, "calia");
+  routes.setLink(6, "vxlan.calico");
+  routes.putRoute({ destination: "10.0.1.0/24", device: 6 });
   routes.addAddress(2, "192.0.2.1/24");
   for (const destination of ["0.0.0.0/0", "::/0"]) routes.putRoute({ destination, device: 2 });
   for (const destination of ["10.0.0.9/32", "fd00::9/128"]) routes.putRoute({ destination, device: 5 });
@@ -137,4 +139,10 @@ test("stagedConnections() omits a policy whose staged version no longer selects 
   ]);
   const { changes } = await report(state, [tracked("10.0.0.1", "10.0.0.9", 80)], ["KubernetesNetworkPolicy/shop/open"]);
   assert.partialDeepStrictEqual(changes, [{ staged: "deny", by: "NetworkPolicy shop/isolate (no rule allows it)" }]);
+});
+
+test("stagedConnections() is certain that the node reaches a pod behind a tunnel without the uplink's policy", async () => {
+  const state = stateOf([hostEndpoint("uplink", { name: "eth0" })]);
+  const flows = [tracked("192.0.2.1", "10.96.0.1", 80, "10.0.1.2")];
+  assert.deepEqual(await report(state, flows), { evaluated: 1, skipped: 0, changes: [] });
 });
