@@ -49,7 +49,11 @@ export class ProtectionLog {
 
   update(problems: readonly ProtectionProblem[], notices: readonly PodNotice[]): void {
     const current = new Map<string, Problem>();
-    for (const problem of [...problems, ...notices.filter(({ kind }) => kind !== "DegradedIdentity")])
+    // The dataplane logs the connections that it keeps.
+    for (const problem of [
+      ...problems,
+      ...notices.filter(({ kind }) => kind === "BlockedPod" || kind === "AddressRefused"),
+    ])
       current.set(`${problem.kind} ${problem.subject}`, problem);
     // The key has no subject, so that the node logs this once however its pods change.
     for (const summary of degradedIdentitySummary(notices)) current.set(summary.kind, summary);

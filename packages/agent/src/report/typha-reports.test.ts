@@ -72,3 +72,8 @@ test("a server accepts notices of any size beside any number of rejections", () 
       assert.equal(listed.filter(({ kind }) => kind === "BlockedPod").length + omitted, 300);
     }
 });
+
+test("nodeReport() lists kept connections however many pods are blocked", () => {
+  const report = nodeReport(false, [], [], [...notices("BlockedPod", 30), ...notices("ConnectionsKept", 1)]);
+  assert.equal(report.notices?.listed.at(-1)?.kind, "ConnectionsKept");
+});

@@ -40,9 +40,10 @@ export function nodeReport(
 function noticesWithin(report: NodeReport, notices: readonly PodNotice[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
   const refused = notices.filter(({ kind }) => kind === "AddressRefused").slice(0, MAX_REFUSALS);
+  const others = [...refused, ...notices.filter(({ kind }) => kind === "ConnectionsKept")];
   const listed = [
-    ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - refused.length),
-    ...refused,
+    ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - others.length),
+    ...others,
     ...degradedIdentitySummary(notices),
   ].map(truncateProblem);
   // JSON includes the field names, so it is longer than the wire encoding.

@@ -20,7 +20,7 @@ export interface ProtectionProblem {
 }
 
 /** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
-export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity", "AddressRefused"] as const;
+export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity", "AddressRefused", "ConnectionsKept"] as const;
 
 /**
  * A local pod that needs attention although policy is enforced on it. Unlike a {@link ProtectionProblem}, it leaves the
@@ -29,6 +29,7 @@ export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity", "AddressRefus
  * - `BlockedPod`: the agent drops some or all of the pod's traffic for a reason other than policy.
  * - `DegradedIdentity`: the container runtime or the datastore did not say who the pod is.
  * - `AddressRefused`: an object, which `subject` describes, covers an address of a node or of the control plane.
+ * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
  */
 export interface PodNotice extends Omit<ProtectionProblem, "kind"> {
   readonly kind: (typeof POD_NOTICE_KINDS)[number];

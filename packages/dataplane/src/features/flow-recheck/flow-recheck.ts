@@ -19,6 +19,8 @@ const STALE_POLL_MS = 500;
 const WARNING_INTERVAL_MS = 10_000;
 /** Maximum number of connections that such a warning lists. */
 const MAX_EXAMPLES = 5;
+/** How long `status` and `wait` mention an uncertain connection. The agent does not learn when it closes. */
+const NOTICE_MS = 600_000;
 
 /**
  * Rechecks established connections after policy rules were missing from the kernel, and terminates those that policy
@@ -46,6 +48,7 @@ export class FlowRecheck implements Reconciler {
   #warnedAtMs = -Infinity;
   /** The connections that were kept without a verdict since the last warning. */
   #uncertain = { flows: 0, examples: [] as string[] };
+  #lastUncertain: { readonly example: string; readonly untilMs: number } | undefined;
 
   constructor(host: Host, ruleset: RulesetManagers, isInputStale: () => boolean, isResolved: FlowInputs["isResolved"]) {
     this.#host = host;
@@ -75,6 +78,19 @@ export class FlowRecheck implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
+    this.#recheck(context);
+    const last = this.#lastUncertain;
+    if (last === undefined || context.nowMs >= last.untilMs) return;
+    context.requeueAt(last.untilMs);
+    context.notices.push({
+      kind: "ConnectionsKept",
+      subject: this.#host.config.FelixHostname,
+      message: `Kept connections that policy may deny, such as ${last.example}`,
+      remedy: "See docs/how-to/revoke-connections.md#uncertain-verdicts",
+    });
+  }
+
+  #recheck(context: ApplyContext): void {
     const { clock, counters } = this.#host;
     this.#writeBlocklist(context);
     this.#warnOfUncertain(context);
@@ -186,10 +202,9 @@ export class FlowRecheck implements Reconciler {
     if (typeof action === "string") return action;
     const { original, protocol, reply } = flow;
     this.#host.counters.uncertainFlows++;
-    if (this.#uncertain.flows++ < MAX_EXAMPLES)
-      this.#uncertain.examples.push(
-        `${original.source} to ${reply.source}, protocol ${protocol}, port ${reply.sourcePort ?? "none"}: ${action.uncertainty}`,
-      );
+    const example = `${original.source} to ${reply.source}, protocol ${protocol}, port ${reply.sourcePort ?? "none"}: ${action.uncertainty}`;
+    if (this.#uncertain.flows++ < MAX_EXAMPLES) this.#uncertain.examples.push(example);
+    this.#lastUncertain = { example, untilMs: this.#host.clock.monotonicMs() + NOTICE_MS };
     return "keep";
   }
 

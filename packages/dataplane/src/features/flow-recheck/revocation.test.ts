@@ -4,7 +4,18 @@ import type { Flow } from "@bulrush/netlink";
 import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import {
+  hostEndpoint,
+  IN_SYNC,
+  ipSet,
+  ipSetDelta,
+  policy,
+  policyId,
+  profile,
+  rule,
+  tier,
+  workload,
+} from "../../testing/messages.ts";
 
 const ENABLED = { TerminateDeniedConnections: "true" };
 const [A, B] = ["10.65.0.2", "10.65.0.3"];
@@ -53,6 +64,26 @@ describe("revocation", () => {
     host.routes.putRoute({ destination: "0.0.0.0/0", device: 2, via: "192.168.7.9", metric: 0 });
     dataplane = host.start(ENABLED);
     await change(...INITIAL_MESSAGES);
+  });
+
+  it("reports for ten minutes that it kept a connection with an uncertain verdict", async () => {
+    const notices = () => host.status?.notices?.map(({ kind }) => kind);
+    host.routes.setLink(3, "eth1");
+    host.routes.putRoute({ destination: `${OTHER}/32`, device: 3, via: "192.168.8.9" });
+    host.flows.tracked = [flow(OTHER, A)];
+    await change(
+      hostEndpoint("uplink", { name: "eth0", forward_tiers: [tier("default", [P])] }),
+      policy(P, [rule("allow")]),
+    );
+    assert.deepEqual(notices(), []);
+    const closed = policyId("gnp/closed");
+    await change(
+      policy(closed, []),
+      hostEndpoint("uplink", { name: "eth0", forward_tiers: [tier("default", [closed])] }),
+    );
+    assert.deepEqual([host.flows.tracked.length, notices()], [1, ["ConnectionsKept"]]);
+    await host.advance(600_000);
+    assert.deepEqual(notices(), []);
   });
 
   it("does not read conntrack when it is disabled", async () => {
