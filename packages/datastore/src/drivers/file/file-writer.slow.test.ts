@@ -332,3 +332,15 @@ test("a killed writer leaves no partial manifests, and the next writer recovers"
   await writer.close();
   assert.ok(!readdirSync(path).includes(LOCK_NAME));
 });
+
+test("delete() refuses a resource whose second definition would take effect", { timeout: 60_000 }, async () => {
+  const path = directory({ "a.json": JSON.stringify(policy("web", 1)), "b.json": JSON.stringify(policy("web", 2)) });
+  await assert.rejects(
+    createWriter(path).delete(resourceIdOf(policy("web", 1)), undefined, signal),
+    /"b\.json" defines it too/,
+  );
+  assert.deepEqual(
+    readdirSync(path).filter((name) => name.endsWith(".json")),
+    ["a.json", "b.json"],
+  );
+});

@@ -116,6 +116,11 @@ export class DirectoryIndex {
     return undefined;
   }
 
+  /** Returns a second file that defines a resource, if there is one. Call {@link find} first. */
+  duplicateOf(id: ResourceId): string | undefined {
+    return sortPaths(this.#pathsByResource.get(keyOf(id)) ?? [])[1];
+  }
+
   /**
    * Yields every resource, in no particular order. If several files define a resource, the first file in path order
    * wins.

@@ -101,6 +101,13 @@ export class WriteSession {
       const existing = this.get(id);
       if (existing !== undefined) checkRevision(id, existing, revision);
     }
+    const duplicate = this.#index.duplicateOf(id);
+    if (duplicate !== undefined)
+      throw errorFor(
+        id,
+        "DATASTORE_NOT_SUPPORTED",
+        `Cannot delete ${objectName(id)}: "${duplicate}" defines it too. Remove that definition first`,
+      );
     if (!hasOneObject(await this.#read(location.path))) throw sharedFileError(id, location.path);
     await this.#write(id, location.path, undefined);
   }
