@@ -24,7 +24,7 @@ export type FlowAction = "keep" | "delete" | "block";
  */
 export function decideAction(flow: Flow, evaluator: FlowEvaluator): FlowAction | Uncertain {
   const result = evaluator.evaluate(flow);
-  if (result.verdict === "uncertain") return flow.tcp?.isClosed === true ? "keep" : result;
+  if (result.verdict === "uncertain") return result;
   if (result.verdict === "allow") return "keep";
   const { original, protocol, reply, status, tcp } = flow;
   // Closed connections often outnumber open ones, and must not fill the blocklist.

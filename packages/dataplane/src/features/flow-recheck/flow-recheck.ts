@@ -204,7 +204,8 @@ export class FlowRecheck implements Reconciler {
     this.#host.counters.uncertainFlows++;
     const example = `${original.source} to ${reply.source}, protocol ${protocol}, port ${reply.sourcePort ?? "none"}: ${action.uncertainty}`;
     if (this.#uncertain.flows++ < MAX_EXAMPLES) this.#uncertain.examples.push(example);
-    this.#lastUncertain = { example, untilMs: this.#host.clock.monotonicMs() + NOTICE_MS };
+    if (flow.tcp?.isClosed !== true)
+      this.#lastUncertain = { example, untilMs: this.#host.clock.monotonicMs() + NOTICE_MS };
     return "keep";
   }
 
