@@ -308,7 +308,7 @@ export class CalcGraph {
 
   /** Returns the IDs of the policies that staged policies would replace, even those that select no local endpoint. */
   replacedByStaged(): Set<string> {
-    return this.#rules.replacedByStaged();
+    return new Set(this.#rules.replacedByStaged);
   }
 
   /** Counts of the objects that are active on this host. */

@@ -69,6 +69,8 @@ export class ActiveRules {
   readonly #matcher: PolicyMatcher;
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #policies = new Map<string, PolicyState>();
+  /** The IDs of the policies that staged policies would replace or delete. */
+  readonly replacedByStaged: Set<string> = new Set();
   readonly #profileRules = new Map<string, ProfileRules>();
   readonly #profiles = new Map<string, ProfileState>();
   readonly #dirtyPolicies = new Set<PolicyState>();
@@ -112,11 +114,6 @@ export class ActiveRules {
     return this.#matcher.evaluations;
   }
 
-  replacedByStaged(): Set<string> {
-    const staged = this.#policies.values().filter(({ id, value }) => value !== undefined && isStaged(id));
-    return new Set(staged.map(({ id }) => policyIdText({ ...id, kind: id.kind.slice("Staged".length) })));
-  }
-
   /** Returns the sorted names of profiles that local endpoints reference but that do not exist. */
   missingProfiles(): string[] {
     const out: string[] = [];
@@ -156,6 +153,11 @@ export class ActiveRules {
   }
 
   setPolicy(key: PolicyKey, path: string, input: Policy | undefined): void {
+    if (isStaged(key)) {
+      const replaced = policyIdText({ ...key, kind: key.kind.slice("Staged".length) });
+      if (input === undefined) this.replacedByStaged.delete(replaced);
+      else this.replacedByStaged.add(replaced);
+    }
     // A staged policy with the Delete action is treated as absent. Enforced policies ignore `staged_action`.
     const value = input?.staged_action === "Delete" && isStaged(key) ? undefined : input;
     let policy = this.#policies.get(path);
