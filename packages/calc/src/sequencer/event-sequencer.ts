@@ -1,52 +1,28 @@
 import type {
-  ActivePolicyRemove,
-  ActivePolicyUpdate,
-  ActiveProfileRemove,
-  ActiveProfileUpdate,
   AddressesReleased,
   ConfigUpdate,
   Encapsulation,
   GlobalBGPConfigUpdate,
-  HostEndpointRemove,
-  HostEndpointUpdate,
-  HostMetadataRemove,
-  HostMetadataUpdate,
-  IPAMPoolRemove,
-  IPAMPoolUpdate,
-  NamespaceRemove,
-  NamespaceUpdate,
-  RouteRemove,
-  RouteUpdate,
   SandboxesUpdate,
-  ServiceAccountRemove,
-  ServiceAccountUpdate,
-  ServiceRemove,
-  ServiceUpdate,
-  VXLANTunnelEndpointRemove,
-  VXLANTunnelEndpointUpdate,
-  WireguardEndpointRemove,
-  WireguardEndpointUpdate,
-  WireguardEndpointV6Remove,
-  WireguardEndpointV6Update,
-  WorkloadEndpointRemove,
-  WorkloadEndpointUpdate,
 } from "@bulrush/proto";
-import type { CalcMessage } from "../graph/message.ts";
+import type { CalcMessage, RemoveOf, UpdateOf } from "../graph/message.ts";
 import { PendingIpSets } from "./pending-ip-sets.ts";
 import { PendingTable } from "./pending-table.ts";
+
+export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf<Kind>>;
 
 /**
  * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
  *
  * ```
- *   1  DatastoreNotReady          9  profile removes          17 route updates
- *   2  ConfigUpdate              10  policy removes           18 wireguard removes, updates
- *   3  new IP sets               11  IP set removes           19 host metadata removes, updates
- *   4  IP set deltas             12  service accounts         20 pool removes, updates
- *   5  policies                  13  namespaces               21 Encapsulation
- *   6  profiles                  14  route removes            22 global BGP configuration
- *   7  endpoint updates          15  VTEP removes             23 service removes, updates
- *   8  endpoint removes          16  VTEP updates            24 sandboxes, released addresses
+ *   1  DatastoreNotReady         9  profile removes          17 wireguard removes, updates
+ *   2  ConfigUpdate              10 policy removes           18 host metadata removes, updates
+ *   3  new IP sets               11 IP set removes           19 pool removes, updates
+ *   4  IP set deltas             12 namespaces               20 Encapsulation
+ *   5  policies                  13 route removes            21 global BGP configuration
+ *   6  profiles                  14 VTEP removes             22 service removes, updates
+ *   7  endpoint updates          15 VTEP updates             23 sandboxes, released addresses
+ *   8  endpoint removes          16 route updates
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
@@ -55,19 +31,18 @@ import { PendingTable } from "./pending-table.ts";
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();
-  readonly policies: PendingTable<ActivePolicyUpdate, ActivePolicyRemove> = new PendingTable();
-  readonly profiles: PendingTable<ActiveProfileUpdate, ActiveProfileRemove> = new PendingTable();
-  readonly workloads: PendingTable<WorkloadEndpointUpdate, WorkloadEndpointRemove> = new PendingTable();
-  readonly hosts: PendingTable<HostEndpointUpdate, HostEndpointRemove> = new PendingTable();
-  readonly serviceAccounts: PendingTable<ServiceAccountUpdate, ServiceAccountRemove> = new PendingTable();
-  readonly namespaces: PendingTable<NamespaceUpdate, NamespaceRemove> = new PendingTable();
-  readonly routes: PendingTable<RouteUpdate, RouteRemove> = new PendingTable();
-  readonly vteps: PendingTable<VXLANTunnelEndpointUpdate, VXLANTunnelEndpointRemove> = new PendingTable();
-  readonly wireguard: PendingTable<WireguardEndpointUpdate, WireguardEndpointRemove> = new PendingTable();
-  readonly wireguardV6: PendingTable<WireguardEndpointV6Update, WireguardEndpointV6Remove> = new PendingTable();
-  readonly hostMetadata: PendingTable<HostMetadataUpdate, HostMetadataRemove> = new PendingTable();
-  readonly pools: PendingTable<IPAMPoolUpdate, IPAMPoolRemove> = new PendingTable();
-  readonly services: PendingTable<ServiceUpdate, ServiceRemove> = new PendingTable();
+  readonly policies: TableOf<"ActivePolicy"> = new PendingTable();
+  readonly profiles: TableOf<"ActiveProfile"> = new PendingTable();
+  readonly workloads: TableOf<"WorkloadEndpoint"> = new PendingTable();
+  readonly hosts: TableOf<"HostEndpoint"> = new PendingTable();
+  readonly namespaces: TableOf<"Namespace"> = new PendingTable();
+  readonly routes: TableOf<"Route"> = new PendingTable();
+  readonly vteps: TableOf<"VXLANTunnelEndpoint"> = new PendingTable();
+  readonly wireguard: TableOf<"WireguardEndpoint"> = new PendingTable();
+  readonly wireguardV6: TableOf<"WireguardEndpointV6"> = new PendingTable();
+  readonly hostMetadata: TableOf<"HostMetadata"> = new PendingTable();
+  readonly pools: TableOf<"IPAMPool"> = new PendingTable();
+  readonly services: TableOf<"Service"> = new PendingTable();
   #notReady = false;
   #config: ConfigUpdate | undefined;
   #encapsulation: Encapsulation | undefined;
@@ -121,8 +96,6 @@ export class EventSequencer {
     this.profiles.flushRemoves(sink);
     this.policies.flushRemoves(sink);
     this.ipSets.flushRemoved(sink);
-    this.serviceAccounts.flushRemoves(sink);
-    this.serviceAccounts.flushUpdates(sink);
     this.namespaces.flushRemoves(sink);
     this.namespaces.flushUpdates(sink);
     this.routes.flushRemoves(sink);
