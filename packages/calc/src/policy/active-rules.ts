@@ -16,7 +16,7 @@ import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
-import { isStaged } from "../state/id-text.ts";
+import { isStaged, policyIdText } from "../state/id-text.ts";
 import type { NamespaceBudget, Reviewer } from "./namespace-budget.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
 import {
@@ -69,6 +69,8 @@ export class ActiveRules {
   readonly #matcher: PolicyMatcher;
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #policies = new Map<string, PolicyState>();
+  /** The IDs of the policies that staged policies would replace or delete. */
+  readonly replacedByStaged: Set<string> = new Set();
   readonly #profileRules = new Map<string, ProfileRules>();
   readonly #profiles = new Map<string, ProfileState>();
   readonly #dirtyPolicies = new Set<PolicyState>();
@@ -143,6 +145,11 @@ export class ActiveRules {
   }
 
   setPolicy(key: PolicyKey, path: string, input: Policy | undefined): void {
+    if (isStaged(key)) {
+      const replaced = policyIdText({ ...key, kind: key.kind.slice("Staged".length) });
+      if (input === undefined) this.replacedByStaged.delete(replaced);
+      else this.replacedByStaged.add(replaced);
+    }
     // A staged policy with the Delete action is treated as absent. Enforced policies ignore `staged_action`.
     const value = input?.staged_action === "Delete" && isStaged(key) ? undefined : input;
     let policy = this.#policies.get(path);
