@@ -292,6 +292,11 @@ export class CalcGraph {
     return (kind === "node" ? this.#nodes : this.#members).itemsAt(address, 3);
   }
 
+  /** Returns the IDs of the policies that staged policies would replace, even those that select no local endpoint. */
+  replacedByStaged(): Set<string> {
+    return new Set(this.#rules.replacedByStaged);
+  }
+
   /** Counts of the objects that are active on this host. */
   get activity(): GraphActivity {
     return {

@@ -33,6 +33,7 @@ export const calc: Command = withOutputFormat({
       command: `bulrushctl debug calc -f cluster/ --stream --hostname node-1 < changes.ndjson`,
     },
   ],
+  canStream: true,
   async run(args, io, format) {
     const hostname = args.required("hostname");
     const paths = args.all("file");

@@ -47,6 +47,7 @@ export const flows: Command = withOutputFormat({
     },
     { description: "Print one JSON object per line", command: "bulrushctl flows -A --follow -o json" },
   ],
+  canStream: true,
   async run(args, io, format) {
     if (args.positionals.length > 0)
       throw usageError(`flows takes no arguments: ${args.positionals.join(" ")}. Use --pod`);

@@ -43,6 +43,7 @@ export const watch: Command = withOutputFormat({
       command: "bulrushctl debug watch --syncer bgp --once | grep ippools",
     },
   ],
+  canStream: true,
   async run(args, io) {
     const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
     const tokenFile = nodeTokenFile(args, io);

@@ -44,6 +44,7 @@ const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
  * Methods throw a NetlinkError if the kernel cannot be read.
  */
 export class FlowEvaluator {
+  readonly loopback: Link;
   readonly #inputs: FlowInputs;
   readonly #paths: FlowPaths;
   readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
@@ -55,6 +56,7 @@ export class FlowEvaluator {
     this.#inputs = inputs;
     this.#paths = new FlowPaths(inputs, ({ name }, address) => inputs.workloadAt(name, address).workload !== undefined);
     this.#hostEndpoints = matchHostEndpoints(inputs.stateOf(4).hostEndpoints, inputs.interfaces.all());
+    this.loopback = { hostEndpoint: this.#hostEndpoints.byInterface.get("lo") ?? this.#hostEndpoints.wildcard };
   }
 
   /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
@@ -77,8 +79,8 @@ export class FlowEvaluator {
     return workload === "unknown" ? undefined : workload;
   }
 
-  /** Returns the verdict of a flow's first packet. With `staged`, staged policies count as enforced. */
-  evaluate(flow: Flow, staged = false): FlowVerdict {
+  /** Returns the verdict of a flow's first packet. `staged` is as in `NodeEvaluator`, and the same throughout a pass. */
+  evaluate(flow: Flow, staged?: ReadonlySet<string>): FlowVerdict {
     if (!this.isFiltered(flow)) return UNFILTERED;
     const key = staged ? `staged ${this.keyOf(flow)}` : this.keyOf(flow);
     const result = this.#verdicts.get(key) ?? this.#evaluate(flow, staged);
@@ -86,7 +88,7 @@ export class FlowEvaluator {
     return result;
   }
 
-  #evaluate(flow: Flow, staged: boolean): FlowVerdict {
+  #evaluate(flow: Flow, staged: ReadonlySet<string> | undefined): FlowVerdict {
     let result: FlowVerdict | undefined;
     for (const path of this.#firstPackets(flow)) {
       let hasGuessed = false;
@@ -122,7 +124,7 @@ export class FlowEvaluator {
     let to = paths.locate(reply.source);
     // The host sends to a group through the interface that has the source address.
     if (paths.isGroup(reply.source)) to = from === "host" ? (paths.localAddresses.get(original.source) ?? to) : "host";
-    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from);
+    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from, this.#mayBePod(reply.source));
 
     const addressOf = (text: string) => must(parseAddress(text), "the address of a conntrack entry");
     const { icmp, sourcePort } = original;
@@ -181,6 +183,7 @@ export class FlowEvaluator {
       ruleLists,
       tunnelDevices,
       localAddresses,
+      loopback: this.loopback,
     }));
   }
 }
