@@ -1,6 +1,6 @@
 import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
-import { nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
+import { allNodeAddresses, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
 import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
@@ -70,6 +70,9 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       const changed = table.isEmpty ? possible.changedPods(known) : [];
       compareSubjects(explorer, changed);
       compareWith(explorer, changed);
+      // Every policy that isolates pods would also be listed for these hosts.
+      const openHosts = table.isEmpty ? possible.openHosts() : [];
+      compareSubjects(explorer, openHosts);
       for (const [pod, node] of table.isEmpty ? possible.movedPods(known.workloads) : [])
         for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
     }
@@ -128,7 +131,7 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
 function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string[] {
   const [old, next] = states.map(({ state, explainer }) => [
     [state.ipamPools, state.encapsulation, [...state.wireguard.keys(), ...state.wireguardV6.keys()].sort()],
-    new Map([...state.hostMetadata.keys()].map((name) => [name, layoutOf(explainer.nodeOf(name))])),
+    new Map([...state.hostMetadata.keys()].flatMap((name) => layoutOf(explainer.nodeOf(name)))),
   ]);
   const has = (stages: readonly (typeof HOST_STAGES)[number][]): boolean =>
     states.some(({ everyPolicy }) => stages.some((stage) => everyPolicy[stage].length > 0));
@@ -140,6 +143,8 @@ function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string
   return [];
 }
 
-function layoutOf(node: NodeResource | undefined): unknown {
-  return node && [nodeAddresses(node), node.status?.podCIDRs, node.metadata.annotations];
+/** Returns a map entry for a Node, unless it says nothing about addresses, as the node of assumed pods does not. */
+function layoutOf(node: NodeResource | undefined): [string, unknown][] {
+  if (node === undefined || allNodeAddresses(node).length + (node.status?.podCIDRs?.length ?? 0) === 0) return [];
+  return [[node.metadata.name, [nodeAddresses(node), node.status?.podCIDRs, node.metadata.annotations]]];
 }

@@ -98,11 +98,12 @@ export function possibleEnd(states: readonly OpenState[], possible: Possible, no
 
 /** Returns a possible host endpoint or, with `behind`, an unprotected pod whose traffic that host forwards. */
 export function possibleHostEnd(states: readonly OpenState[], node: string, host: Possible, behind?: Possible): End {
+  const profiles = host.spec.profile === undefined ? [] : [host.spec.profile];
   const versions = states.map((open, index): Version => {
     const selects = (id: PolicyID): Condition => id.namespace === "" && host.matches(index, open.selectorOf(id));
     const hosts = HOST_STAGES.filter((stage) => !behind || stage !== "tiers").map((stage) => ({
       tiers: filterTiers(open.everyPolicy[stage], (id) => selects(id) !== false),
-      profiles: [],
+      profiles: stage === "tiers" ? profiles : [],
       selects,
     }));
     const pod = unprotected(open, [], node);
@@ -112,7 +113,7 @@ export function possibleHostEnd(states: readonly OpenState[], node: string, host
       hosts,
       isHost: !behind,
       resolve(assignment, assumed) {
-        open.assumeHostPolicies(node, (id) => holds(selects(id), assignment));
+        open.assumeHostPolicies(node, profiles, (id) => holds(selects(id), assignment));
         return behind ? pod.resolve(assignment, assumed) : asHost(node, assumed);
       },
     };

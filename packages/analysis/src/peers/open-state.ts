@@ -104,8 +104,8 @@ export class OpenState {
   }
 
   /** Gives a possible host a host endpoint with the policies that `isSelected` accepts, until the next call. */
-  assumeHostPolicies(node: string, isSelected: (id: PolicyID) => boolean): void {
-    const endpoint = { ...this.everyPolicy };
+  assumeHostPolicies(node: string, profile_ids: readonly string[], isSelected: (id: PolicyID) => boolean): void {
+    const endpoint = { ...this.everyPolicy, profile_ids };
     for (const stage of HOST_STAGES) endpoint[stage] = filterTiers(endpoint[stage], isSelected);
     this.state.apply({ msg: "HostEndpointUpdate", id: `${node}/eth0`, endpoint });
   }

@@ -1,3 +1,4 @@
+import { DEFAULT_ALLOW_PROFILE } from "@bulrush/convert";
 import { NAMESPACE_LABEL, sameValue } from "@bulrush/model";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_DNS, isClusterDns } from "./cluster-dns.ts";
@@ -45,7 +46,6 @@ export class PossibleParties {
   subjects(hosts: readonly Party[]): readonly Party[] {
     const cluster = this.#cluster;
     const { states, namespaces, otherProfiles } = cluster;
-    const host = (): ReturnType<Cluster["possible"]> => cluster.possible({ kind: "host endpoint" });
     const pod = (): ReturnType<Cluster["possible"]> => cluster.possible({ kind: "pod" });
     const forwarders = hosts.filter(({ rank }) => rank === 0).map(({ ends: [end] }) => versionOf(end).node ?? ANY_NODE);
     const forwarded = [
@@ -53,28 +53,34 @@ export class PossibleParties {
         const versions = states.map((open) => unprotected(open, [], node));
         return { name: "", versions, possible: pod(), suffix: `behind node ${node}` };
       }),
-      possibleHostEnd(states, possibleHostName("host", ANY_NODE), host(), pod()),
+      possibleHostEnd(states, possibleHostName("host", ANY_NODE), cluster.possible({ kind: "host endpoint" }), pod()),
     ];
     return [
       ...[WILDCARD, ...namespaces].map((namespace) => this.#party({ kind: "pod", namespace }, 0)),
       ...otherProfiles.map((profile) => this.#party({ kind: "workload", profile }, 2)),
-      ...cluster.settingsNodes.map((node) =>
-        partyOf([withSettingsOf(node, possibleHostEnd(states, possibleHostName("host", node), host()))], 1),
-      ),
+      ...this.#hostEndpoints({ kind: "host endpoint" }),
       ...forwarded
         .filter(({ versions }) => versions.some((it) => it?.hosts.some(({ tiers }) => tiers.length > 0)))
         .map((end) => partyOf([end], 2)),
     ];
   }
 
+  /** Returns host endpoints that allow what no policy decides. Any profile treats a flow as theirs does, or as none does. */
+  openHosts(): readonly Party[] {
+    return this.#hostEndpoints({ kind: "host endpoint", profile: DEFAULT_ALLOW_PROFILE.metadata.name });
+  }
+
   /** Returns the pods that differ between the states, with whatever they inherit or are assigned left open. */
   changedPods(known: KnownParties): readonly Party[] {
-    const { pods, definedProfiles } = this.#cluster;
+    const { pods } = this.#cluster;
+    // Replicas have the same facts.
+    const seen = new Set<string>();
     return known.pods.flatMap((names) => {
       const versions = names.map((name, index) => pods[index]?.get(name ?? ""));
       const facts = versions.map((pod) => pod && { labels: pod.labels, ports: pod.ports ?? [] });
-      const isKnown = versions.every((pod) => pod?.profile_ids.every((id) => definedProfiles.has(id)) ?? true);
-      if (isKnown || sameValue(facts[0], facts[1])) return [];
+      const key = JSON.stringify(facts.map((it) => it && [[...it.labels], it.ports]));
+      if (sameValue(facts[0], facts[1]) || seen.has(key)) return [];
+      seen.add(key);
       const namespace = facts.find(Boolean)?.labels.get(NAMESPACE_LABEL) ?? WILDCARD;
       return this.#party({ kind: "pod", namespace, facts }, 0, names.findLast(Boolean));
     });
@@ -97,6 +103,13 @@ export class PossibleParties {
           return [partyOf([end], 0), partyOf([node], 0)] as const;
         }),
       );
+  }
+
+  #hostEndpoints(spec: PossibleSpec): readonly Party[] {
+    return this.#cluster.settingsNodes.map((node) => {
+      const end = possibleHostEnd(this.#cluster.states, possibleHostName("host", node), this.#cluster.possible(spec));
+      return partyOf([withSettingsOf(node, end)], 1);
+    });
   }
 
   #party(spec: PossibleSpec, rank: number, name = ""): Party {

@@ -36,7 +36,7 @@ export interface PossibleSpec {
   readonly kind: "pod" | "workload" | "network set" | "host endpoint" | "node";
   /** {@link WILDCARD} is a namespace that the input does not name. */
   readonly namespace?: string;
-  /** The profile of a "workload". */
+  /** The profile of a "workload" or a "host endpoint". */
   readonly profile?: string;
   /** The pod's labels and ports in each state, if the input has them. Only what it inherits is then unknown. */
   readonly facts?: readonly (PodFacts | undefined)[];

@@ -21,6 +21,7 @@ import type { Chain, End, Version } from "./ends.ts";
 
 /** The number of steps in the search for labels that count as one flow. */
 const STEPS_PER_FLOW = 100;
+const MIN_ATTEMPTS = 10_000;
 const NOTHING_ASSIGNED: Assignment = new Map();
 
 /** Thrown when a search reaches its limit. */
@@ -188,8 +189,10 @@ export class Search {
   }
 
   #solutions(conditions: readonly Condition[]): Generator<Assignment> {
+    // The search is exponential for some selectors, and one of them could use up the whole limit for hours.
+    let attempts = Math.max(this.#maxFlows / STEPS_PER_FLOW, MIN_ATTEMPTS);
     return solutions(conditions, (steps) => {
-      if ((this.#steps += steps) > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
+      if (attempts-- < 0 || (this.#steps += steps) > this.#maxFlows * STEPS_PER_FLOW) throw new LimitReached();
     });
   }
 }
