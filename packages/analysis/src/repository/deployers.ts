@@ -32,6 +32,8 @@ const FLUX_FIELDS = `path targetNamespace namePrefix nameSuffix patches componen
   interval retryInterval timeout wait dependsOn healthChecks healthCheckExprs prune force deletionPolicy serviceAccountName`;
 const ARGO_KUSTOMIZE_FIELDS = `namespace namePrefix nameSuffix patches components commonAnnotations commonLabels
   labelWithoutSelector labelIncludeTemplates forceCommonLabels forceCommonAnnotations images replicas version`;
+/** Matches a glob that could take hours to match: it has a range, three sets of braces, or five wildcards in one alternative. */
+const SLOW_GLOB = /\w\.\.[\w-]|\{(?:[^{]*\{){2}|\*(?:[^*,]+\*+){4}/;
 /** The source that `flux bootstrap` creates for the repository that it is run on. */
 const BOOTSTRAP_SOURCE = "GitRepository/flux-system";
 
@@ -72,11 +74,12 @@ function argoDeployment(source: JsonObject, spec: JsonObject): Deployment {
     ...without(kustomize, ARGO_KUSTOMIZE_FIELDS),
     ...objectAt(directory, "jsonnet"),
   };
+  const isSlow = ["include", "exclude"].some((field) => SLOW_GLOB.test(stringAt(directory, field) ?? ""));
   return {
     tool: "argo",
     source: stringAt(source, "repoURL") ?? "",
     path: stringAt(source, "path") ?? ".",
-    isSupported: stringAt(source, "path") !== undefined && Object.keys(unknown).length === 0,
+    isSupported: stringAt(source, "path") !== undefined && Object.keys(unknown).length === 0 && !isSlow,
     edits: withoutEmpty({ namespace, namePrefix, nameSuffix, patches, components, commonAnnotations, labels }),
     namespace: stringAt(spec, "destination", "namespace"),
     ...(isObject(directory) && { directory: withoutEmpty(directory) }),
@@ -103,8 +106,7 @@ export function managedNamespaceOf(object: JsonObject): JsonObject | undefined {
 /** Matches a path as Argo CD matches `include` and `exclude`, where `*` also matches a slash or a leading dot. */
 export function matchesArgoGlob(path: string, pattern: string): boolean {
   const flatten = (text: string): string => `_${text.replaceAll("/", "\u2215")}`;
-  // The number of alternatives grows exponentially with the number of braces.
-  return pattern.split("{").length <= 8 && matchesGlob(flatten(path), flatten(pattern));
+  return matchesGlob(flatten(path), flatten(pattern));
 }
 
 /**

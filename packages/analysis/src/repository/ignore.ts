@@ -4,6 +4,8 @@ import { dirname, join, relative, resolve } from "node:path";
 import ignore from "ignore";
 
 const IGNORE_FILE = ".bulrushignore";
+/** Matches a pattern with so many wildcards in one name that matching it could take hours. */
+const SLOW_PATTERN = /\*(?:[^*/]+\*+){4}/;
 
 /** Returns whether a file is ignored, given its path relative to a directory of the input. */
 export type IgnoreTest = (path: string) => boolean;
@@ -16,7 +18,7 @@ interface IgnoreRules {
 
 /** Compiles patterns in gitignore syntax. They do not match a path that leaves their directory. */
 export function ignoreTest(patterns: string): IgnoreTest {
-  const rules = ignore({ ignorecase: false }).add(patterns);
+  const rules = ignore({ ignorecase: false }).add(patterns.split(/\r?\n/).filter((it) => !SLOW_PATTERN.test(it)));
   return (path) => ignore.isPathValid(path) && rules.ignores(path);
 }
 

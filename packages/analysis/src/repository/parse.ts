@@ -35,7 +35,7 @@ export interface ParsedFile extends ParsedManifest {
 
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
 const POLICY_TEXT =
-  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.*projectcalico/;
+  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico/;
 
 /** Returns whether a text, which need not be valid YAML, appears to define a network policy. */
 function mentionsPolicy(text: string): boolean {

@@ -5,7 +5,7 @@ import { type Problem, type SourcePosition, truncateProblem } from "@bulrush/con
 import { failedManifest, hasManifestExtension, mayDefineObjects, parseManifest } from "@bulrush/datastore/manifests";
 import { type JsonObject, sameValue } from "@bulrush/model";
 import { type Deployment, managedNamespaceOf, matchesArgoGlob } from "./deployers.ts";
-import { ignoreTest, readOptional } from "./ignore.ts";
+import { ancestorsOf, ignoreTest, readOptional } from "./ignore.ts";
 import { buildKustomization, editKustomization, inputsOf, kustomizationIn, readKustomization } from "./kustomize.ts";
 import { directoriesOf, isKustomization, outermost } from "./layout.ts";
 import { objectAt, stringAt } from "./object-at.ts";
@@ -150,7 +150,14 @@ export class Renderer {
     const own = hasOptions ? undefined : kustomizationIn(directory);
     // The user ignores the directory.
     if (own !== undefined && !all.includes(own)) return {};
-    const entries = own ? [] : tool === "flux" ? fluxEntries(all, root) : argoEntries(directory, all, deployment);
+    const ignoreFiles = tool === "flux" ? sourceIgnoreFiles(directory, all, root) : [];
+    // They also remove files from a build, which is not evaluated.
+    for (const file of ignoreFiles) this.#tree.skipped.set(file, await this.#tree.skip(file, "template"));
+    const entries = own
+      ? []
+      : tool === "flux"
+        ? fluxEntries(all, root, ignoreFiles)
+        : argoEntries(directory, all, deployment);
     const isSpecial = (file: string): boolean =>
       dirname(file) === directory && /^(?:Chart\.yaml|\.argocd-source.*\.yaml)$/.test(basename(file));
     if (tool === "argo" && (all.some(isSpecial) || entries.some((file) => file.endsWith(".jsonnet")))) return undefined;
@@ -174,7 +181,7 @@ export class Renderer {
         await this.kustomization(directory, parse, { fields: fields && editKustomization(fields, edits), root }),
       );
     } else for (const file of entries) parts.push(await this.file(file, parse));
-    return merge(parts);
+    return merge([...parts, { inputs: ignoreFiles }]);
   }
 
   /** Lists a directory as skipped. */
@@ -199,10 +206,21 @@ export class Renderer {
 const FLUX_IGNORED =
   ".github/ .circleci/ .travis.yml .gitlab-ci.yml appveyor.yml .drone.yml cloudbuild.yaml .goreleaser.yml .sops.yaml .flux.yaml";
 
+/** Returns the `.sourceignore` files above and in a directory, given the files in it. */
+function sourceIgnoreFiles(directory: string, files: readonly string[], root: string): readonly string[] {
+  const above = ancestorsOf(directory).flatMap((it) => (isWithin(root, it) ? join(it, ".sourceignore") : []));
+  return [...new Set([...above, ...files])].filter((file) => basename(file) === ".sourceignore" && readOptional(file));
+}
+
 /** Returns the manifests and the nested kustomization files that Flux deploys from a directory without its own. */
-function fluxEntries(files: readonly string[], root: string): readonly string[] {
+function fluxEntries(files: readonly string[], root: string, ignoreFiles: readonly string[]): readonly string[] {
   const ignores = ignoreTest(`${FLUX_IGNORED.replaceAll(" ", "\n")}\n${readOptional(join(root, ".sourceignore"))}`);
-  const kept = files.filter((file) => !ignores(relative(root, file)));
+  const lower = ignoreFiles
+    .filter((file) => dirname(file) !== root)
+    .map((file) => ({ base: dirname(file), ignores: ignoreTest(readOptional(file)) }));
+  const kept = files.filter(
+    (file) => ![{ base: root, ignores }, ...lower].some((it) => it.ignores(relative(it.base, file))),
+  );
   const nested = directoriesOf(kept.filter(isKustomization));
   return kept.filter((file) => {
     const parent = outermost(nested, file);
