@@ -62,21 +62,26 @@ export async function explainerFor(
     explain(flow, full = false) {
       const verdict = explainer.explain(flow, full);
       if (!full) return verdict;
-      const names = new Set([flow.source, flow.destination].flatMap((end) => ("workload" in end ? end.workload : [])));
+      const names = new Set(
+        [flow.source, flow.destination].flatMap((end) =>
+          "workload" in end ? end.workload : "address" in end ? end.address : [],
+        ),
+      );
       const notes = [...names].flatMap((name) => assumptions.get(name) ?? []);
       return notes.length === 0 ? verdict : { ...verdict, notes: [...(verdict.notes ?? []), ...notes] };
     },
   };
 }
 
-/** Returns a note for each `namespace/pod` whose address is assumed. */
+/** Returns a note for each pod whose address is assumed, by `namespace/pod` and by address. */
 function assumptionsOf(resources: ClusterState["resources"]): ReadonlyMap<string, string> {
   const notes = new Map<string, string>();
   for (const { resource, workload, hasAssumedAddress } of resources) {
     if (!hasAssumedAddress) continue;
     const name = `${resource.metadata.namespace}/${resource.metadata.name}`;
     const role = workload ? `stands for the pods of ${workload.kind} ${workload.name}` : "is assumed to be running";
-    notes.set(name, `${name} ${role}, with the assumed address ${(resource as PodResource).status?.podIP}`);
+    const address = (resource as PodResource).status?.podIP ?? "";
+    for (const key of [name, address]) notes.set(key, `${name} ${role}, with the assumed address ${address}`);
   }
   return notes;
 }
