@@ -59,6 +59,16 @@ const APP: Files = {
   "shop/deny.yaml": policy("deny"),
 };
 const OPEN = policy("open", {});
+const template = (spec: object, annotations: object = {}): object =>
+  object("apps/v1", "Deployment", "web", {
+    spec: {
+      selector: { matchLabels: { app: "web" } },
+      template: { metadata: { labels: { app: "web" }, annotations }, spec },
+    },
+  });
+const service = (targetPort: number, ...more: object[]): object =>
+  custom("v1", "Service", { selector: { app: "web" }, ports: [{ name: "a", port: 80, targetPort }, ...more] });
+const calico = (kind: string, spec: object): object => object("projectcalico.org/v3", kind, "default", { spec });
 const VALUES_FROM = release({ valuesFrom: [{ kind: "ConfigMap", name: "values" }] });
 const variable = (expression: string): string => `\${${expression}}`;
 
@@ -100,6 +110,50 @@ const CASES: readonly (readonly [title: string, before: Files, change: Files, co
   ["a malformed file of another kind", {}, { "x.yaml": "apiVersion: a/v1\nkind: Other\nspec: [" }, 2, /x\.yaml/],
   ["a malformed policy", { "x.yaml": "kind: NetworkPolicy\nspec: [" }, { "x.yaml": "kind: NetworkPolicy\nspec: {" }, 2],
   ["an invalid policy", { "p.yaml": fromBlock("a") }, { "p.yaml": fromBlock("b") }, 2, /failed validation/],
+  [
+    "a workload that moves to the host network",
+    {},
+    { "shop/web.yaml": template({ hostNetwork: true }) },
+    1,
+    /hostNetwork of Deployment web/,
+  ],
+  ["a default value for hostNetwork", {}, { "shop/web.yaml": template({ hostNetwork: false }) }, 0],
+  [
+    "a pod's permission to spoof",
+    {},
+    { "shop/web.yaml": template({}, { "cni.projectcalico.org/allowedSourcePrefixes": '["192.0.2.0/24"]' }) },
+    2,
+    /allowedSourcePrefixes/,
+  ],
+  [
+    "a policy that Argo CD now skips",
+    { "a.yaml": argo("a") },
+    {
+      "shop/deny.yaml": {
+        ...policy("deny"),
+        metadata: { name: "deny", annotations: { "argocd.argoproj.io/hook": "Skip" } },
+      },
+    },
+    2,
+    /hook of NetworkPolicy deny/,
+  ],
+  [
+    "the prefix of workload interfaces",
+    {},
+    { "f.yaml": calico("FelixConfiguration", { interfacePrefix: "x" }) },
+    2,
+    /interfacePrefix/,
+  ],
+  ["a Service's target port", { "s.yaml": service(8080) }, { "s.yaml": service(9090) }, 2, /target ports of Service x/],
+  ["a new port of a Service", { "s.yaml": service(8080) }, { "s.yaml": service(8080, { name: "b", port: 81 }) }, 0],
+  [
+    "a glob that expands without end",
+    {},
+    { "a.yaml": argo("a", { directory: { include: "{1..99999999}" } }) },
+    1,
+    /incomplete.*Application a/,
+  ],
+  ["an ignore pattern that backtracks", {}, { ".bulrushignore": `${"*a".repeat(30)}b`, ["a".repeat(100)]: "" }, 0],
   ["a remote base", {}, { "k/kustomization.yaml": "resources: [https://example.com/p.yaml]" }, 2, /remote/],
   ["an ignored file", { ".bulrushignore": "old/" }, { "old/open.yaml": OPEN }, 0],
   ["a new rule that ignores an unchanged file", {}, { ".bulrushignore": "deny.yaml" }, 0],
@@ -217,6 +271,37 @@ test("a baseline inside the working tree of the change does not use that tree's 
   assert.equal((await compare()).code, 1);
   write({ ".bulrushignore": "o.yaml" }, root);
   assert.equal((await compare()).code, 2);
+});
+
+test("diff reads the .sourceignore files that are outside the directory of a cluster", async () => {
+  const files = { ...APP, ".git/HEAD": "", "cluster/k.yaml": flux("k") };
+  for (const [change, code] of [
+    [{ "shop/.sourceignore": "deny.yaml" }, 1],
+    [{ ".sourceignore": "patch.yaml" }, 2],
+  ] as const)
+    assert.equal(
+      (await diff(join(write(files), "cluster"), join(write({ ...files, ...change }), "cluster"))).code,
+      code,
+    );
+});
+
+test("diff --delete names the resources that the baseline does not have", async () => {
+  const { err } = await run(
+    "diff",
+    "--against",
+    write(APP),
+    "--delete",
+    write({ "p.yaml": policy("deny"), "o.yaml": OPEN }),
+  );
+  assert.deepEqual(err.match(/Cannot delete [^:]*/g), ["Cannot delete NetworkPolicy default/open"]);
+});
+
+test("diff --live is incomplete if a running pod moves to the host network", async () => {
+  const pod = (spec: object): object =>
+    object("v1", "Pod", "p", { spec: { nodeName: "n", ...spec }, status: { podIP: "10.0.0.1" } });
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: write({ "p.yaml": pod({}) }) };
+  const { out } = await runCli(["diff", "--live", "-f", write({ "p.yaml": pod({ hostNetwork: true }) })], "", env);
+  assert.match(out, /^incomplete: a change to hostNetwork of Pod p/m);
 });
 
 test("--exclude leaves files out of both states", async () => {

@@ -268,6 +268,49 @@ test("diff reports a removed failsafe port, with and without the host endpoint",
   }
 });
 
+const compare = (before: object[], after: object[], ...argv: string[]) =>
+  runCli(["diff", "--against", manifest(before), ...(argv.length > 0 ? argv : ["--prune", "-f"]), manifest(after)]);
+
+test("diff reports a policy that locks out only the hosts whose profile allows everything", async () => {
+  const { out } = await compare([DB], [DB, global({ selector: "!has(projectcalico.org/namespace)" })]);
+  assert.match(out, /^- allow -> deny .* -> any host endpoint of profile projectcalico-default-allow/m);
+});
+
+test("diff reports a new label that opens only IPv6, although assumed pods have no IPv6 address", async () => {
+  const account = object("v1", "ServiceAccount", { name: "default", namespace: "shop" });
+  const open = policy("v6", { podSelector: labels({ public: "yes" }), ingress: [from({ ipBlock: { cidr: "::/0" } })] });
+  const same = [namespace("shop", {}), account, toDb(), open];
+  const { out } = await compare([...same, DB], [...same, deployment("db", { public: "yes" })]);
+  assert.match(out, /^\+ deny -> allow .* -> shop\/db {2}TCP 5432 over IPv6/m);
+});
+
+test("diff is complete if a repository gets its first workload", async () => {
+  const closed = policy("closed", { policyTypes: ["Ingress", "Egress"] });
+  assert.equal((await compare([closed], [closed, DB])).code, 0);
+});
+
+test("diff gives up on a selector whose search is exponential", async () => {
+  const pairs = Array.from({ length: 30 }, (_, i) => `(has(a${i}) || has(b${i}))`);
+  const selector = [...pairs, "has(z)", "!has(z)"].join(" && ");
+  assert.match(
+    (await compare([DB], [global({ selector })], "--max-flows", "1000000", "-f")).out,
+    /incomplete: stopped/,
+  );
+});
+
+test("without --prune, diff drops the settings that a FelixConfiguration no longer has", async () => {
+  const felix = (spec: object): object => object(V3, "FelixConfiguration", { name: "default" }, spec);
+  for (const option of ["-f", "--delete"]) {
+    const { out } = await compare([global(HOST), felix({ failsafeInboundHostPorts: [] })], [felix({})], option);
+    assert.match(out, /^\+ deny -> allow .* TCP 22$/m);
+  }
+});
+
+test("diff --delete of a Namespace deletes its pods and policies", async () => {
+  const { out } = await compare([namespace("shop", {}), DB, toDb(from(OPS))], [namespace("shop", {})], "--delete");
+  assert.match(out, /^- allow -> absent .*team=ops -> shop\/db {2}TCP 5432$/m);
+});
+
 test("diff reports what a new host endpoint closes", async () => {
   const endpoint = object(
     V3,
@@ -293,6 +336,18 @@ test("diff calls out a change that breaks DNS, whether or not the input has the 
     assert.match((await diff(egress(), "-o", "markdown")).out, /\*\*This change breaks DNS\*\* for <code>shop\/db</);
     assert.doesNotMatch((await diff(egress(DNS))).out, /breaks DNS/);
   }
+});
+
+test("explain names the workload behind the assumed address of a Service's backend", async () => {
+  const db = object(
+    "v1",
+    "Service",
+    { name: "db", namespace: "shop" },
+    { selector: { app: "db" }, ports: [{ port: 80 }] },
+  );
+  const flow = ["--from", "shop/web", "--to", "svc/db", "--port", "80"];
+  const { out } = await runCli(["explain", "-f", manifest([DB, deployment("web"), db]), ...flow]);
+  assert.match(out, /-> ([\d.]+) [^]*shop\/db stands for the pods of Deployment db, with the assumed address \1/);
 });
 
 test("explain assumes cluster DNS", async () => {

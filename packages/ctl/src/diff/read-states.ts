@@ -1,5 +1,6 @@
 import { assumeCluster, ignoreRulesOfChange, planAddresses, type Repository } from "@bulrush/analysis/repository";
 import type { Problem } from "@bulrush/convert";
+import { objectName } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -7,8 +8,8 @@ import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
 import { convertRepository, readRepositoryPaths, reportNotes, requireContent } from "../input/repository.ts";
 import { omissions } from "./omissions.ts";
-import { withRunningPods } from "./running-pods.ts";
-import { applyChange } from "./state-change.ts";
+import { movedToHostNetwork, withRunningPods } from "./running-pods.ts";
+import { applyChange, missingFrom } from "./state-change.ts";
 
 /**
  * Reads the baseline and the proposed state that the options of `diff` describe, and prints their notes and problems.
@@ -45,14 +46,20 @@ export async function readStates(
   const applied = convertRepository(change(inputs[1]), io);
   const removed = change(inputs[2]);
 
-  await reportNotes(new Set([...against.notes, ...applied.notes, ...inputs[2].notes]), io);
+  const missing = missingFrom(before.updates, removed.resources).map(
+    ({ resource: { kind, metadata }, workload }) =>
+      `Cannot delete ${objectName({ ...metadata, kind: workload?.kind ?? kind })}: the baseline does not have it`,
+  );
+  await reportNotes(new Set([...against.notes, ...applied.notes, ...inputs[2].notes, ...missing]), io);
   const problems = [...applied.problems, ...removed.problems];
   await reportProblems([...against.problems, ...problems].filter(affectsEnforcement), io);
   // The reader's own errors are covered by the files that it lists as skipped.
   const converted = ({ problems }: Repository, input: Repository): readonly Problem[] =>
     problems.slice(input.problems.length);
+  // A live baseline has no manifests, and no pods on the host network.
+  const comparable = live ? movedToHostNetwork(inputs[1], live) : inputs[1].resources;
   const incomplete = omissions(
-    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune },
+    { baseline: inputs[0], applied: inputs[1], removed: inputs[2], prune, comparable },
     { baseline: converted(against, inputs[0]), applied: converted(applied, inputs[1]) },
   );
   // An incomplete result must reach the report, and a repository of HelmReleases is not a mistaken path.

@@ -35,6 +35,16 @@ export function withRunningPods(change: Repository, baseline: ClusterState): Rep
   return { ...change, resources: withAssumedBackends(resources) };
 }
 
+/** Returns the pods and workloads of a change that would move running pods of the baseline to the host network. */
+export function movedToHostNetwork({ resources }: Repository, baseline: ClusterState): RepositoryResource[] {
+  const running = [...runningPods(baseline)];
+  return resources.filter((entry) => {
+    const { kind, metadata, spec } = entry.resource as PodResource;
+    if (kind !== "Pod" || spec?.hostNetwork !== true) return false;
+    return running.some((pod) => pod.metadata.namespace === metadata.namespace && standsFor(entry, pod));
+  });
+}
+
 function standsFor({ resource, workload }: RepositoryResource, pod: RunningPod): boolean {
   if (pod.workload !== undefined) return workload?.kind === pod.workload.kind && workload.name === pod.workload.name;
   return workload === undefined ? resource.metadata.name === pod.metadata.name : isPodOf(workload, pod.metadata);
