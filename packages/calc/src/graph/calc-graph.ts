@@ -21,7 +21,6 @@ import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
 import { Passthrough } from "../passthrough/passthrough.ts";
-import { ProfileDecoder } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
 import { NamespaceBudget } from "../policy/namespace-budget.ts";
@@ -65,7 +64,7 @@ export type IpSetDescription =
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean };
 
-/** Counts of the objects that are active on this host, exported as metrics. */
+/** Counts of the objects that are active on this host, for leak and cost checks. */
 export interface GraphActivity {
   readonly localEndpoints: number;
   /** Number of policies currently active in the dataplane. */
@@ -111,7 +110,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                   ^      ^      ^                 ^                  |
  *       +--> L3RouteResolver --+   |      |                 |                  |
  *       +--> VxlanResolver --------+      |                 |                  |
- *       +--> Passthrough, ProfileDecoder -+                 |                  |
+ *       +--> Passthrough -----------------+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
  *       +--> AddressReleases (gated) --> EventSequencer
@@ -145,7 +144,6 @@ export class CalcGraph {
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
   readonly #passthrough: Passthrough;
-  readonly #profiles: ProfileDecoder;
   readonly #encapsulation: EncapsulationResolver;
   readonly #pools: PodCidrPools;
   readonly #config: ConfigBatcher;
@@ -184,7 +182,6 @@ export class CalcGraph {
           },
     );
     this.#passthrough = new Passthrough(this.#sequencer);
-    this.#profiles = new ProfileDecoder(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
     if (options.hostname !== "*" && needsRoutes(config))
@@ -204,9 +201,6 @@ export class CalcGraph {
     this.#wirePassthrough();
     this.#wireRoutes(config.routeSource === "WorkloadIPs");
     this.#wireConfig();
-    this.#dispatcher.onStatus((status) => {
-      if (status === "in-sync") this.#inSync = true;
-    });
   }
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
@@ -234,7 +228,7 @@ export class CalcGraph {
    * messages.
    */
   onStatusUpdated(status: SyncStatus): void {
-    this.#dispatcher.dispatchStatus(status);
+    if (status === "in-sync") this.#inSync = true;
   }
 
   /** Emits the dataplane messages for all changes since the last flush. */
@@ -298,12 +292,9 @@ export class CalcGraph {
     return (kind === "node" ? this.#nodes : this.#members).itemsAt(address, 3);
   }
 
-  /**
-   * Returns the sorted names of profiles that local endpoints reference but that do not exist. Each acts as a deny-all
-   * profile.
-   */
-  missingProfiles(): string[] {
-    return this.#rules.missingProfiles();
+  /** Returns the IDs of the policies that staged policies would replace, even those that select no local endpoint. */
+  replacedByStaged(): Set<string> {
+    return new Set(this.#rules.replacedByStaged);
   }
 
   /** Counts of the objects that are active on this host. */
@@ -348,7 +339,7 @@ export class CalcGraph {
     this.#dispatcher.on("Policy", (key, value, path) => {
       rules.setPolicy(key, path, value);
       this.#services.setRules(path, value);
-      this.#stats.setPolicy(path, value);
+      this.#stats.setPolicy(path, value !== undefined);
     });
     this.#dispatcher.on("ProfileRules", (key, value, path) => {
       rules.setProfileRules(key.name, value);
@@ -419,7 +410,7 @@ export class CalcGraph {
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         this.#members.onProfileChanged(name, () => this.#limitPending());
-        this.#profiles.setProfile(name, map);
+        this.#passthrough.setProfile(name, map !== undefined);
         return;
       }
       case "KubernetesEndpointSlice":
