@@ -202,22 +202,23 @@ test("diff exits with 2 when no flow changes but a manifest is invalid", async (
     spec: {},
   };
   const unknown = manifest("unknown", misspelledKind);
-  const rows: readonly (readonly [argv: readonly string[], invalidCount: string])[] = [
-    [["--against", SHOP, "-f", unknown], "1 resource"],
-    [["--against", SHOP, "-f", broken], "1 resource"],
-    [["--against", SHOP, "--delete", broken], "1 resource"],
-    [["--against", SHOP, "--against", broken, "-f", SHOP], "1 resource"],
-    [["--against", SHOP, "--prune", "-f", SHOP, "-f", broken, "-f", unknown], "2 resources"],
+  const rows: readonly (readonly [argv: readonly string[], files: number])[] = [
+    [["--against", SHOP, "-f", unknown], 1],
+    [["--against", SHOP, "-f", broken], 1],
+    [["--against", SHOP, "--delete", broken], 1],
+    [["--against", SHOP, "--prune", "-f", SHOP, "-f", broken, "-f", unknown], 2],
   ];
-  for (const [argv, invalidCount] of rows) {
+  for (const [argv, files] of rows) {
     const { code, out } = await runCli(["diff", ...argv]);
     assert.equal(code, 2, argv.join(" "));
     assert.match(out, /^no flow changes/);
-    assert.match(out, new RegExp(`^incomplete: ${invalidCount} failed validation: `, "m"));
+    assert.equal(out.match(/^incomplete: .* unreadable manifests$/gm)?.length, files, out);
   }
+  const unchanged = await runCli(["diff", "--against", SHOP, "--against", broken, "-f", SHOP]);
+  assert.equal(unchanged.code, 0, "an unchanged unreadable file must not block the comparison");
   const changed = await runCli(["diff", "--against", SHOP, "-f", broken, "--delete", POLICY, "-o", "json"]);
   assert.equal(changed.code, 1, "changed flows must take precedence over the invalid manifest");
-  assert.match((JSON.parse(changed.out) as Comparison).incomplete.join(), /^1 resource failed validation/);
+  assert.match((JSON.parse(changed.out) as Comparison).incomplete.join(), /broken\.yaml was not evaluated/);
 });
 
 test("diff --live uses the configured datastore as the baseline", async () => {
