@@ -21,7 +21,7 @@ export { type Direction } from "./flow/evaluate-policies.ts";
 export { evaluateWorkload } from "./flow/explain-flow.ts";
 export { builtInMatches } from "./flow/built-in.ts";
 export { hostEndpointNode } from "./flow/host-endpoint-node.ts";
-export { hostEndpointsOf, type ResolvedEnd } from "./flow/host-endpoints.ts";
+export { hostEndpointsOf, isNodeAddress, type ResolvedEnd } from "./flow/host-endpoints.ts";
 export { evaluateHosts } from "./flow/host-path.ts";
 export { isDomainName } from "./flow/known-ends.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";

@@ -4,7 +4,7 @@ import { allNodeAddresses, nodeAddresses, type NodeResource, sameValue } from "@
 import { netsOf } from "../classes/policy-chain.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Explorer } from "../peers/explore.ts";
-import { HOST_STAGES } from "../peers/open-state.ts";
+import { HOST_STAGES, type OpenState } from "../peers/open-state.ts";
 import { knownParties, type Party } from "../peers/parties.ts";
 import { PossibleParties } from "../peers/possible-parties.ts";
 import { LimitReached, Search } from "../peers/search.ts";
@@ -37,6 +37,9 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
     const [old, next] = cluster.states.map(({ explainer }) => explainer.settingsOf(node));
     return !sameValue(old, next);
   });
+  const [oldNetwork, nextNetwork] = cluster.states.map(networkOf);
+  const hasNewNetwork = !sameValue(oldNetwork, nextNetwork);
+  const isRearranged = hasNewSettings || hasNewNetwork || known.hosts.some(isMoved);
 
   /** Finds what the policies of `chosen` decide differently. */
   const compareSubjects = (explorer: Explorer, chosen: readonly Party[]): void => {
@@ -52,9 +55,9 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
           explorer.pair(subject, "egress", node);
     }
   };
-  /** Evaluates every subject with peers that no address can stand for. */
-  const compareWith = (explorer: Explorer, peers: readonly Party[]): void => {
-    for (const subject of subjects)
+  /** Evaluates pairs for which it is not enough to evaluate each end with an address. */
+  const compareWith = (explorer: Explorer, peers: readonly Party[], chosen = subjects): void => {
+    for (const subject of chosen)
       for (const peer of peers) for (const direction of DIRECTIONS) explorer.pair(subject, direction, peer);
   };
   const families: Family[] = [];
@@ -65,7 +68,12 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
       families.push(family);
       const explorer = new Explorer({ cluster, search, known, possible }, family, (...found) => table.add(...found));
       compareSubjects(explorer, subjects);
-      compareWith(explorer, known.hosts);
+      // A node's source address and its exemptions depend on where both ends are, which neither end's policy shows.
+      compareWith(
+        explorer,
+        known.hosts,
+        isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)],
+      );
       // What a changed pod inherits rarely decides, and trying it with every subject is slow.
       const changed = table.isEmpty ? possible.changedPods(known) : [];
       compareSubjects(explorer, changed);
@@ -77,7 +85,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
         for (const direction of DIRECTIONS) explorer.pair(pod, direction, node);
     }
     if (table.isEmpty && before.hasAllNodes !== true)
-      pushAll(incomplete, dependsOnOtherNodes(cluster, possible.movedPods(known.workloads).length > 0));
+      pushAll(incomplete, dependsOnOtherNodes(cluster, hasNewNetwork, possible.movedPods(known.workloads).length > 0));
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
     incomplete.push(`stopped at the limit of ${maxFlows} evaluated flows: raise --max-flows`);
@@ -128,19 +136,31 @@ function mentionsIpv6({ states }: Cluster, parties: readonly Party[]): boolean {
 }
 
 /** Returns the changes whose effect depends on the addresses or host endpoints of nodes that the input may lack. */
-function dependsOnOtherNodes({ states }: Cluster, hasMovedPods: boolean): string[] {
-  const [old, next] = states.map(({ state, explainer }) => [
-    [state.ipamPools, state.encapsulation, [...state.wireguard.keys(), ...state.wireguardV6.keys()].sort()],
-    new Map([...state.hostMetadata.keys()].flatMap((name) => layoutOf(explainer.nodeOf(name)))),
-  ]);
+function dependsOnOtherNodes({ states }: Cluster, hasNewNetwork: boolean, hasMovedPods: boolean): string[] {
   const has = (stages: readonly (typeof HOST_STAGES)[number][]): boolean =>
     states.some(({ everyPolicy }) => stages.some((stage) => everyPolicy[stage].length > 0));
   const advice = "compare with --live";
-  if (!sameValue(old, next) && has(HOST_STAGES))
+  if (hasNewNetwork && has(HOST_STAGES))
     return [`an IP pool, a tunnel or a Node changed, so nodes may send from other addresses: ${advice}`];
   if (hasMovedPods && has(HOST_STAGES.filter((stage) => stage !== "tiers")))
     return [`a pod moves to another node, whose host endpoints may filter its traffic differently: ${advice}`];
   return [];
+}
+
+/** Returns whether a member of a party is not on the same node, with the same addresses, in both states. */
+function isMoved({ ends }: Party): boolean {
+  return ends.some(({ versions }) => {
+    const [old, next] = versions.map((version) => version && [version.node, version.addresses, version.isHost]);
+    return !sameValue(old, next);
+  });
+}
+
+/** Returns everything that decides how nodes reach pods. */
+function networkOf({ state, explainer }: OpenState): unknown {
+  return [
+    [state.ipamPools, state.encapsulation, [...state.wireguard.keys(), ...state.wireguardV6.keys()].sort()],
+    new Map([...state.hostMetadata.keys()].flatMap((name) => layoutOf(explainer.nodeOf(name)))),
+  ];
 }
 
 /** Returns a map entry for a Node, unless it says nothing about addresses, as the node of assumed pods does not. */

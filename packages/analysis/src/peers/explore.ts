@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
-import type { Family } from "@bulrush/ip";
-import { NAMESPACE_LABEL } from "@bulrush/model";
-import type { Direction } from "@bulrush/verdict";
+import { type Address, type Family, parseAddress } from "@bulrush/ip";
+import { allNodeAddresses, NAMESPACE_LABEL } from "@bulrush/model";
+import { type Direction, isNodeAddress } from "@bulrush/verdict";
 import type { Trait } from "../classes/address-traits.ts";
 import type { Cluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
@@ -17,10 +17,13 @@ export const MAX_ALTERNATIVES = 20;
 /** Receives each difference with its parties. It may receive one difference more than once. */
 export type Report = (found: Difference, source: Party, destination: Party) => void;
 
-/** A known workload or address with the traits of its address in each state. */
+/** A known workload, address or host, with one of its addresses in each state and the traits of that address. */
 interface KnownPeer {
   readonly party: Party;
+  readonly addresses: readonly (readonly Address[])[];
   readonly traits: readonly (readonly Trait[])[];
+  /** Built-in rules treat the address of a node unlike others. */
+  readonly isNode: boolean;
 }
 
 /**
@@ -40,7 +43,7 @@ export class Explorer {
   #peers: readonly KnownPeer[] | undefined;
   /** The peers that each IP set or CIDR contains. */
   readonly #members = new Map<string, KnownPeer[]>();
-  readonly #kinds = new Map<string, readonly Iterable<Party>[]>();
+  readonly #kinds = new Map<string, readonly Iterable<KnownPeer>[]>();
 
   constructor(
     {
@@ -74,7 +77,7 @@ export class Explorer {
       });
   }
 
-  /** Reports the differences that the subject's own policy causes for known workloads, addresses and domain names. */
+  /** Reports the differences that the subject's own policy causes for known workloads, hosts, addresses and domain names. */
   knownPeers(subject: Party, direction: Direction): void {
     if (!subject.families.includes(this.#family)) return;
     const [end] = subject.ends;
@@ -84,16 +87,17 @@ export class Explorer {
         this.pair(subject, direction, domainParty(this.#cluster, domain));
     for (const kind of this.#kindsOf(this.#distinctions(end, direction))) {
       const [sample] = kind;
-      const { versions } = must(sample, "peer").ends[0];
+      const { addresses } = must(sample, "peer");
       // Traffic within a node skips some of the node's policy, so it can differ although remote traffic does not.
-      const places = end.versions.some((it) => !it?.isHost && it?.hosts.length) ? [false, true] : [false];
+      const places = end.versions.some((it) => it?.hosts.length) ? [false, true] : [false];
       const differs = places.some((isLocal) => {
         const unfiltered = this.#cluster.states.map((open, index) =>
-          unprotected(open, versions[index]?.addresses ?? [], isLocal ? end.versions[index]?.node : undefined),
+          unprotected(open, addresses[index] ?? [], isLocal ? end.versions[index]?.node : undefined),
         );
         return this.#search.run(end, direction, { name: "", versions: unfiltered }, this.#family, () => true);
       });
-      if (differs) for (const peer of kind) this.pair(subject, direction, peer);
+      if (!differs) continue;
+      for (const party of new Set([...kind].map((peer) => peer.party))) this.pair(subject, direction, party);
     }
   }
 
@@ -137,38 +141,41 @@ export class Explorer {
   }
 
   /** Partitions the known peers by what rules can tell about them. */
-  #kindsOf(distinctions: Distinctions): readonly Iterable<Party>[] {
+  #kindsOf(distinctions: Distinctions): readonly Iterable<KnownPeer>[] {
     let kinds = this.#kinds.get(distinctions.key);
     if (kinds !== undefined) return kinds;
     const peers = this.#peers ?? this.#indexPeers();
     const listed = new Set(distinctions.references.flatMap((reference) => this.#members.get(reference) ?? []));
-    const groups = Map.groupBy(listed, ({ traits }) => JSON.stringify(traits.map((each) => distinctions.of(each))));
-    const rest = {
-      [Symbol.iterator]: () =>
-        peers
-          .values()
-          .filter((peer) => !listed.has(peer))
-          .map(({ party }) => party),
-    };
-    kinds = [
-      ...groups.values().map((group) => group.map(({ party }) => party)),
-      ...(listed.size < peers.length ? [rest] : []),
-    ];
+    const groups = Map.groupBy(listed, ({ traits, isNode }) =>
+      JSON.stringify([isNode, traits.map((each) => distinctions.of(each))]),
+    );
+    const rest = { [Symbol.iterator]: () => peers.values().filter((peer) => !listed.has(peer)) };
+    kinds = [...groups.values(), ...(listed.size < peers.length ? [rest] : [])];
     this.#kinds.set(distinctions.key, kinds);
     return kinds;
   }
 
   #indexPeers(): readonly KnownPeer[] {
+    const { states, traits } = this.#cluster;
+    const { workloads, addresses, hosts } = this.#known;
+    const peerOf = (party: Party, all: readonly (readonly Address[])[]): KnownPeer => {
+      const own = all.map((list) => list.filter(({ family }) => family === this.#family));
+      const isNode = states.some(({ state }, index) => own[index]?.some((address) => isNodeAddress(state, address)));
+      return { party, addresses: own, traits: own.map(([address]) => (address ? traits.of(address) : [])), isNode };
+    };
     // A peer that is missing from a state has differences of its own, which it reports as a subject.
-    this.#peers = [...this.#known.workloads, ...this.#known.addresses]
+    this.#peers = [...workloads, ...addresses, ...hosts]
       .filter(({ families, ends }) => families.includes(this.#family) && ends[0].versions.every(Boolean))
-      .map((party) => ({
-        party,
-        traits: party.ends[0].versions.map((version) => {
-          const address = version?.addresses.find((each) => each.family === this.#family);
-          return address === undefined ? [] : this.#cluster.traits.of(address);
-        }),
-      }));
+      .flatMap((party) => {
+        const { versions } = party.ends[0];
+        const { isHost, node = "" } = versionOf(party.ends[0]);
+        const resource = isHost ? states.at(-1)?.explainer.nodeOf(node) : undefined;
+        const sources = (resource ? allNodeAddresses(resource) : []).flatMap((text) => parseAddress(text) ?? []);
+        return [
+          versions.map((version) => version?.addresses ?? []),
+          ...sources.filter(({ family }) => family === this.#family).map((address) => states.map(() => [address])),
+        ].map((all) => peerOf(party, all));
+      });
     for (const peer of this.#peers)
       for (const reference of new Set(peer.traits.flat().map((trait) => trait.reference))) {
         if (!this.#members.has(reference)) this.#members.set(reference, []);

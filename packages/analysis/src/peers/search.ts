@@ -6,6 +6,7 @@ import {
   type Direction,
   type Flow,
   type FlowVerdict,
+  isNodeAddress,
   parseProtocol,
   resolveFlow,
 } from "@bulrush/verdict";
@@ -74,7 +75,10 @@ export class Search {
     rules ??= this.#cluster.states.flatMap(({ state, explainer }, index) => {
       const version = end.versions[index];
       if (version === undefined) return [];
-      const isFiltered = version.isHost === true || version.hosts.length > 0;
+      const isFiltered =
+        version.isHost === true ||
+        version.hosts.length > 0 ||
+        version.addresses.some((address) => isNodeAddress(state, address));
       return [
         ...chainsOf(version, direction).flatMap(([chain, side]) => chainRules(state, chain, side)),
         ...builtInMatches(state, isFiltered ? [explainer.settingsOf(version.node ?? "")] : []),

@@ -56,7 +56,8 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
     evaluateFlow(state, { ...resolved, packet: { ...packet, source: address } }, details);
   const { address = packet.source, role, alternative } = nodeSource(state, resolved, details);
   const result = from(address);
-  const notes = [...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
+  const services = "address" in flow.destination && !destination.workload ? serviceNotes(state, packet) : [];
+  const notes = [...services, ...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
   const other = alternative && from(alternative.address).verdict;
   if (alternative !== undefined && other !== result.verdict)
     notes.push(`the source address is not known for certain: the verdict is ${other} if ${alternative.condition}`);
@@ -149,7 +150,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const { verdicts: hosts, notes } = path;
   const workloads = [egress, ingress].filter((side) => side !== undefined);
   const verdicts = [...workloads, ...hosts].map(({ verdict }) => verdict);
-  const allNotes = [...serviceNotes(state, packet), ...domainNotes(packet), ...masqueradeNotes(hops), ...notes];
+  const allNotes = [...domainNotes(packet), ...masqueradeNotes(hops), ...notes];
   if (fixed.note !== undefined) allNotes.push(fixed.note);
   return {
     verdict: combineVerdicts(verdicts),

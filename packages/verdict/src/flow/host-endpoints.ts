@@ -25,10 +25,9 @@ export interface HostEndpointMatch {
 
 /** Returns the host endpoints of a node, sorted by ID. */
 export function hostEndpointsOf(state: DataplaneState, host: string): HostEndpointMatch[] {
-  return [...state.hostEndpoints]
-    .filter(([id]) => id.startsWith(`${host}/`))
-    .map(([id, endpoint]) => ({ id, endpoint }))
-    .sort((a, b) => compareStrings(a.id, b.id));
+  const [prefix, found] = [`${host}/`, [] as HostEndpointMatch[]];
+  state.hostEndpoints.forEach((endpoint, id) => id.startsWith(prefix) && found.push({ id, endpoint }));
+  return found.sort((a, b) => compareStrings(a.id, b.id));
 }
 
 /**
