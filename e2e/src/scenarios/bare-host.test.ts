@@ -7,14 +7,14 @@ import { STEPS, TCP_PORTS } from "./bare-host.ts";
 const PEERS = { peer1: "192.0.2.2", peer2: "192.0.2.3" } as const;
 /** The failsafe ports that the bare-host scenario probes. */
 const FAILSAFE = {
-  inbound: [22, 2379].map((port) => ({ protocol: "tcp", port }) as const),
-  outbound: [{ protocol: "udp", port: 53 } as const, { protocol: "tcp", port: 2379 } as const],
+  FailsafeInboundHostPorts: [22, 2379].map((port) => ({ protocol: "tcp", port }) as const),
+  FailsafeOutboundHostPorts: [{ protocol: "udp", port: 53 } as const, { protocol: "tcp", port: 2379 } as const],
 };
 
 // `explain` must predict the verdicts that the bare-host scenario observes with real packets.
 for (const { name, resources, open, egressAllowed, repliesDropped = [] } of STEPS)
   test(`explain agrees with the bare-host scenario: ${name}`, () => {
-    const explainer = new Explainer({ failsafe: FAILSAFE });
+    const explainer = new Explainer({ settings: FAILSAFE });
     explainer.update(convertResources(resources).updates);
     const hasEndpoint = resources.some(({ kind }) => kind === "HostEndpoint");
     const bare: FlowEnd = hasEndpoint ? { hostEndpoint: "bare/bare-eth0" } : { address: "192.0.2.1" };

@@ -14,3 +14,8 @@ export function minOf(values: readonly number[]): number {
 export function maxOf(values: readonly number[]): number {
   return values.reduce((a, b) => Math.max(a, b), -Infinity);
 }
+
+/** Returns true if the list exists and has an item. */
+export function isNonEmpty<T>(list: readonly T[] | undefined | null): list is readonly T[] {
+  return list !== undefined && list !== null && list.length > 0;
+}

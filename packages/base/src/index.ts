@@ -1,11 +1,11 @@
 export { abortable } from "./abortable.ts";
-export { maxOf, minOf, pushAll } from "./arrays.ts";
+export { isNonEmpty, maxOf, minOf, pushAll } from "./arrays.ts";
 export { setOrDelete } from "./maps.ts";
 export { assert, AssertionError, must, unreachable } from "./assert.ts";
 export { Backoff } from "./backoff.ts";
 export { BoundedQueue } from "./bounded-queue.ts";
 export { type CancelTimer, type Clock, sleep, systemClock } from "./clock.ts";
-export { CodedError, type CodedErrorOptions, hasCode, messageOf } from "./coded-error.ts";
+export { CodedError, type CodedErrorOptions, hasCode, ignoreMissing, messageOf } from "./coded-error.ts";
 export { compareStrings } from "./compare.ts";
 export { parseDurationNs } from "./duration.ts";
 export { formatList } from "./format-list.ts";

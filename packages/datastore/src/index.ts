@@ -1,5 +1,5 @@
 export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
-export { applyResource, needsUpdate } from "./api/apply.ts";
+export { applyResource, isWriteConflict, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredResource } from "./api/writer.ts";
@@ -7,6 +7,7 @@ export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/
 export { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./initialize/cluster-information.ts";
 export { ensureInitialized } from "./initialize/ensure-initialized.ts";
 export { findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
+export { cidrToName } from "./drivers/etcd/key-layout.ts";
 export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore, withDatastoreWriter } from "./open.ts";

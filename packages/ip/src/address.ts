@@ -162,3 +162,14 @@ export function addressFromBytes(bytes: Uint8Array): Address {
   for (let i = 0; i + 4 <= bytes.byteLength; i += 4) words.push(view.getUint32(i));
   return { family: words.length === 1 ? 4 : 6, words };
 }
+
+/** Returns the IP family of a canonical address or CIDR, without validating it. */
+export function familyOf(text: string): Family {
+  return text.includes(":") ? 6 : 4;
+}
+
+/** Returns the canonical text of an address, or undefined if the text is invalid. */
+export function canonicalAddress(text: string): string | undefined {
+  const address = parseAddress(text);
+  return address && formatAddress(address);
+}

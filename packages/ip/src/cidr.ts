@@ -102,6 +102,16 @@ export function compareCidrs(a: Cidr, b: Cidr): number {
   return compareAddresses(a, b) || a.prefixLength - b.prefixLength;
 }
 
+/** Returns the CIDRs that no other one contains, in ascending order. */
+export function outermostCidrs(cidrs: readonly Cidr[]): Cidr[] {
+  const disjoint: Cidr[] = [];
+  for (const cidr of cidrs.toSorted(compareCidrs)) {
+    const last = disjoint.at(-1);
+    if (last === undefined || !containsCidr(last, cidr)) disjoint.push(cidr);
+  }
+  return disjoint;
+}
+
 /** Returns the canonical text of a CIDR with its host bits cleared, or undefined if the text is invalid. */
 export function canonicalCidr(text: string): string | undefined {
   const cidr = parseCidr(text);

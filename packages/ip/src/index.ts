@@ -2,8 +2,10 @@ export {
   type Address,
   addressBytes,
   addressFromBytes,
+  canonicalAddress,
   compareAddresses,
   type Family,
+  familyOf,
   formatAddress,
   parseAddress,
   parseIPv4,
@@ -22,6 +24,7 @@ export {
   lastAddress,
   maskCidr,
   maxPrefixLength,
+  outermostCidrs,
   parseCidr,
   subtractCidrs,
 } from "./cidr.ts";

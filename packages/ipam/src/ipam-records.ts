@@ -1,8 +1,14 @@
 import { createHash } from "node:crypto";
 import { pushAll } from "@bulrush/base";
 import type { ResourceId } from "@bulrush/convert";
-import { datastoreCodeOf, DatastoreError, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
-import { formatCidr } from "@bulrush/ip";
+import {
+  cidrToName,
+  datastoreCodeOf,
+  DatastoreError,
+  type DatastoreWriter,
+  isWriteConflict,
+  type StoredResource,
+} from "@bulrush/datastore";
 import { type Block, CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
 import { parseBlock, type ParsedBlock } from "./block.ts";
 
@@ -21,16 +27,11 @@ export function calicoId(kind: string, name: string): ResourceId {
   return { apiVersion: CALICO_V3, kind, namespace: "", name };
 }
 
-/** Converts a CIDR to a resource name by replacing `.`, `:` and `/` with `-`. */
-function nameOfCidr(cidr: string): string {
-  return cidr.replaceAll(/[.:/]/g, "-");
-}
-
 /**
  * Returns the name of a BlockAffinity. A name that is too long for Kubernetes is truncated and suffixed with a hash.
  */
 export function affinityName(node: string, cidr: string): string {
-  const name = `${node}-${nameOfCidr(cidr)}`;
+  const name = `${node}-${cidrToName(cidr)}`;
   if (name.length < 253) return name;
   return `${name.slice(0, 240)}-${createHash("sha256").update(name).digest("hex").slice(0, 11)}`;
 }
@@ -61,7 +62,7 @@ interface StoredBlock extends ParsedBlock {
  * @throws DatastoreError DATASTORE_MALFORMED if the block is invalid, because address ownership is then unknown.
  */
 export async function getBlock({ writer, signal }: IpamContext, cidr: string): Promise<StoredBlock | undefined> {
-  const stored = await writer.get(calicoId("IPAMBlock", nameOfCidr(cidr)), signal);
+  const stored = await writer.get(calicoId("IPAMBlock", cidrToName(cidr)), signal);
   const spec = stored?.resource.spec;
   if (stored === undefined || (isObject(spec) && spec["deleted"] === true)) return undefined;
   const parsed = parseBlock(spec);
@@ -94,7 +95,7 @@ export async function tryCreate(
 }
 
 export function createBlock(context: IpamContext, block: Block): Promise<boolean> {
-  return tryCreate(context, "IPAMBlock", nameOfCidr(block.cidr), block);
+  return tryCreate(context, "IPAMBlock", cidrToName(block.cidr), block);
 }
 
 /**
@@ -177,7 +178,7 @@ export async function retryOnConflict<T>(resourceName: string, run: () => Promis
     try {
       return await run();
     } catch (error) {
-      if (!isConflict(error)) throw error;
+      if (!isWriteConflict(error)) throw error;
     }
   }
   throw new DatastoreError(`Failed to update ${resourceName}: still conflicting after ${MAX_IPAM_ATTEMPTS} attempts`, {
@@ -185,17 +186,8 @@ export async function retryOnConflict<T>(resourceName: string, run: () => Promis
   });
 }
 
-function isConflict(error: unknown): boolean {
-  const code = datastoreCodeOf(error);
-  return code === "DATASTORE_CONFLICT" || code === "DATASTORE_ALREADY_EXISTS" || code === "DATASTORE_NOT_FOUND";
-}
-
 /** Lists the IPAM blocks, skipping any that are invalid or being deleted. */
 export async function listBlocks(context: IpamContext): Promise<readonly ParsedBlock[]> {
   const resources = await listAll(context, "IPAMBlock");
   return resources.flatMap(({ resource }) => parseBlock(resource.spec) ?? []);
-}
-
-export function cidrText({ cidr }: Pick<ParsedBlock, "cidr">): string {
-  return formatCidr(cidr);
 }

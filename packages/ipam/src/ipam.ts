@@ -27,7 +27,6 @@ import { listAffineCidrs, claimBlock } from "./block-affinity.ts";
 import type { AddressPool } from "./eligible-pools.ts";
 import {
   updateBlock,
-  cidrText,
   adjustHandleCount,
   getBlock,
   type IpamContext,
@@ -49,7 +48,7 @@ export async function findBlockCidr(
   const pool = pools.find(({ cidr }) => containsAddress(cidr, address));
   if (pool !== undefined) return formatCidr(maskCidr({ ...address, prefixLength: pool.blockSize }));
   const block = (await listBlocks(context)).find(({ cidr }) => containsAddress(cidr, address));
-  return block && cidrText(block);
+  return block && formatCidr(block.cidr);
 }
 
 /** Returns the assignment of an address in the block with CIDR `network`, or undefined if it is unassigned. */
@@ -103,7 +102,7 @@ export async function assignAddress(context: IpamContext, request: AssignRequest
       // Blocks with a virtual affinity are reserved for other uses, such as LoadBalancer Services.
       const isForHosts = !(block.block.affinity ?? "").startsWith("virtual:");
       if (!isForHosts || !pools.some(({ cidr }) => containsCidr(cidr, block.cidr))) continue;
-      const address = await assignFromBlock(context, cidrText(block), request);
+      const address = await assignFromBlock(context, formatCidr(block.cidr), request);
       if (address !== undefined) return address;
     }
   }
@@ -133,7 +132,7 @@ function* unclaimedNetworks(
   let attempts = 0;
   for (const { cidr, blockSize } of pools) {
     const inPool = blocks.filter((block) => containsCidr(cidr, block.cidr) || containsCidr(block.cidr, cidr));
-    const existingCidrs = new Set(inPool.map((block) => cidrText(block)));
+    const existingCidrs = new Set(inPool.map((block) => formatCidr(block.cidr)));
     const otherSizeBlocks = inPool.filter((block) => block.cidr.prefixLength !== blockSize);
     const count = 1n << BigInt(blockSize - cidr.prefixLength);
     const size = 1n << BigInt((cidr.family === 4 ? 32 : 128) - blockSize);

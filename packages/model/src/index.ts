@@ -24,11 +24,14 @@ export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
 export { formatKey, parseKey } from "./v1/path.ts";
 export {
+  hasPorts,
   isNumericPort,
+  LINK_LOCAL_TYPES,
   parsePort,
   parseProtocol,
   type Port,
   type Protocol,
+  PROTOCOL_NAMES,
   PROTOCOL_NUMBERS,
   protocolNumber,
 } from "./v1/protocol.ts";

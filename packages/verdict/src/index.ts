@@ -26,7 +26,7 @@ export { evaluateHosts } from "./flow/host-path.ts";
 export { isDomainName } from "./flow/known-ends.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";
 export { sourceToRemotePod } from "./flow/node-source.ts";
-export { type Packet, endAddresses, hasPorts, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
+export { type Packet, endAddresses, parseProtocol, protocolNumber, resolveFlow } from "./flow/packet.ts";
 export { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
 export { protocolText } from "./flow/packet.ts";

@@ -1,13 +1,13 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join, parse } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "@bulrush/base";
+import { ignoreMissing, messageOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
-import { ensureFile, ignoreMissing, modifiedAtMs, readText, removeFiles } from "./files.ts";
+import { ensureFile, modifiedAtMs, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
 
 /** File name of the CNI configuration for Bulrush's pod network. */

@@ -1,11 +1,6 @@
 import { lstat, mkdir, open, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { hasCode } from "@bulrush/base";
-
-/** For `catch`: turns ENOENT into `undefined` and rethrows other errors. */
-export function ignoreMissing(error: unknown): undefined {
-  if (!hasCode(error, "ENOENT")) throw error;
-}
+import { ignoreMissing } from "@bulrush/base";
 
 /** Returns the file's text, or `undefined` if it does not exist. */
 export function readText(path: string): Promise<string | undefined> {

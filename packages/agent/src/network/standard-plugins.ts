@@ -1,7 +1,8 @@
 import { hash } from "node:crypto";
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
+import { ignoreMissing } from "@bulrush/base";
+import { ensureFile, readText, removeFiles } from "./files.ts";
 
 /** The CNI plugins to install. containerd runs `loopback` for every pod, although no CNI configuration lists it. */
 const PLUGINS = ["ptp", "host-local", "portmap", "loopback"];

@@ -1,4 +1,4 @@
-import { Backoff, type CancelTimer, type Clock, hasCode, messageOf } from "@bulrush/base";
+import { Backoff, type CancelTimer, type Clock, hasCode, messageOf, setOrDelete } from "@bulrush/base";
 import { hostNets, isPodOf, podCidrsOf, workloadNets } from "@bulrush/calc";
 import type { PodAddressWriter } from "@bulrush/datastore";
 import { areWithin } from "@bulrush/ip";
@@ -87,8 +87,7 @@ export class AddressPublisher {
   }
 
   #setEndpoint(workload: string, endpoint: WorkloadEndpoint | undefined): void {
-    if (endpoint === undefined) this.#endpoints.delete(workload);
-    else this.#endpoints.set(workload, endpoint);
+    setOrDelete(this.#endpoints, workload, endpoint);
     const last = this.#written.get(workload);
     const isRemoved = last?.addresses.length === 0 && !hasEarlyAddresses(endpoint ?? {});
     if (last?.isMissing || isRemoved) this.#written.delete(workload);

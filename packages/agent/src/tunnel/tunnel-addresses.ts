@@ -1,4 +1,4 @@
-import { Backoff, type CancelTimer, type Clock } from "@bulrush/base";
+import { Backoff, type CancelTimer, type Clock, setOrDelete } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
@@ -125,8 +125,7 @@ export class TunnelAddresses {
     const poolRevision = key.type === "IPPool" ? revision : "";
     const hash = value === undefined ? undefined : `${hashValue(path, value)} ${poolRevision}`;
     if (this.#hashes.get(path) === hash) return false;
-    if (hash === undefined) this.#hashes.delete(path);
-    else this.#hashes.set(path, hash);
+    setOrDelete(this.#hashes, path, hash);
     return true;
   }
 

@@ -15,14 +15,17 @@ import type { Peer } from "./connectivity.ts";
 const CLUSTERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3_000 : 150;
 const FLOWS = 150;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
-const FAILSAFE = { inbound: [{ protocol: "tcp", port: 9, net: "10.0.0.0/30" }], outbound: [] } as const;
+const FAILSAFE = {
+  FailsafeInboundHostPorts: [{ protocol: "tcp", port: 9, net: "10.0.0.0/30" }],
+  FailsafeOutboundHostPorts: [],
+} as const;
 
 test("computeConnectivity() lists exactly the flows that explain() allows", (t) => {
   const counts = { allow: 0, deny: 0, external: 0, hosts: 0 };
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
     const choices = new Choices(seededRandom(seed));
     const contents = new Map(randomContents(choices).map((kv) => [formatKey(kv.key), kv]));
-    const explainer = new Explainer({ failsafe: FAILSAFE });
+    const explainer = new Explainer({ settings: FAILSAFE });
     // Without owners, each peer is named after its one pod.
     const unowned = ({ key, value }: KV): unknown =>
       key.type === "WorkloadEndpoint" ? { ...(value as object), generate_name: undefined } : value;

@@ -1,6 +1,6 @@
 import { type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { convertResources, singleRulePolicy } from "@bulrush/convert";
-import type { Direction, PolicyView } from "./policy-view.ts";
+import { type Direction, listOf, type PolicyView } from "./policy-view.ts";
 
 /** A rule's source or destination selector and its field path in the manifest. */
 export interface PeerSelector {
@@ -50,8 +50,7 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
     for (const { direction, rules } of policy.directions) {
       const peersField = direction === "ingress" ? "from" : "to";
       for (const { path, original } of rules) {
-        const peers = Array.isArray(original[peersField]) ? (original[peersField] as unknown[]) : [];
-        for (const [i, peer] of peers.entries()) {
+        for (const [i, peer] of listOf(original, peersField).entries()) {
           if (!isObject(peer) || !selects(peer)) continue;
           const name = `probe-${probes.length}`;
           locations.set(name, { policy, direction, path: [...path, peersField, i] });

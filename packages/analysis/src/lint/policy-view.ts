@@ -62,13 +62,12 @@ export function policyViews(resources: readonly ManifestResource[], updates: rea
 }
 
 function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCalico: boolean): DirectionView {
-  const originalRules = Array.isArray(spec[direction]) ? (spec[direction] as unknown[]) : [];
   const converted = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
   const types = v1.types ?? [];
   return {
     direction,
     isInTypes: types.length === 0 || types.includes(direction),
-    rules: originalRules.map((rule, i) => ({
+    rules: listOf(spec, direction).map((rule, i) => ({
       path: ["spec", direction, i],
       original: isObject(rule) ? rule : {},
       v1: isCalico ? converted.slice(i, i + 1) : [],
@@ -92,4 +91,17 @@ export function isUnconditional(rule: Rule): boolean {
 /** Returns a v1 rule's normalized action. An empty action means "allow", and "next-tier" means "pass". */
 export function actionOf({ action = "" }: Rule): "allow" | "deny" | "pass" | "log" {
   return action === "" ? "allow" : action === "next-tier" ? "pass" : action;
+}
+
+/** Returns the list in a field of a manifest's object, or an empty list if there is none. */
+export function listOf(value: unknown, name: string): readonly unknown[] {
+  const list = isObject(value) ? value[name] : undefined;
+  return Array.isArray(list) ? list : [];
+}
+
+/** Returns the converted rules of a direction, or none if the policy's types exclude it. */
+export function activeRules({ v1 }: PolicyView, direction: Direction): readonly Rule[] {
+  const types = v1.types ?? [];
+  if (types.length > 0 && !types.includes(direction)) return [];
+  return direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
 }

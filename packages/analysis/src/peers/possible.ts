@@ -2,6 +2,7 @@
 import { must } from "@bulrush/base";
 import type { IpSetDescription } from "@bulrush/calc";
 import {
+  hasPorts,
   NAME_LABEL,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
@@ -13,7 +14,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import { compareLabel, hasLabel, Op, parseSelector, Selector, type SelectorNode } from "@bulrush/selector";
-import { hasPorts, type Packet, protocolNumber } from "@bulrush/verdict";
+import { type Packet, protocolNumber } from "@bulrush/verdict";
 import {
   and,
   type Assignment,

@@ -1,10 +1,10 @@
-import { canonicalCidr, formatAddress, parseAddress } from "@bulrush/ip";
+import { canonicalAddress, canonicalCidr } from "@bulrush/ip";
 
 /** Returns the canonical text of a validated IP address. */
 export function normalizeAddress(text: string): string {
-  const address = parseAddress(text);
+  const address = canonicalAddress(text);
   if (address === undefined) throw new RangeError(`Invalid IP address "${text}"`);
-  return formatAddress(address);
+  return address;
 }
 
 /** Returns a validated CIDR or address as a canonical CIDR without host bits. */

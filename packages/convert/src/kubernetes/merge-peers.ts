@@ -1,4 +1,4 @@
-import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@bulrush/ip";
+import { type Cidr, compareCidrs, containsCidr, formatCidr, outermostCidrs, parseCidr } from "@bulrush/ip";
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
@@ -95,10 +95,5 @@ function coverageChanges(blocks: readonly EntityRule[]): { cidr: Cidr; change: n
 }
 
 function outermost(nets: readonly string[]): Cidr[] {
-  const out: Cidr[] = [];
-  for (const cidr of nets.flatMap((net) => parseCidr(net) ?? []).sort(compareCidrs)) {
-    const last = out.at(-1);
-    if (last === undefined || !containsCidr(last, cidr)) out.push(cidr);
-  }
-  return out;
+  return outermostCidrs(nets.flatMap((net) => parseCidr(net) ?? []));
 }

@@ -111,8 +111,7 @@ export class AddressOwnership {
       else this.#pools[pool.family].set(pool, true);
       this.#staleRanges.push(pool);
     }
-    if (next === undefined) this.#claimants.delete(path);
-    else this.#claimants.set(path, next);
+    setOrDelete(this.#claimants, path, next);
     for (const claim of old?.claims ?? []) this.#remove(claim);
     for (const claim of next?.claims ?? []) this.#add(claim);
     for (const claim of [...(old?.claims ?? []), ...(next?.claims ?? [])]) this.#settleRange(claim);

@@ -1,3 +1,4 @@
+import { isNonEmpty } from "@bulrush/base";
 import {
   canonicalDomain,
   type EntityRule,
@@ -21,10 +22,6 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 function parsePorts(ports: readonly unknown[]): Port[] {
   return ports.map(parsePort).filter((port) => port !== undefined);
-}
-
-function isNonEmpty<T>(list: readonly T[] | undefined | null): list is readonly T[] {
-  return list !== undefined && list !== null && list.length > 0;
 }
 
 type Side = "src" | "dst";

@@ -50,7 +50,7 @@ function createFixture(random: () => number, layout: HostEndpointLayout): Fixtur
   }));
   const { updates, problems } = convertResources(resources);
   assert.deepEqual(problems, []);
-  const explainer = new Explainer({ failsafe: { inbound: [], outbound: [] } });
+  const explainer = new Explainer({ settings: { FailsafeInboundHostPorts: [], FailsafeOutboundHostPorts: [] } });
   explainer.update(updates);
   const messages: CalcMessage[] = [];
   createSyncedGraph(updates, "host", (message) => messages.push(message));

@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from "node:fs";
-import { hasCode } from "@bulrush/base";
+import { ignoreMissing } from "@bulrush/base";
 import type { Sysctls } from "./kernel.ts";
 
 /** Returns an accessor for kernel parameters that are exposed as files. `pathOf` maps a parameter name to its file. */
@@ -9,8 +9,7 @@ function settingFiles(pathOf: (name: string) => string): Sysctls {
       try {
         return readFileSync(pathOf(name), "latin1").trimEnd();
       } catch (error) {
-        if (hasCode(error, "ENOENT")) return undefined;
-        throw error;
+        return ignoreMissing(error);
       }
     },
     write(name, value) {

@@ -1,18 +1,12 @@
 import type { Family } from "@bulrush/ip";
-import type { TunnelTraffic } from "@bulrush/model";
 import type { Link } from "@bulrush/netlink";
+import type { TunnelDevice as DecapsulatingDevice } from "@bulrush/verdict/node";
 import { isOwnTunnel } from "./interface-names.ts";
 import type { RouteAccess } from "./kernel.ts";
 
 /** A device that decapsulates one kind of packet without authenticating the sender. */
-export interface TunnelDevice extends TunnelTraffic {
+export interface TunnelDevice extends DecapsulatingDevice {
   readonly name: string;
-  /** The IP family of the outer packets. Absent for UDP, whose socket can serve both. */
-  readonly family?: Family;
-  /** The device's own outer address, if it has one. */
-  readonly local?: string;
-  /** The outer addresses to which the device is configured to send, which can include multicast groups. */
-  readonly peers: readonly string[];
   /** Set if the agent uses the device. The name does not tell, because the kernel's `tunl0` serves any program. */
   readonly isOwn?: true;
 }

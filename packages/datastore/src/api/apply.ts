@@ -51,7 +51,8 @@ export function needsUpdate({ resource: stored, revision }: StoredResource, desi
   );
 }
 
-function isWriteConflict(error: unknown): boolean {
+/** Returns true if another writer changed, created or deleted the resource. */
+export function isWriteConflict(error: unknown): boolean {
   const code = datastoreCodeOf(error);
   return code === "DATASTORE_CONFLICT" || code === "DATASTORE_ALREADY_EXISTS" || code === "DATASTORE_NOT_FOUND";
 }

@@ -1,5 +1,5 @@
 import { unreachable } from "@bulrush/base";
-import { parseCidr } from "@bulrush/ip";
+import { familyOf, parseCidr } from "@bulrush/ip";
 import type { Key, PolicyKind, ResourceKind } from "./key.ts";
 
 /** The plural name that each resource kind has in key paths. */
@@ -47,10 +47,6 @@ function cidrSegment(cidr: string): string {
   return cidr.replace("/", "-");
 }
 
-function cidrVersion(cidr: string): 4 | 6 {
-  return cidr.includes(":") ? 6 : 4;
-}
-
 /** Returns the canonical path under which a key is stored and sent. Calico calls it the default path. */
 export function formatKey(key: Key): string {
   switch (key.type) {
@@ -69,11 +65,11 @@ export function formatKey(key: Key): string {
     case "NetworkSet":
       return `/calico/v1/netset/${escape(key.name)}`;
     case "IPPool":
-      return `/calico/v1/ipam/v${cidrVersion(key.cidr)}/pool/${cidrSegment(key.cidr)}`;
+      return `/calico/v1/ipam/v${familyOf(key.cidr)}/pool/${cidrSegment(key.cidr)}`;
     case "Block":
-      return `/calico/ipam/v2/assignment/ipv${cidrVersion(key.cidr)}/block/${cidrSegment(key.cidr)}`;
+      return `/calico/ipam/v2/assignment/ipv${familyOf(key.cidr)}/block/${cidrSegment(key.cidr)}`;
     case "BlockAffinity":
-      return `/calico/ipam/v2/${key.affinityType}/${key.host}/ipv${cidrVersion(key.cidr)}/block/${cidrSegment(key.cidr)}`;
+      return `/calico/ipam/v2/${key.affinityType}/${key.host}/ipv${familyOf(key.cidr)}/block/${cidrSegment(key.cidr)}`;
     case "HostConfig":
       return `/calico/v1/host/${key.hostname}/config/${key.name}`;
     case "GlobalConfig":

@@ -14,6 +14,16 @@ export const PROTOCOL_NUMBERS: ReadonlyMap<string, number> = new Map([
   ["udplite", 136],
 ]);
 
+export const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
+  [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),
+);
+
+/**
+ * ICMPv6 types that IPv6 needs in order to work: multicast listener discovery (130 to 132, 143) and router and neighbor
+ * discovery (133 to 136). See RFC 4890, section 4.4.1.
+ */
+export const LINK_LOCAL_TYPES: readonly number[] = [130, 131, 132, 133, 134, 135, 136, 143];
+
 /** The protocols for which rules can match ports: TCP, UDP and SCTP. */
 const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
 

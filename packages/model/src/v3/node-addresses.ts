@@ -47,7 +47,7 @@ export function nodeAddresses(node: NodeResource): NodeAddresses {
   const hosts = new Map<string, Cidr>();
   const addHost = (address: Address | undefined): void => {
     if (address === undefined || isZero(address)) return;
-    const cidr = hostCidr(address);
+    const cidr = cidrOf(address);
     hosts.set(formatCidr(cidr), cidr);
   };
   addHost(main4);
@@ -108,10 +108,6 @@ function fallbackAddress(node: NodeResource, family: 4 | 6): Cidr | undefined {
       if (cidr !== undefined) return cidr;
     }
   return undefined;
-}
-
-function hostCidr(address: Address): Cidr {
-  return cidrOf({ family: address.family, words: address.words });
 }
 
 function isZero(address: Address): boolean {

@@ -1,4 +1,4 @@
-import type { Family } from "@bulrush/ip";
+import { type Family, familyOf } from "@bulrush/ip";
 import { hasErrno } from "../errors.ts";
 import { NETLINK_NETFILTER, NLA_F_NESTED } from "../message/header.ts";
 import type { MessageReader } from "../message/message-reader.ts";
@@ -151,10 +151,6 @@ export function createConntrack(
     deleteFlowsWhere,
     close: () => socket.close(),
   };
-}
-
-function familyOf(address: string): Family {
-  return address.includes(":") ? 6 : 4;
 }
 
 function dumpRequest(family: number, filter: FlowFilter | undefined): (writer: MessageWriter) => void {

@@ -1,8 +1,5 @@
-import type { EndpointSliceResource } from "@bulrush/model";
+import { type EndpointSliceResource, SERVICE_NAME_LABEL } from "@bulrush/model";
 import type { ServerAddress } from "../server-address.ts";
-
-/** The well-known label that links an EndpointSlice to its Service. */
-const SERVICE_LABEL = "kubernetes.io/service-name";
 
 /**
  * Returns the distinct ready endpoints of a Service. Unknown readiness counts as ready, as discovery.k8s.io/v1
@@ -14,7 +11,7 @@ export function sliceServers(
 ): readonly ServerAddress[] {
   const servers = new Map<string, ServerAddress>();
   for (const { metadata, endpoints, ports } of slices) {
-    if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
+    if (metadata.labels?.[SERVICE_NAME_LABEL] !== serviceName) continue;
     const port = ports?.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
     for (const { addresses = [], conditions = {}, nodeName } of endpoints ?? []) {

@@ -1,5 +1,5 @@
 import { compareStrings, joinHostPort } from "@bulrush/base";
-import type { EndpointSliceResource } from "@bulrush/model";
+import { type EndpointSliceResource, SERVICE_NAME_LABEL } from "@bulrush/model";
 
 /** One Typha replica behind the Service. */
 export interface TyphaEndpoint {
@@ -14,9 +14,6 @@ export interface TyphaReplica extends TyphaEndpoint {
   readonly name?: string | undefined;
   readonly state: "ready" | "not-ready" | "terminating";
 }
-
-/** The label that links an EndpointSlice to its Service. */
-const SERVICE_LABEL = "kubernetes.io/service-name";
 
 interface Target {
   readonly kind?: string;
@@ -35,7 +32,7 @@ export function typhaReplicas(
 ): readonly TyphaReplica[] {
   const byId = new Map<string, TyphaReplica>();
   for (const { metadata, endpoints = [], ports = [] } of slices) {
-    if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
+    if (metadata.labels?.[SERVICE_NAME_LABEL] !== serviceName) continue;
     const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
     for (const endpoint of endpoints) {

@@ -1,8 +1,7 @@
 /** The rules that the agent programs around policy. Failsafe ports are in `failsafe.ts`. */
 import type { DataplaneState } from "@bulrush/calc";
-import { standardTunnels } from "@bulrush/model";
+import { LINK_LOCAL_TYPES, standardTunnels } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { LINK_LOCAL_TYPES } from "./failsafe.ts";
 import type { SideVerdict } from "./flow.ts";
 import type { Hop } from "./hops.ts";
 import { inNets } from "./net-list.ts";
@@ -66,7 +65,7 @@ export function builtInMatches(state: DataplaneState, nodes: Iterable<NodeSettin
           ...networks(net === undefined ? [] : [net]),
         ],
       ),
-      ...[...LINK_LOCAL_TYPES].map((type) => rule({ icmp: { type } })),
+      ...LINK_LOCAL_TYPES.map((type) => rule({ icmp: { type } })),
       ...standardTunnels(settings).map(({ protocol, port }) => traffic(protocol, port)),
       ...[settings.WireguardListeningPort, settings.WireguardListeningPortV6].map((port) => traffic(17, port)),
       ...networks(settings.ExternalNodesCIDRList),

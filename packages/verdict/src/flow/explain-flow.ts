@@ -4,7 +4,6 @@ import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
 import { builtIn, builtInVerdicts } from "./built-in.ts";
 import type { Decision, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
-import { type FailsafePorts, failsafeSettings } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { addressOfHost } from "./host-endpoints.ts";
 import { evaluateHops } from "./host-path.ts";
@@ -31,8 +30,6 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** Without `settingsOf`: enables host endpoint evaluation with these failsafe ports. */
-  readonly hosts?: FailsafePorts;
 }
 
 let defaultSettings: NodeSettings | undefined;
@@ -127,11 +124,11 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     describeIpSet,
     itemsAt,
   });
-  const lookup = { ...details, settingsOf: details.settingsOf ?? sameSettings(details) };
+  const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
   const hops = hopsOf(state, resolved, lookup);
   // A packet to the workload's own address does not leave the workload.
   const isInternal = source.workload !== undefined && source.workload === destination.workload && !original;
-  const hasHosts = !isInternal && (details.settingsOf ?? details.hosts) !== undefined;
+  const hasHosts = !isInternal && details.settingsOf !== undefined;
   const path = evaluateHops(contextOf(), resolved, hasHosts ? hops : [], lookup, details);
   if (path.isUntranslated && original?.untracked) {
     const { untracked, ...addressed } = original;
@@ -178,12 +175,6 @@ function cached(itemsAt: NonNullable<MatchContext["itemsAt"]>): MatchContext["it
     found[kind].set(address, items);
     return items;
   };
-}
-
-function sameSettings({ hosts }: ExplainDetails): () => NodeSettings {
-  defaultSettings ??= nodeSettings();
-  const all = hosts ? { ...defaultSettings, ...failsafeSettings(hosts) } : defaultSettings;
-  return () => all;
 }
 
 /** Returns a note for each node that hides the source address from the next one. */

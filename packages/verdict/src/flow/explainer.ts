@@ -1,19 +1,15 @@
-import { CalcGraph, type CalcGraphConfig, DataplaneState, type IpSetDescription } from "@bulrush/calc";
+import { CalcGraph, DataplaneState, type IpSetDescription } from "@bulrush/calc";
 import type { NodeResource, Update } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
-import { type FailsafePorts, failsafeSettings } from "./failsafe.ts";
 import { type NodeSettings, SettingsDirectory } from "./node-settings.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
 /** Settings that affect a verdict in addition to the datastore contents. */
 export interface ExplainerOptions {
-  readonly config?: Partial<CalcGraphConfig>;
-  /** Replaces the failsafe ports of every node, as an agent's environment would. */
-  readonly failsafe?: FailsafePorts;
-  /** Replaces the tunnel settings of every node. */
-  readonly tunnels?: Partial<NodeSettings>;
+  /** Replaces these settings on every node, as an agent's environment would. */
+  readonly settings?: Partial<NodeSettings>;
   /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
 }
@@ -34,15 +30,13 @@ export class Explainer {
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
-    const { config, failsafe } = options;
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
-    this.#settings = new SettingsDirectory({ ...options.tunnels, ...failsafeSettings(failsafe) });
+    this.#settings = new SettingsDirectory(options.settings ?? {});
     this.#graph = new CalcGraph({
       hostname: "*",
       sink: (message) => {
         if (message.msg !== "DatastoreNotReady") this.state.apply(message);
       },
-      ...(config && { config }),
     });
   }
 

@@ -1,26 +1,11 @@
 import type { FailsafePort } from "@bulrush/config";
 import type { Address } from "@bulrush/ip";
+import { LINK_LOCAL_TYPES } from "@bulrush/model";
 import type { HostVerdict } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
 import { inNets } from "./net-list.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { type Packet, protocolText } from "./packet.ts";
-
-/** The values of the agent settings FailsafeInboundHostPorts and FailsafeOutboundHostPorts. */
-export interface FailsafePorts {
-  readonly inbound: readonly FailsafePort[];
-  readonly outbound: readonly FailsafePort[];
-}
-
-/** Returns the ports as agent settings. */
-export function failsafeSettings(ports: FailsafePorts | undefined): Partial<NodeSettings> {
-  return ports ? { FailsafeInboundHostPorts: ports.inbound, FailsafeOutboundHostPorts: ports.outbound } : {};
-}
-
-/**
- * ICMPv6 types for multicast listener, router and neighbor discovery, which IPv6 requires (RFC 4890, section 4.4.1).
- */
-export const LINK_LOCAL_TYPES: ReadonlySet<number> = new Set([130, 131, 132, 133, 134, 135, 136, 143]);
 
 /** Returns the reason why a failsafe rule exempts the packet from policy, or undefined if no failsafe rule matches. */
 export function failsafeReason(
@@ -30,7 +15,7 @@ export function failsafeReason(
   { FailsafeInboundHostPorts: inbound, FailsafeOutboundHostPorts: outbound }: NodeSettings,
 ): string | undefined {
   if (stage === "forward") return undefined;
-  if (packet.ipVersion === 6 && packet.protocol === 58 && LINK_LOCAL_TYPES.has(packet.icmp?.type ?? -1))
+  if (packet.ipVersion === 6 && packet.protocol === 58 && LINK_LOCAL_TYPES.includes(packet.icmp?.type ?? -1))
     return `ICMPv6 type ${packet.icmp?.type} is neighbor discovery`;
   const isIngress = direction === "ingress";
   const peer = isIngress ? packet.source : packet.destination;

@@ -1,6 +1,6 @@
 import { compareStrings, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
-import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
+import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { hostEndpointNode } from "./host-endpoint-node.ts";
 
@@ -124,11 +124,7 @@ function expectedAddresses(endpoint: DataplaneHostEndpoint): ReadonlySet<string>
 
 function cachedAddresses(message: object, texts: readonly (string | undefined)[]): ReadonlySet<string> {
   let cached = addressCache.get(message);
-  if (cached === undefined) addressCache.set(message, (cached = new Set(texts.flatMap(canonical))));
+  if (cached === undefined)
+    addressCache.set(message, (cached = new Set(texts.flatMap((text = "") => canonicalAddress(text) ?? []))));
   return cached;
-}
-
-function canonical(text: string | undefined): string[] {
-  const address = text === undefined ? undefined : parseAddress(text);
-  return address === undefined ? [] : [formatAddress(address)];
 }

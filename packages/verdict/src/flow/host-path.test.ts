@@ -51,15 +51,15 @@ const TWO_HOSTS: State = [
 ];
 
 const FAILSAFE = {
-  inbound: [
+  FailsafeInboundHostPorts: [
     { protocol: "tcp", port: 22 },
     { protocol: "tcp", port: 9000, net: "10.0.0.0/8" },
   ],
-  outbound: [{ protocol: "udp", port: 53 }],
+  FailsafeOutboundHostPorts: [{ protocol: "udp", port: 53 }],
 } as const;
 
 function explain(state: State, flow: Partial<Flow>): FlowVerdict {
-  const explainer = new Explainer({ failsafe: FAILSAFE });
+  const explainer = new Explainer({ settings: FAILSAFE });
   explainer.update(state.map(({ key, value }) => update(key, value)));
   const defaults = { source: { address: "1.1.1.1" }, destination: { host: "two" }, protocol: "tcp", port: 80 };
   return explainer.explain({ ...defaults, ...flow }, true);

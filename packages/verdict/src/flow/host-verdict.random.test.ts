@@ -27,12 +27,13 @@ import { explainFlow } from "./explain-flow.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { Packet } from "../testing/packet.ts";
 import { hasStagePolicy, evaluateNaively, type NaiveVerdict, type Stage } from "../testing/verdict.ts";
+import { nodeSettings } from "./node-settings.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const CLUSTERS = IS_LONG ? 3_000 : 300;
 const FLOWS = 30;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
-const NO_FAILSAFE = { inbound: [], outbound: [] };
+const NO_FAILSAFE = { ...nodeSettings(), FailsafeInboundHostPorts: [], FailsafeOutboundHostPorts: [] };
 
 /** Formats the verdict and steps of one host endpoint stage for comparison. */
 function formatStage(stage: string, direction: string, { verdict, tier, policy, rule, steps }: VerdictSummary): string {
@@ -183,7 +184,7 @@ test("explainFlow() agrees with the oracle on random host endpoint flows", (t) =
       const { flow, packet, direction, workload } = hostFlow;
       const expected = naiveHosts(view, entry[1], hostFlow);
       const workloadVerdict = workload && evaluateNaively(view, workload, direction, packet).verdict;
-      const actual = explainFlow(rig.state, flow, { hosts: NO_FAILSAFE });
+      const actual = explainFlow(rig.state, flow, { settingsOf: () => NO_FAILSAFE });
       const describeCase = (): string =>
         `seed ${seed} (replay with BULRUSH_SEED=${seed}): ${inspect(flow, { depth: 5 })}`;
       assert.deepEqual(

@@ -3,7 +3,7 @@ import type { TunnelTraffic } from "@bulrush/model";
 
 /** A device that decapsulates packets without authenticating the sender. */
 export interface TunnelDevice extends TunnelTraffic {
-  /** The IP family of the outer packets. Absent for both. */
+  /** The IP family of the outer packets. Absent for UDP, whose socket can serve both. */
   readonly family?: Family;
   /** The device's own outer address, if it has one. */
   readonly local?: string;

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { Dispatcher, type StateWorkload, policyIdText, workloadIdText } from "@bulrush/calc";
 import {
   type LabelMap,
@@ -119,7 +119,6 @@ export class LabelDirectory {
   }
 
   #setNode(name: string, node: NodeResource | undefined): void {
-    if (node === undefined) this.#nodes.delete(name);
-    else this.#nodes.set(name, node);
+    setOrDelete(this.#nodes, name, node);
   }
 }

@@ -1,6 +1,7 @@
+import { isNonEmpty } from "@bulrush/base";
 import type { CalcGraph, IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
-import { patternsMatching } from "@bulrush/model";
+import { hasPorts, patternsMatching } from "@bulrush/model";
 import {
   type DataplanePolicy,
   type DataplaneProfile,
@@ -11,7 +12,7 @@ import {
   type RuleProtocol,
 } from "@bulrush/proto";
 import { inNets, netList } from "./net-list.ts";
-import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
+import { icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 import { itemName, mismatchText } from "./selector-text.ts";
 
 export type RuleResult =
@@ -225,10 +226,6 @@ function servicePortMismatch(rule: DataplaneRule, context: RuleContext): string 
     return `destination ${text} port ${port ?? "none"} is not in ${setText(id, context)}`;
   }
   return undefined;
-}
-
-function isNonEmpty<T>(list: readonly T[] | undefined): list is readonly T[] {
-  return list !== undefined && list.length > 0;
 }
 
 function isProtocol(expected: RuleProtocol, packet: Packet): boolean {

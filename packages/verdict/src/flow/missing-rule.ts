@@ -1,8 +1,8 @@
 import type { LabeledItem } from "@bulrush/calc";
 import { cidrOf, formatCidr } from "@bulrush/ip";
-import { NAMESPACE_LABEL } from "@bulrush/model";
+import { hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
 import type { Direction } from "./evaluate-policies.ts";
-import { hasPorts, type Packet, protocolText } from "./packet.ts";
+import { type Packet, protocolText } from "./packet.ts";
 import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 
 /** Labels that conventionally identify an application. */

@@ -1,19 +1,14 @@
 import type { DataplaneState } from "@bulrush/calc";
 import { workloadIdText } from "@bulrush/calc/id-text";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { PROTOCOL_NAMES, PROTOCOL_NUMBERS } from "@bulrush/model";
 import { FlowError } from "../errors.ts";
 import type { Flow, FlowEnd, OriginalDestination } from "./flow.ts";
 import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
-/** Protocol names and their numbers (https://www.iana.org/assignments/protocol-numbers). */
-const PROTOCOLS: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, icmpv6: 58, sctp: 132, udplite: 136 };
-const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
-  Object.entries(PROTOCOLS).map(([name, number]) => [number, name]),
-);
 const ICMP = 1;
 const ICMP_V6 = 58;
-const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
 
 /** The packet header fields that policy rules match. */
 export interface Packet {
@@ -39,7 +34,7 @@ export interface ResolvedFlow {
 }
 
 export function protocolNumber(name: string): number | undefined {
-  return PROTOCOLS[name.toLowerCase()];
+  return PROTOCOL_NUMBERS.get(name.toLowerCase());
 }
 
 /** Returns the protocol name, or the number as a string if the protocol has no known name. */
@@ -50,11 +45,6 @@ export function protocolText(number: number): string {
 /** Returns the ICMP protocol number for an IP version: 1 or 58. */
 export function icmpProtocolFor(ipVersion: 4 | 6): number {
   return ipVersion === 4 ? ICMP : ICMP_V6;
-}
-
-/** Returns whether policy rules can match ports for this protocol. */
-export function hasPorts(protocol: number): boolean {
-  return PROTOCOLS_WITH_PORTS.has(protocol);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isObject, PROTOCOL_NUMBERS, protocolNumber } from "@bulrush/model";
+import { isObject, parseProtocol, PROTOCOL_NAMES, PROTOCOL_NUMBERS } from "@bulrush/model";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { KnownEnds } from "./known-ends.ts";
 
@@ -20,9 +20,6 @@ export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };
 
 /** Protocols for which a flow must specify a port. Includes UDP-Lite, although policy rules cannot match its ports. */
 const PROTOCOLS_WITH_PORTS: ReadonlySet<string> = new Set(["tcp", "udp", "sctp", "udplite"]);
-const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
-  [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),
-);
 
 /** Validates a user-supplied flow. Returns the parsed flow or an error message; never throws. */
 export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
@@ -78,18 +75,6 @@ function parseEnd(value: unknown, field: string, ends: KnownEnds): FlowEnd | str
     return `No "${field}" in the flow; expected namespace/pod, an address, node:NAME or hostendpoint:NODE/NAME`;
   const end = ends.find(value, field);
   return "problem" in end ? end.problem : end;
-}
-
-function parseProtocol(value: unknown): string | number | undefined {
-  const number =
-    typeof value === "number"
-      ? value
-      : typeof value === "string" && /^\d{1,3}$/.test(value)
-        ? Number(value)
-        : undefined;
-  if (number !== undefined) return protocolNumber(number);
-  const name = typeof value === "string" ? value.toLowerCase() : "";
-  return PROTOCOL_NUMBERS.has(name) ? name : undefined;
 }
 
 function parseIpVersion(value: unknown): 4 | 6 | undefined | "invalid" {

@@ -67,7 +67,7 @@ test("follows the agent's tunnel settings", () => {
     ExternalNodesCIDRList: ["192.0.2.0/24"],
   };
   const verdict = (from: string, target: number): string =>
-    explain(from, NODE, target, [...CLUSTER, VXLAN_POOL], { tunnels });
+    explain(from, NODE, target, [...CLUSTER, VXLAN_POOL], { settings: tunnels });
   assert.match(verdict(POD, 5000), /VXLAN/);
   assert.equal(verdict(POD, 4), "allow");
   assert.equal(verdict(OUTSIDE, 5000), "allow");

@@ -15,6 +15,7 @@ import type { Packet } from "../flow/packet.ts";
 import { trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
 import { evaluateWhatIfs } from "../flow/what-if.ts";
 
+export type { TunnelDevice } from "../flow/kernel-tunnels.ts";
 export type { IpSetLookup } from "../flow/match-rule.ts";
 
 /** The policy, settings and kernel state of one node. */

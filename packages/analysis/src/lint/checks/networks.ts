@@ -2,6 +2,7 @@ import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
+import { listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** A CIDR string and its field path in the manifest. */
@@ -68,8 +69,7 @@ function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
   const { spec } = entry.resource;
   if (!isObject(spec)) return;
   for (const direction of ["ingress", "egress"]) {
-    const rules = Array.isArray(spec[direction]) ? (spec[direction] as unknown[]) : [];
-    for (const [i, rule] of rules.entries()) {
+    for (const [i, rule] of listOf(spec, direction).entries()) {
       if (!isObject(rule)) continue;
       for (const side of ["source", "destination"]) yield* exceptOf(entry, rule[side], ["spec", direction, i, side]);
     }
@@ -89,7 +89,7 @@ function* exceptOf(entry: ManifestResource, value: unknown, path: FieldPath): It
 }
 
 function cidrsOf(entity: JsonObject, name: string): { index: number; text: string; cidr: Cidr }[] {
-  const list = Array.isArray(entity[name]) ? (entity[name] as unknown[]) : [];
+  const list = listOf(entity, name);
   return list.flatMap((text, index) => {
     const cidr = typeof text === "string" ? parseCidr(text) : undefined;
     return cidr === undefined ? [] : [{ index, text: text as string, cidr: maskCidr(cidr) }];

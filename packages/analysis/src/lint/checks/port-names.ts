@@ -1,6 +1,6 @@
-import { type FieldPath, isClusterKind, isObject, type JsonObject } from "@bulrush/model";
+import { type FieldPath, isClusterKind, isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
-import type { PolicyView, RuleView } from "../policy-view.ts";
+import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 interface NamedPort {
@@ -63,9 +63,4 @@ function namedPorts({ key, isCalico }: PolicyView, { path, original }: RuleView)
 
 function named(path: FieldPath, port: unknown, protocol: string): readonly NamedPort[] {
   return typeof port === "string" && /[a-z]/i.test(port) ? [{ path, name: port, protocol }] : [];
-}
-
-function listOf(value: unknown, name: string): readonly unknown[] {
-  const list = isObject(value) ? (value satisfies JsonObject)[name] : undefined;
-  return Array.isArray(list) ? list : [];
 }

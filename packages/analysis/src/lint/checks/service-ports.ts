@@ -3,7 +3,7 @@ import { labelMatcher } from "@bulrush/calc";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
-import type { PolicyView, RuleView } from "../policy-view.ts";
+import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about rules that use a Service's port instead of its targetPort. Policy is evaluated after Service DNAT. */
@@ -105,9 +105,4 @@ function numericPorts(
     const { port, endPort } = isObject(item) ? item : {};
     return typeof port === "number" && endPort === undefined ? [{ path: [...portsPath, i, "port"], port }] : [];
   });
-}
-
-function listOf(value: unknown, name: string): readonly unknown[] {
-  const list = isObject(value) ? value[name] : undefined;
-  return Array.isArray(list) ? list : [];
 }

@@ -2,7 +2,7 @@ import { compareStrings } from "@bulrush/base";
 import { compareOrders } from "@bulrush/calc";
 import { objectName } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
-import { actionOf, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
+import { actionOf, activeRules, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 
@@ -46,11 +46,8 @@ function comparePolicies(a: PolicyView, b: PolicyView): number {
   return compareOrders(a.v1.order, b.v1.order) || compareStrings(text(a), text(b));
 }
 
-function decidesAll({ v1 }: PolicyView, direction: Direction): boolean {
-  const types = v1.types ?? [];
-  if (types.length > 0 && !types.includes(direction)) return false;
-  const rules = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
-  return rules.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule));
+function decidesAll(policy: PolicyView, direction: Direction): boolean {
+  return activeRules(policy, direction).some((rule) => actionOf(rule) !== "log" && isUnconditional(rule));
 }
 
 /** Returns whether both policies are Kubernetes NetworkPolicies, which are additive and cannot shadow each other. */

@@ -1,5 +1,12 @@
 import type { LintContext } from "../context.ts";
-import { actionOf, type Direction, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
+import {
+  actionOf,
+  activeRules,
+  type Direction,
+  type DirectionView,
+  isUnconditional,
+  type PolicyView,
+} from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about policies in undefined tiers, and deny-only policies that also trigger the tier's default deny. */
@@ -56,9 +63,6 @@ function isAllowedByOtherPolicies(
   return [...selected].every((member) => otherSelections.some((matched) => matched?.has(member) === true));
 }
 
-function allowsOrPasses({ v1 }: PolicyView, direction: Direction): boolean {
-  const types = v1.types ?? [];
-  if (types.length > 0 && !types.includes(direction)) return false;
-  const rules = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
-  return rules.some((rule) => actionOf(rule) === "allow" || actionOf(rule) === "pass");
+function allowsOrPasses(policy: PolicyView, direction: Direction): boolean {
+  return activeRules(policy, direction).some((rule) => actionOf(rule) === "allow" || actionOf(rule) === "pass");
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { compareStrings, pluralize, pushAll } from "@bulrush/base";
+import { compareStrings, pluralize, pushAll, setOrDelete } from "@bulrush/base";
 import { parseCidr } from "@bulrush/ip";
 import type { HostMetadataUpdate, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../../api/control-address.ts";
@@ -74,8 +74,7 @@ export class ControlPathFilter implements Reconciler {
   #setNode(name: string, node: HostMetadataUpdate | undefined): void {
     const before = this.#nodes.get(name);
     if (before?.ipv4_addr !== node?.ipv4_addr || before?.ipv6_addr !== node?.ipv6_addr) this.#uses = undefined;
-    if (node === undefined) this.#nodes.delete(name);
-    else this.#nodes.set(name, node);
+    setOrDelete(this.#nodes, name, node);
   }
 
   #evaluate(key: string, message: ToDataplane, isNew: boolean): void {

@@ -1,5 +1,5 @@
 import { CodedError, messageOf, pushAll } from "@bulrush/base";
-import { formatAddress, parseAddress } from "@bulrush/ip";
+import { canonicalAddress, familyOf } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
 import type { Flow, PacketQueue, QueuedPacket } from "@bulrush/netlink";
 import { failedWith, type Statement } from "@bulrush/nftables";
@@ -20,7 +20,7 @@ import {
 } from "./learned-addresses.ts";
 import type { Answer, Lookups } from "./lookups.ts";
 import { PodAddresses } from "./pod-addresses.ts";
-import { DNS_QUEUE, familyOf, QueueTable } from "./queue-table.ts";
+import { DNS_QUEUE, QueueTable } from "./queue-table.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
@@ -346,7 +346,7 @@ function setsFor(pod: Pod, name: string): string[] {
 
 /** Returns the canonical form of the texts that are IP addresses. */
 function canonicalAddresses(texts: readonly string[]): string[] {
-  return texts.flatMap((text) => parseAddress(text) ?? []).map(formatAddress);
+  return texts.flatMap((text) => canonicalAddress(text) ?? []);
 }
 
 function batches<T>(items: readonly T[]): T[][] {

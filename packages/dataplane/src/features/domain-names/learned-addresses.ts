@@ -1,11 +1,10 @@
 import { truncate } from "@bulrush/base";
-import type { Family } from "@bulrush/ip";
+import { type Family, familyOf } from "@bulrush/ip";
 import { failedWith, type NftConnection, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
 import { standbyName } from "../../kernel/nftables/table-swap.ts";
 import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
 import { DOMAIN_SET_PREFIX } from "../policy/render/rule/domain-match.ts";
 import { addressKey } from "../policy/render/statements.ts";
-import { familyOf } from "./queue-table.ts";
 
 /** An address that one pod may reach under one domain name pattern: an element of that pattern's set. */
 export interface LearnedAddress {

@@ -1,4 +1,4 @@
-import type { Family } from "@bulrush/ip";
+import { familyOf } from "@bulrush/ip";
 import type { ChainState, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
@@ -23,10 +23,6 @@ const DIRECTIONS = [
   { name: "queries", hook: "prerouting", priority: -250, pod: "src", resolver: "dst" },
   { name: "replies", hook: "postrouting", priority: 110, pod: "dst", resolver: "src" },
 ] as const;
-
-export function familyOf(text: string): Family {
-  return text.includes(":") ? 6 : 4;
-}
 
 /** Maintains the table that queues the DNS traffic between the selected pods and the trusted resolvers. */
 export class QueueTable {

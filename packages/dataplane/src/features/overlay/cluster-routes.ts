@@ -1,5 +1,5 @@
 import { unreachable } from "@bulrush/base";
-import { type Family, parseCidr } from "@bulrush/ip";
+import { type Family, familyOf, parseCidr } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import type { Encapsulation, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -280,10 +280,6 @@ export class ClusterRoutes implements Reconciler {
   #programsNoEncap(): boolean {
     return this.#config.clusterRoutes.noEncap && this.#encapsulation?.no_encap_needed === true;
   }
-}
-
-function familyOf(cidr: string): Family {
-  return cidr.includes(":") ? 6 : 4;
 }
 
 function isSingleAddress(text: string): boolean {

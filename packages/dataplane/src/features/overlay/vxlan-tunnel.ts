@@ -1,4 +1,4 @@
-import { messageOf, pushAll } from "@bulrush/base";
+import { messageOf, pushAll, setOrDelete } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane, VXLANTunnelEndpointUpdate } from "@bulrush/proto";
@@ -77,8 +77,7 @@ export class VxlanTunnel implements Reconciler {
     } else if (message.msg === "VXLANTunnelEndpointUpdate" || message.msg === "VXLANTunnelEndpointRemove") {
       const endpoint = message.msg === "VXLANTunnelEndpointUpdate" ? endpointOf(message, this.#family) : undefined;
       if (message.node === this.#config.FelixHostname) this.#localEndpoint = endpoint;
-      else if (endpoint === undefined) this.#peers.delete(message.node);
-      else this.#peers.set(message.node, endpoint);
+      else setOrDelete(this.#peers, message.node, endpoint);
       this.#isDirty = true;
     }
   }

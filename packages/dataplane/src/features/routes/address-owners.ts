@@ -21,11 +21,6 @@ export class AddressOwners {
     return this.#devices.get(destination);
   }
 
-  /** Records an address owner that was inferred from an existing route at startup. */
-  adopt(destination: string, device: number): void {
-    this.#devices.set(destination, device);
-  }
-
   /**
    * Detects whether a local address has been freed or claimed, by comparing its recorded interface with its desired
    * interface. `key` is the key of any route to the address.

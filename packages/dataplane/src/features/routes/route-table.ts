@@ -419,7 +419,7 @@ export class RouteTable {
     if (device === undefined || singleAddress(destination) === undefined) return;
     const name = this.#interfaces.byIndex(device)?.name;
     if (name !== undefined && isWorkloadInterface(name, this.#ownership.InterfacePrefix))
-      this.#owners.adopt(destination, device);
+      this.#owners.setOwner(destination, device);
   }
 }
 

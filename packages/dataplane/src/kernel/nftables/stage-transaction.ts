@@ -38,7 +38,7 @@ function tableKey({ table }: NftOperation): string {
   return `${table.family} ${table.name}`;
 }
 
-function setKey({ table }: NftOperation, name: string): string {
+export function setKey({ table }: NftOperation, name: string): string {
   return `${table.family} ${name}`;
 }
 

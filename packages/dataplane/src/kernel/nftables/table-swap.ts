@@ -1,11 +1,5 @@
-import {
-  type NftOperation,
-  planTable,
-  type TableReadback,
-  type TableRef,
-  type TableState,
-  Transaction,
-} from "@bulrush/nftables";
+import { planTable, type TableReadback, type TableRef, type TableState, Transaction } from "@bulrush/nftables";
+import { setKey } from "./stage-transaction.ts";
 
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
 const STANDBY_SUFFIX = "-standby";
@@ -65,8 +59,4 @@ export function recreatesIntervalSet({ operations }: Transaction): boolean {
     if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
     return operation.kind === "add-set" && operation.set.interval && deleted.has(setKey(operation, operation.set.name));
   });
-}
-
-function setKey({ table }: NftOperation, name: string): string {
-  return `${table.family} ${name}`;
 }

@@ -29,7 +29,7 @@ function prefixRange(prefix: string): KeyRange {
 }
 
 /** Converts a CIDR to the form used in IPAM resource names by replacing `.`, `:` and `/` with `-`. */
-function cidrToName(cidr: string): string {
+export function cidrToName(cidr: string): string {
   return cidr.replaceAll(/[.:/]/g, "-");
 }
 

@@ -1,6 +1,6 @@
+import { isStaged } from "@bulrush/calc/id-text";
 import type { DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
 import { shortPolicyId } from "../render/names.ts";
-import { isStaged } from "../render/policy-chains.ts";
 
 /** Tracks the domain name patterns in the egress rules of the active policies. */
 export class DomainPatterns {

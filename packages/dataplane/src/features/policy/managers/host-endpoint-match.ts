@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { formatAddress, parseAddress } from "@bulrush/ip";
+import { canonicalAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { isValidInterfaceName } from "../../../kernel/interface-names.ts";
 import type { Interface } from "../../../kernel/interfaces.ts";
@@ -36,13 +36,10 @@ export function matchHostEndpoints(
 }
 
 function interfacesOfAddresses(endpoint: DataplaneHostEndpoint, interfaces: readonly Interface[]): string[] {
-  const expected = [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs].map(canonicalAddress);
+  const expected = [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs].map(
+    (text) => canonicalAddress(text) ?? text,
+  );
   return interfaces
     .filter(({ addresses }) => expected.some((address) => addresses.has(address)))
     .map(({ name }) => name);
-}
-
-function canonicalAddress(text: string): string {
-  const address = parseAddress(text);
-  return address === undefined ? text : formatAddress(address);
 }

@@ -3,13 +3,11 @@ import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
-import { type Direction, packetRateChain } from "../render/names.ts";
+import { type Direction, DIRECTIONS, packetRateChain } from "../render/names.ts";
 import { packetRateDispatch, renderPacketRate } from "../render/packet-rates.ts";
 import { qosLimits } from "../render/qos-rules.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure } from "./render-guard.ts";
-
-const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
 /**
  * Maintains the chains that enforce workload packet rate limits.

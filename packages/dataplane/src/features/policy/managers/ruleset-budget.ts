@@ -1,7 +1,7 @@
 import { compareStrings } from "@bulrush/base";
+import { isStaged } from "@bulrush/calc/id-text";
 import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import { shortPolicyId } from "../render/names.ts";
-import { isStaged } from "../render/policy-chains.ts";
 import { MAX_INLINE_NETS } from "../render/rule/net-match.ts";
 
 /**

@@ -15,7 +15,7 @@ import { workloadDispatch } from "../render/dispatch.ts";
 import { renderEndpointChain } from "../render/endpoint-chain.ts";
 import { adminDownChain } from "../render/filter-chains.ts";
 import { layered } from "../render/layer.ts";
-import { connectionLimitChain, type Direction, endpointChain } from "../render/names.ts";
+import { connectionLimitChain, DIRECTIONS, endpointChain } from "../render/names.ts";
 import { qosLimits, renderConnectionLimit } from "../render/qos-rules.ts";
 import { rpfSkipChain } from "../render/raw-chains.ts";
 import { CHAIN } from "../render/topology.ts";
@@ -25,7 +25,6 @@ import type { PolicyGroups } from "./policy-groups.ts";
 import { dropOnFailure } from "./render-guard.ts";
 
 const LAYER = "filter";
-const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 const DISPATCHES = [
   ["egress", CHAIN.fromWorkload, "in"],
   ["ingress", CHAIN.toWorkload, "out"],

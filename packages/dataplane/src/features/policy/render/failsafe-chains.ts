@@ -1,17 +1,12 @@
 import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
+import { LINK_LOCAL_TYPES } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { FailsafePort } from "@bulrush/config";
 import { chain, commented, type Layer, rule } from "./layer.ts";
 import { ACCEPT, address, COUNTER, equals, icmpv6Types, inNet, meta, port, type Side, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
-
-/**
- * ICMPv6 types that IPv6 needs in order to work: multicast listener discovery (130 to 132, 143) and router and neighbor
- * discovery (133 to 136). See RFC 4890, section 4.4.1.
- */
-const LINK_LOCAL_TYPES = [130, 131, 132, 133, 134, 135, 136, 143];
 
 /** Renders the chains that keep failsafe ports open regardless of host endpoint policy, so the host stays reachable. */
 export function failsafeChains(layer: Layer, config: DataplaneConfig, family: Family): ChainState[] {

@@ -45,6 +45,7 @@ export function shortPolicyId(id: PolicyID): string {
 }
 
 export type Direction = "ingress" | "egress";
+export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
 export function policyChain(direction: Direction, id: PolicyID): string {
   return boundedName(direction === "ingress" ? "cali-pi-" : "cali-po-", shortPolicyId(id));

@@ -1,9 +1,10 @@
+import { isStaged } from "@bulrush/calc/id-text";
 import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplanePolicy, DataplaneProfile, DataplaneRule, PolicyID } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, type Layer } from "./layer.ts";
-import { type Direction, policyChain, profileChain } from "./names.ts";
+import { type Direction, DIRECTIONS, policyChain, profileChain } from "./names.ts";
 import type { RuleOwner } from "./rule/log-prefix.ts";
 import { renderRules } from "./rule/render-rule.ts";
 import type { SetLookup } from "./set-shape.ts";
@@ -21,13 +22,6 @@ export interface PolicyChain {
   readonly owner: RuleOwner;
 }
 
-const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
-
-/** Returns true for a staged policy. Staged policies are only reported, never enforced, so they have no chains. */
-export function isStaged(id: PolicyID): boolean {
-  return id.kind.startsWith("Staged");
-}
-
 /**
  * Returns the layers that evaluate a policy: raw for untracked policy, mangle for pre-DNAT policy, and for normal
  * policy both filter and mangle (which handles the host's DNATed packets).
@@ -39,6 +33,7 @@ function policyLayers(policy: DataplanePolicy): readonly Layer[] {
 
 /** Returns a policy's `cali-pi-` and `cali-po-` chains in each of its layers. A staged policy has no chains. */
 export function policyChains(id: PolicyID, policy: DataplanePolicy): PolicyChain[] {
+  // Staged policies are only reported, never enforced.
   if (isStaged(id)) return [];
   const owner: RuleOwner = { kind: "policy", id, tier: policy.tier };
   return policyLayers(policy).flatMap((layer) =>

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
-import { hasCode } from "@bulrush/base";
+import { hasCode, ignoreMissing } from "@bulrush/base";
 
 /** The name prefix of the writer's lock and temporary files. Readers skip names that start with a dot. */
 const INTERNAL_PREFIX = ".bulrush";
@@ -66,9 +66,4 @@ async function syncDirectory(path: string): Promise<void> {
   } finally {
     await handle.close();
   }
-}
-
-/** Returns undefined for ENOENT and rethrows any other error. For use with `Promise.catch`. */
-export function ignoreMissing(error: unknown): undefined {
-  if (!hasCode(error, "ENOENT")) throw error;
 }

@@ -1,9 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
-import { Backoff, type Clock, sleep } from "@bulrush/base";
+import { Backoff, type Clock, ignoreMissing, sleep } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
-import { ignoreMissing, LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
+import { LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
 import { isStaleLock, type LockOwner, parseOwner, currentOwner } from "./lock-owner.ts";
 
 /** The name of the lock file in the manifest directory. */

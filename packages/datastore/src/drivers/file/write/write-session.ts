@@ -1,12 +1,12 @@
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
-import { assert } from "@bulrush/base";
+import { assert, ignoreMissing } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
 import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import { objectName, type Resource } from "@bulrush/model";
 import { compareStored, type StoredListRequest, type StoredResource } from "../../../api/writer.ts";
 import { stampOf } from "../../../manifest/list-files.ts";
-import { ignoreMissing, writeAtomically } from "./atomic-write.ts";
+import { writeAtomically } from "./atomic-write.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
 import { hasOneObject, withDocumentReplaced } from "./file-contents.ts";
 import type { FileLock } from "./file-lock.ts";

@@ -1,3 +1,4 @@
+import { isNonEmpty } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -115,8 +116,4 @@ function addProtocol(rule: DataplaneRule, family: Family, statements: Statement[
     statements.push(hasPorts());
   if (rule.not_protocol !== undefined)
     statements.push(match(meta("l4proto"), "!=", { kind: "value", value: protocolLiteral(rule.not_protocol) }));
-}
-
-function isNonEmpty(list: readonly unknown[] | undefined): boolean {
-  return list !== undefined && list.length > 0;
 }
