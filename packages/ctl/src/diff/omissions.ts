@@ -137,7 +137,7 @@ function isRedirected({ spec: before }: ServiceResource, { spec: after }: Servic
       (Array.isArray(spec?.ports) ? spec.ports : [])
         .filter(isObject)
         .map(({ protocol, port, targetPort }) => [
-          `${protocol || "TCP"} ${port}`,
+          JSON.stringify([protocol || "TCP", port]),
           [spec?.selector, targetPort || port],
         ]),
     );
