@@ -103,8 +103,11 @@ export function toEtcdResource(resource: Resource, warnings: string[]): Resource
   if (item.kind === "KubernetesNetworkPolicy" && item.value !== undefined) {
     const { metadata } = item.value;
     const labels = metadata.labels ?? {};
+    // A Calico policy has no field for the manifest's rule numbers.
+    const { annotations: _ruleCounts, ...spec } = item.value.spec as Record<string, unknown>;
     return {
       ...item.value,
+      spec,
       kind: "NetworkPolicy",
       metadata: { name: KUBERNETES_POLICY_PREFIX + name, namespace, ...(Object.keys(labels).length > 0 && { labels }) },
     };

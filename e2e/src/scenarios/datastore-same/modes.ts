@@ -24,9 +24,10 @@ export const DIFFERENCES: readonly Difference[] = [
     paths: /^\/calico\/v1\/policy\/KubernetesNetworkPolicy\//,
     transform: (path, value) => [
       path.replace(/KubernetesNetworkPolicy\/(.*)\/(.*)$/, "NetworkPolicy/$1/knp.default.$2"),
-      value,
+      Object.fromEntries(Object.entries(value as object).filter(([field]) => field !== "annotations")),
     ],
-    reason: "a controller copies Kubernetes network policies to etcd with the prefix knp.default",
+    reason:
+      "a controller copies Kubernetes network policies to etcd with the prefix knp.default, without their rule numbers",
   },
   {
     mode: "etcdv3",
