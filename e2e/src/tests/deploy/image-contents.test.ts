@@ -48,10 +48,14 @@ test("the bundle is under 30 MB and has source maps, but no source or test code"
 });
 
 test("every bulrushctl command loads", async () => {
-  const commands = [...(await ctl(["--help"])).matchAll(/^ {2}([a-z][a-z-]+) /gm)].map(([, name = ""]) => name);
+  const commandsOf = async (...parent: string[]): Promise<string[][]> =>
+    [...(await ctl([...parent, "--help"])).matchAll(/^ {2}([a-z][a-z-]+) /gm)]
+      .map(([, name = ""]) => name)
+      .filter((name) => name !== "help" && name !== "bulrushctl")
+      .map((name) => [...parent, name]);
+  const commands = [...(await commandsOf()), ...(await commandsOf("debug"))];
   assert.ok(commands.length > 20);
-  for (const name of commands.filter((command) => command !== "help"))
-    assert.match(await ctl([name, "--help"]), /Usage/);
+  for (const command of commands) assert.match(await ctl([...command, "--help"]), /Usage/);
 });
 
 test("the modules that are loaded on demand are present", async () => {
