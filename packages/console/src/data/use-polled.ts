@@ -15,8 +15,8 @@ const MAX_POLL_INTERVAL_MS = 10_000;
 /** Fetches JSON. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
 export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T> {
   const response = await fetch(url, { headers: authHeaders(), signal: signal ?? null });
+  if (response.ok) return (await response.json()) as T;
   const body: unknown = await response.json().catch(() => undefined);
-  if (response.ok) return body as T;
   const message = (body as { error?: unknown } | undefined)?.error;
   throw new Error(typeof message === "string" ? message : `${url} returned HTTP ${response.status}`, {
     cause: response.status,
