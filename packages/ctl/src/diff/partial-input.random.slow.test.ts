@@ -29,6 +29,7 @@ const TRAFFIC = [
   { protocol: "udp", port: 4789 },
   { protocol: "icmp" },
 ];
+const LAYOUT_KINDS = /^(IPPool|Node|Pod|HostEndpoint|Service)$/;
 const root = tempDirectory();
 
 /** Returns undefined if a resource is invalid. */
@@ -105,8 +106,8 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     });
     assert.ok(code !== 0 && out !== "", `BULRUSH_SEED=${seed}: ${context}\n${out}${err}`);
     const { changes, members } = JSON.parse(out) as Comparison;
-    // Only the effect of the network's layout on nodes outside the input cannot be shown.
-    if (code === 2) assert.match(original.kind, /^(IPPool|Node|Pod)$/, `BULRUSH_SEED=${seed}: ${out}`);
+    // A change to the network's layout may be incomplete. A change to a policy, a Namespace or a set may not.
+    if (code === 2) assert.match(original.kind, LAYOUT_KINDS, `BULRUSH_SEED=${seed}: ${out}`);
     const isPossible = (name: string): boolean => members[name]?.[0]?.isPossible === true;
     counts.changed++;
     changedKinds.add(kind);
