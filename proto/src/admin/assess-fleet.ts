@@ -6,11 +6,11 @@ import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } fr
 import type { ClientView } from "./schemas.ts";
 
 type Replica = FleetState["replicas"][number] & {
-  /** What the replica lacks of the scope's manifests, and the sequence number at which it first had all of them. */
+  /** The scope's manifests that the replica lacks, and the sequence number at which it first had all of them. */
   readonly compared?: { readonly lacking: readonly string[]; readonly sequence: number };
 };
 
-/** What has been observed. `replicas` is empty, and `discoveryError` gives the reason, if no Typha responds. */
+/** The observed state. `replicas` is empty, and `discoveryError` gives the reason, if no Typha responds. */
 export interface FleetFacts extends FleetState {
   readonly replicas: readonly Replica[];
   readonly cluster?: ClusterFacts | undefined;
@@ -18,7 +18,7 @@ export interface FleetFacts extends FleetState {
   readonly nowMs: number;
 }
 
-/** What Kubernetes reports about the installation. Each `reason` has the form "pod NAME is not ready: CAUSE". */
+/** The installation's state in Kubernetes. Each `reason` has the form "pod NAME is not ready: CAUSE". */
 export interface ClusterFacts {
   readonly namespace: string;
   readonly unreadyTyphas: readonly { readonly pod: string; readonly reason: string; readonly hasCrashed: boolean }[];

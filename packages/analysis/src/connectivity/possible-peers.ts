@@ -19,7 +19,7 @@ import type { Connectivity, ConnectivityOptions, Listing, Peer } from "./connect
  */
 export function withPossiblePeers(known: Connectivity, input: Input, options: ConnectivityOptions): Listing {
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, namespaces, groupBy } = options;
-  // What a workload may do is what changes when it is added to the cluster.
+  // A workload's allowed flows are the differences from a state without it.
   const cluster = new Cluster([input, input]);
   const parties = {
     cluster,

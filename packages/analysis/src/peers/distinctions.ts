@@ -4,7 +4,7 @@ import type { Trait } from "../classes/address-traits.ts";
 /** The source or the destination, as rule fields name them. */
 export type Role = "src" | "dst";
 
-/** What a list of rules can tell about the address of a source or of a destination. */
+/** The IP sets and networks by which rules distinguish source or destination addresses. */
 export class Distinctions {
   /** Equal for rules that make the same distinctions. */
   readonly key: string;

@@ -31,7 +31,7 @@ import type { OpenState } from "./open-state.ts";
 /** What the input says about one pod in one state. */
 export type PodFacts = Pick<WorkloadEndpoint, "labels" | "ports">;
 
-/** What is known about a possible peer. Everything else is a variable. */
+/** The known attributes of a possible peer. All others are variables. */
 export interface PossibleSpec {
   /** "workload" is an endpoint outside Kubernetes. To a rule, "network set" also stands for a host endpoint. */
   readonly kind: "pod" | "workload" | "network set" | "host endpoint" | "node";

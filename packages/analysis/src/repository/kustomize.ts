@@ -20,7 +20,7 @@ const PATH_FIELD =
 const PLUGIN_FIELD = /^(?:generators|transformers|validators)$/iu;
 const REMOTE = /^(?:[\w+]+:(?::|\/\/)|[\w.-]+@[\w.-]+[:/]|github\.com[:/])\S*$/i;
 
-/** What a build reads. */
+/** The inputs of a build. */
 export interface BuildInputs {
   /** The absolute paths of the files, including every nested kustomization file. */
   readonly files: readonly string[];

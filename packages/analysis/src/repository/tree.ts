@@ -35,7 +35,7 @@ export class Tree {
   readonly root: string;
   /** The directories that could not be listed. */
   readonly problems: Problem[] = [];
-  /** What listing left out, by file. */
+  /** The entries that listing left out, by file. */
   readonly skipped: Map<string, SkippedInput> = new Map();
   readonly #input: string;
   readonly #options: RepositoryOptions;

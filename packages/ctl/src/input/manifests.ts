@@ -77,7 +77,7 @@ export function convertManifests(
   return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
 }
 
-/** What a command does with its input, as in "Nothing to apply". */
+/** The verb for a command's use of its input, as in "Nothing to apply". */
 type Purpose = "apply" | "delete" | "wait for" | "check";
 
 /**

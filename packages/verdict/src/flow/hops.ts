@@ -9,7 +9,7 @@ import { type NodeSource, poolOf, sourceToRemotePod } from "./node-source.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
 import type { KernelTunnels } from "./kernel-tunnels.ts";
 
-/** What a path depends on besides the dataplane state. An `Explainer` is one. */
+/** The inputs of a path besides the dataplane state. An `Explainer` is one. */
 export interface NodeLookup {
   /** The host whose graph produced the state. Omit it for the graph of all hosts. */
   readonly hostname?: string;

@@ -11,7 +11,7 @@ export interface TunnelDevice extends TunnelTraffic {
   readonly peers: readonly string[];
 }
 
-/** What a running node knows about its tunnels. Addresses are canonical. */
+/** The tunnel state of a running node. Addresses are canonical. */
 export interface KernelTunnels {
   readonly tunnelDevices: readonly TunnelDevice[];
   /** The addresses of the node's interfaces. */

@@ -26,7 +26,7 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
 /** A verdict that differs between the possibilities that the kernel leaves open. */
 export interface Uncertain {
   readonly verdict: "uncertain";
-  /** What the verdict depends on. */
+  /** The conditions on which the verdict depends. */
   readonly uncertainty: string;
 }
 
