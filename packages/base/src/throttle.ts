@@ -24,14 +24,14 @@ export class Throttle {
     return waitMs;
   }
 
-  /** Takes the next permit, in the order of the calls, and returns the milliseconds until it may be used. */
-  reserve(nowMs: number): number {
+  /** Takes the next `count` permits, in the order of the calls, and returns the milliseconds until they may be used. */
+  reserve(nowMs: number, count = 1): number {
     const gained = Math.floor((nowMs - this.#filledAtMs) / this.#intervalMs);
     if (gained > 0) {
       this.#permits = Math.min(this.#capacity, this.#permits + gained);
       this.#filledAtMs += gained * this.#intervalMs;
     }
-    this.#permits--;
+    this.#permits -= count;
     return this.#permits >= 0 ? 0 : this.#filledAtMs - this.#permits * this.#intervalMs - nowMs;
   }
 }

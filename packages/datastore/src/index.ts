@@ -12,6 +12,7 @@ export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore, withDatastoreWriter } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";
+export type { Backlog } from "./syncer/fair-queue.ts";
 export {
   createSyncer,
   createSyncers,

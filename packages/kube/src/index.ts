@@ -4,6 +4,7 @@ export { KubeError, type KubeErrorCode } from "./errors.ts";
 export {
   type Collection,
   collectionPath,
+  type Frame,
   type KubeEvent,
   listPages,
   type ObjectPage,

@@ -22,9 +22,17 @@ export interface ObjectPage {
   readonly revision: string;
 }
 
+/** A watch event as it was received. */
+export interface Frame {
+  /** A view of the watch's buffer. Copy it to retain it. */
+  readonly bytes: Buffer;
+  /** Decodes the event's object again, from `bytes` or a copy. */
+  readonly decode: (bytes: Buffer) => unknown;
+}
+
 /** A meta/v1 `WatchEvent`. The caller must restart the watch after an error event. */
 export type KubeEvent =
-  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown }
+  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown; readonly frame: Frame }
   | { readonly type: "bookmark"; readonly revision: string }
   | { readonly type: "error"; readonly error: KubeError };
 
@@ -138,6 +146,7 @@ function collectionRequest(verb: string, collection: Collection, query: KubeRequ
 }
 
 async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec): Watch {
+  const decode = (bytes: Buffer): unknown => fieldsOf(codec.decodeFrame(bytes))["object"];
   let pending: Buffer = Buffer.alloc(0);
   // Free capacity in the buffer behind `pending`. The buffer doubles when full, so that a large watch event is not
   // copied again for every received chunk.
@@ -156,7 +165,8 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
       const events: KubeEvent[] = [];
       try {
         for (let length = codec.frameLength(pending); length > 0; length = codec.frameLength(pending)) {
-          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length))));
+          const bytes = pending.subarray(0, length);
+          events.push(toEvent(op, codec.decodeFrame(bytes), { bytes, decode }));
           pending = pending.subarray(length);
         }
         if (pending.length > MAX_EVENT_BYTES) throw new Error(`larger than ${MAX_EVENT_BYTES} bytes`);
@@ -173,15 +183,15 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
   }
 }
 
-function toEvent(op: string, event: unknown): KubeEvent {
+function toEvent(op: string, event: unknown, frame: Frame): KubeEvent {
   const { type, object } = fieldsOf(event);
   switch (type) {
     case "ADDED":
-      return { type: "added", object };
+      return { type: "added", object, frame };
     case "MODIFIED":
-      return { type: "modified", object };
+      return { type: "modified", object, frame };
     case "DELETED":
-      return { type: "deleted", object };
+      return { type: "deleted", object, frame };
     case "BOOKMARK": {
       const revision = textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
       if (revision === "") throw new Error("bookmark without a resourceVersion");

@@ -41,10 +41,47 @@ export interface WatchRequest {
   readonly name?: string;
 }
 
+/** An item as its datastore encodes it, so that the syncer can hold it without validating it. */
+export interface EncodedItem {
+  readonly key: ItemKey;
+  /** May be a view of a much larger buffer. */
+  readonly bytes: Buffer;
+  /** Returns the item, given `bytes` or a copy. Retains no other part of the event, and never throws. */
+  readonly read: (bytes: Buffer) => Item;
+}
+
+/** The watch event of an added or modified item. */
+export interface ItemEvent {
+  readonly type: "added" | "modified";
+  /** If the event has `encoded`, the item may be validated only when this property is first read. */
+  readonly item: Item;
+  /** The point to resume the watch from. Defaults to the item's revision. */
+  readonly revision?: string;
+  /** Absent if the driver keeps its items in memory. */
+  readonly encoded?: EncodedItem;
+}
+
+/** Returns an event that calls `readItem` at most once, when its item is needed. */
+export function lazyItemEvent(
+  type: ItemEvent["type"],
+  revision: string,
+  encoded: EncodedItem,
+  readItem = (): Item => encoded.read(encoded.bytes),
+): ItemEvent {
+  let item: Item | undefined;
+  return {
+    type,
+    revision,
+    encoded,
+    get item() {
+      return (item ??= readItem());
+    },
+  };
+}
+
 /** A watch event. Events for one kind arrive in datastore order. */
 export type WatchEvent =
-  /** `revision` is the point to resume the watch from. It defaults to the item's revision. */
-  | { readonly type: "added" | "modified"; readonly item: Item; readonly revision?: string }
+  | ItemEvent
   /** `item` is undefined if the server did not identify the deleted object. The caller must then relist. */
   | { readonly type: "deleted"; readonly item: ItemKey | undefined; readonly revision: string }
   /** All changes up to `revision` have been delivered. */

@@ -1,6 +1,6 @@
 import type { BoundedQueue, Clock } from "@bulrush/base";
 import { type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
-import type { SyncStatus, Update } from "@bulrush/model";
+import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { Result } from "./aggregator.ts";
@@ -35,6 +35,7 @@ export class KindOutput {
   readonly #backlog = new Map<string, Update>();
   /** The updates since the last `flush`. */
   #batch: Update[] = [];
+  #unqueuedBytes = 0;
   #status: SyncStatus = "wait-for-ready";
   #queuedStatus: SyncStatus = "wait-for-ready";
   /** Resolves when the output stops being blocked. */
@@ -54,15 +55,23 @@ export class KindOutput {
     return this.#blocked !== undefined;
   }
 
-  set(item: Item): void {
+  /** Applies an item, and returns the estimated encoded size of the resulting updates. */
+  set(item: Item): number {
     const change = this.#tracker.set(item, item.revision);
     this.problems.set(item, change);
-    this.#add(change.updates);
+    return this.#add(change.updates);
   }
 
-  delete(item: ItemKey, revision: string): void {
-    this.#add(this.#tracker.delete(item, revision));
+  /** Deletes an item, and returns a size as `set` does. */
+  delete(item: ItemKey, revision: string): number {
+    const bytes = this.#add(this.#tracker.delete(item, revision));
     this.problems.delete(item);
+    return bytes;
+  }
+
+  /** Returns the paths of the v1 keys that an item has produced. */
+  pathsOf(item: ItemKey): string[] {
+    return this.#tracker.keysOf(item).map(formatKey);
   }
 
   /** Starts a list. If `isUnverified`, every item is emitted again, because a restored datastore reuses revisions. */
@@ -99,8 +108,11 @@ export class KindOutput {
     await this.#drain({ type: "end" });
   }
 
-  #add(updates: readonly Update[]): void {
+  #add(updates: readonly Update[]): number {
     for (const update of updates) this.#batch.push(update);
+    const bytes = this.#tracker.takeEmittedBytes();
+    this.#unqueuedBytes += bytes;
+    return bytes;
   }
 
   async #drain(first: Result): Promise<void> {
@@ -129,7 +141,9 @@ export class KindOutput {
       updates = [...this.#backlog.values(), ...updates];
       this.#backlog.clear();
     }
-    return { type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() };
+    const bytes = this.#unqueuedBytes;
+    this.#unqueuedBytes = 0;
+    return { type: "updates", updates, bytes };
   }
 
   #coalesce(update: Update): void {

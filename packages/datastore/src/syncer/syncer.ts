@@ -5,6 +5,7 @@ import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
+import { type Backlog, FairQueue } from "./fair-queue.ts";
 import type { InvalidItems } from "./item-problems.ts";
 import { KindOutput } from "./kind-output.ts";
 import { OwnedAddresses } from "./owned-addresses.ts";
@@ -73,6 +74,12 @@ export interface Syncer {
    * Checks that the datastore still responds for every resource kind. Responses reset `upstreamAgeMs`. Rate limited.
    */
   probe(): void;
+  /** Returns the watch events that are held because their namespace exceeds its write rate. */
+  backlogs(): readonly Backlog[];
+  /** Returns the paths of the emitted keys that a held event will update or delete. */
+  heldPaths(): ReadonlySet<string>;
+  /** Releases held events faster for a moment. Call repeatedly while a client waits for them. */
+  hurry(): void;
   /** Returns the current validation problems and address conflicts of stored resources. */
   problems(): readonly Problem[];
   /** Returns up to 1,000 claims to an address that is not the claimant's, or not only its own. */
@@ -100,12 +107,13 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
     })),
   );
   const caches = new Map<string, WatcherCache>();
+  const queue = new FairQueue(clock, consumers[0]?.logger);
   const kinds = needs.map((need) => {
     const { id, kind, name } = need;
     const { logger } = need.consumer;
     const observed = (): DatastoreDriver =>
       needs.filter((other) => other.id === id).reduce((next, { consumer }) => consumer.observe?.(next) ?? next, driver);
-    const cache = caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), clock, logger });
+    const cache = caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), queue, clock, logger });
     caches.set(id, cache);
     return { ...need, cache };
   });
@@ -114,6 +122,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
       new WatcherSyncer(
         consumer,
         kinds.filter((kind) => kind.consumer === consumer),
+        queue,
         clock,
       ),
   );
@@ -122,6 +131,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
 class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
+  readonly #fairQueue: FairQueue;
   readonly #aggregator: Aggregator;
   /** Only the felix stream carries the addresses that agents act on. */
   readonly #addresses: OwnedAddresses | undefined;
@@ -131,9 +141,11 @@ class WatcherSyncer implements Syncer {
   constructor(
     { type, callbacks, logger, onProblems }: SyncerConsumer,
     kinds: readonly (SyncerKind & { readonly cache: WatcherCache })[],
+    fairQueue: FairQueue,
     clock: Clock,
   ) {
     this.type = type;
+    this.#fairQueue = fairQueue;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const reportProblems = (): void => onProblems?.(this.problems());
     if (type === "felix")
@@ -200,6 +212,22 @@ class WatcherSyncer implements Syncer {
 
   probe(): void {
     for (const { cache } of this.#kinds) cache.freshness.probeNow();
+  }
+
+  backlogs(): readonly Backlog[] {
+    return this.#fairQueue.backlogs().filter(({ kind }) => this.#kinds.some(({ cache }) => cache.kind === kind));
+  }
+
+  heldPaths(): ReadonlySet<string> {
+    return new Set(
+      this.#kinds.flatMap(({ cache, output }) => [
+        ...this.#fairQueue.keys(cache.kind).flatMap((key) => output.pathsOf(key)),
+      ]),
+    );
+  }
+
+  hurry(): void {
+    this.#fairQueue.hurry();
   }
 
   problems(): readonly Problem[] {

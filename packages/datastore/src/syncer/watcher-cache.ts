@@ -3,9 +3,11 @@ import { type DatastoreKind, KIND_BY_KEY, type SyncStatus } from "@bulrush/model
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
 import { datastoreCodeOf, type DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
+import type { FairQueue } from "./fair-queue.ts";
 import { Freshness } from "./freshness.ts";
 import { KindHealth } from "./kind-health.ts";
 import type { KindOutput } from "./kind-output.ts";
+import { KindQueue } from "./kind-queue.ts";
 import {
   CONNECTION_TIMEOUT_MS,
   LIST_RETRY_INTERVAL_MS,
@@ -22,6 +24,7 @@ interface WatcherCacheOptions {
   /** Restricts the watch to the item with this name. */
   readonly name: string | undefined;
   readonly driver: DatastoreDriver;
+  readonly queue: FairQueue;
   readonly clock: Clock;
   readonly logger: DatastoreLogger | undefined;
 }
@@ -91,7 +94,10 @@ function watchFrom(revision: string): WatchState {
  * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have
  * passed the watch's revision, so only a list can reveal the restore.
  *
- * Invariant: keys that a list did not include are deleted only after a complete list.
+ * Invariants:
+ * - Keys that a list did not include are deleted only after a complete list.
+ * - Watch events may be held in the queue, which outlives the watch. None is held during a list, which is the only time
+ *   that the status changes.
  */
 export class WatcherCache {
   readonly kind: DatastoreKind;
@@ -99,6 +105,7 @@ export class WatcherCache {
   readonly freshness: Freshness;
   readonly #options: WatcherCacheOptions;
   readonly #outputs = new Set<KindOutput>();
+  readonly #queue: KindQueue;
   readonly #abort = new AbortController();
   #running: Promise<void> | undefined;
   /** Ends the wait for an output that is not blocked. */
@@ -124,6 +131,13 @@ export class WatcherCache {
     this.health = new KindHealth(kind, clock, logger);
     this.freshness = new Freshness(clock, (signal) => this.#probe(signal));
     this.#options = options;
+    const sumOf = (apply: (output: KindOutput) => number): number =>
+      this.#outputs.values().reduce((bytes, output) => bytes + apply(output), 0);
+    this.#queue = new KindQueue(kind, options.queue, {
+      set: (item) => sumOf((output) => output.set(item)),
+      delete: (key, revision) => sumOf((output) => output.delete(key, revision)),
+      flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
+    });
   }
 
   get status(): SyncStatus {
@@ -148,6 +162,7 @@ export class WatcherCache {
     this.#delay?.abort();
     this.resume();
     await this.#running;
+    this.#queue.clear();
   }
 
   /** Starts listing and watching. Idempotent. */
@@ -191,6 +206,11 @@ export class WatcherCache {
   }
 
   async #list(state: ListState): Promise<State> {
+    // The list would deliver the same changes, but it may fail.
+    for (const { release } of this.#queue.drain()) {
+      release();
+      await this.#flush();
+    }
     if (state.type === "list" || state.type === "retry")
       await this.#setStatus(this.#lastResponseMs === undefined ? "wait-for-ready" : "resync");
     let lastPage: ListPage | undefined;
@@ -334,19 +354,21 @@ export class WatcherCache {
     return isShort ? this.#onShortWatch(state) : state;
   }
 
-  /** Passes a watch event to the outputs. Returns the revision to resume from, or undefined if a relist is needed. */
+  /** Passes a watch event to the queue. Returns the revision to resume from, or undefined if a relist is needed. */
   #applyEvent(event: WatchEvent): string | undefined {
     switch (event.type) {
       case "added":
-      case "modified":
-        for (const output of this.#outputs) output.set(event.item);
-        return event.revision ?? event.item.revision;
+      case "modified": {
+        const revision = event.revision ?? event.item.revision;
+        this.#queue.set(event, revision);
+        return revision;
+      }
       case "deleted":
         if (event.item === undefined) {
           this.health.fail("Received a delete event that does not identify the object", "DATASTORE_MALFORMED");
           return undefined;
         }
-        for (const output of this.#outputs) output.delete(event.item, event.revision);
+        this.#queue.delete(event.item, event.revision);
         return event.revision;
       case "bookmark":
         return event.revision;

@@ -7,13 +7,17 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
  * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
  *
  * @param valueAt Returns Typha's value of a key. Defaults to the value in the cache.
+ * @param heldPaths The keys that count as differing whatever their value, because a newer update is held.
  */
 export function compareWith(
   cache: SnapshotCache,
   { kvs }: CompareRequest,
   valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value,
+  heldPaths: ReadonlySet<string> = new Set(),
 ): CompareResponse {
-  const differing = kvs.filter((kv) => !matches(kv, valueAt(kv.path))).map(({ path }) => path);
+  const differing = kvs
+    .filter((kv) => heldPaths.has(kv.path) || !matches(kv, valueAt(kv.path)))
+    .map(({ path }) => path);
   const { sequence, status } = cache.head;
   return { epoch: cache.epoch, sequence, status, differing };
 }

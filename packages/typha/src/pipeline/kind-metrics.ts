@@ -1,5 +1,5 @@
 import { ADDRESS_CONFLICT, type Problem } from "@bulrush/convert";
-import type { KindReport } from "@bulrush/datastore";
+import type { Backlog, KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
 
@@ -7,6 +7,7 @@ import type { Metrics } from "@bulrush/service";
 export interface KindSource {
   readonly type: SyncerType;
   kinds(): readonly KindReport[];
+  backlogs(): readonly Backlog[];
   problems(): readonly Problem[];
 }
 
@@ -40,6 +41,17 @@ export function registerKindMetrics(metrics: Metrics, sources: readonly KindSour
       collect(({ kind, sinceMs, code = "NOT_LISTED_YET" }, syncer) =>
         sinceMs === undefined ? [] : [[{ syncer, kind, code }, sinceMs / 1000] as const],
       ),
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_typha_held_updates",
+      help: "Objects whose latest change is delayed because their namespace exceeds its write rate; absent if there are none",
+      labels: ["kind", "namespace"],
+    },
+    () =>
+      sources
+        .flatMap((source) => source.backlogs())
+        .map(({ kind, namespace, events }) => [{ kind, namespace }, events] as const),
   );
   metrics.gaugeFamilyFrom(
     { name: "bulrush_typha_invalid_objects", help: "Invalid objects in the datastore, by resource kind", labels },

@@ -76,12 +76,16 @@ test("registerKindMetrics() exports timestamps only for degraded kinds and inval
   const metrics = createMetrics();
   const kinds = [HEALTHY, FORBIDDEN, INVALID];
   const problem = { severity: "error", message: "m", kind: "Tier", name: "ops" } as const;
-  registerKindMetrics(metrics, [{ type: "felix", kinds: () => kinds, problems: () => [problem, problem] }]);
+  const backlog = { kind: "NetworkSet", namespace: "guest", events: 7, revision: "5", ageMs: 0 } as const;
+  registerKindMetrics(metrics, [
+    { type: "felix", kinds: () => kinds, backlogs: () => [backlog], problems: () => [problem, problem] },
+  ]);
   const lines = async (): Promise<string[]> =>
     (await metrics.text()).split("\n").filter((line) => !line.startsWith("#"));
   const scrape = await lines();
   for (const line of [
     'bulrush_typha_kind_in_sync{syncer="felix",kind="Node"} 1',
+    'bulrush_typha_held_updates{kind="NetworkSet",namespace="guest"} 7',
     'bulrush_typha_kind_keys{syncer="felix",kind="Node"} 3',
     'bulrush_typha_kind_in_sync{syncer="felix",kind="NetworkPolicy"} 0',
     `bulrush_typha_kind_degraded_since_timestamp_seconds{syncer="felix",kind="NetworkPolicy",code="DATASTORE_UNAUTHORIZED"} ${NOON_MS / 1000 + 1}`,

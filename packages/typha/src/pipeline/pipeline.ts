@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
+import type { Backlog, KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
 import { formatKey, type SyncStatus } from "@bulrush/model";
 import type { KV, SyncerType } from "@bulrush/proto";
@@ -97,11 +97,12 @@ export class Pipeline {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       probe: () => this.#syncer?.probe(),
+      hurry: () => this.#syncer?.hurry(),
       revisionState: () => {
         // Publish pending updates first, so that the cache contains the revision that is reported. A burst of
         // connections can delay the timer that normally publishes them.
         this.#feeder.flush();
-        return this.#revisions.state();
+        return this.#revisions.state(this.backlogs());
       },
       onFanOut: (durationMs) => this.#feeder.onFanOut(durationMs),
     };
@@ -149,6 +150,16 @@ export class Pipeline {
   /** Returns the status of each resource kind that the syncer watches. */
   kinds(): readonly KindReport[] {
     return this.#syncer?.report() ?? [];
+  }
+
+  /** Returns the updates that are held because their namespace exceeds its write rate. */
+  backlogs(): readonly Backlog[] {
+    return this.#syncer?.backlogs() ?? [];
+  }
+
+  /** Returns the paths of the keys whose values in the cache a held update will replace. */
+  heldPaths(): ReadonlySet<string> {
+    return this.#syncer?.heldPaths() ?? new Set();
   }
 
   /** Returns the current problems with stored resources. */

@@ -1,5 +1,6 @@
-import { type Clock, minOf } from "@bulrush/base";
+import { type Clock, maxOf, minOf } from "@bulrush/base";
 import {
+  type Backlog,
   type DatastoreDriver,
   datastoreCodeOf,
   type ListPage,
@@ -46,15 +47,21 @@ export class RevisionTracker {
     this.#clock = clock;
   }
 
-  /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
-  state(): RevisionState | undefined {
+  /**
+   * Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas.
+   *
+   * @param backlogs The events that the syncer has read but still holds. The revision stays below all of them.
+   */
+  state(backlogs: readonly Backlog[] = []): RevisionState | undefined {
     if (!this.#isComparable) return undefined;
     this.#settle();
     const nowMs = this.#clock.monotonicMs();
     for (const [kind, untilMs] of this.#lagging) if (nowMs >= untilMs) this.#markCaughtUp(kind, untilMs);
     const isCaughtUp =
       this.#interrupted.size === 0 && this.#lagging.size === 0 && nowMs - this.#recoveredAtMs >= SETTLE_MS;
-    return { revision: this.#settled, isCaughtUp };
+    if (backlogs.length === 0) return { revision: this.#settled, isCaughtUp };
+    const revision = Math.min(this.#settled, minOf(backlogs.map((backlog) => numberOf(backlog.revision) - 1)));
+    return { revision, isCaughtUp, heldMs: maxOf(backlogs.map(({ ageMs }) => ageMs)) };
   }
 
   /** Wraps `driver` to record the revisions that it reads. Use the result only for the kinds of one syncer. */
@@ -135,12 +142,9 @@ export class RevisionTracker {
     if (this.#interrupted.delete(kind)) this.#recoveredAtMs = this.#clock.monotonicMs();
   }
 
-  /**
-   * Records a datastore revision that the syncer observed. For a composite revision such as "12/345", records the
-   * lowest number, because every underlying watch has reached it.
-   */
+  /** Records a datastore revision that the syncer observed. */
   #record(text: string, kind?: string): void {
-    const revision = minOf(text.split("/").map((part) => revisionNumber(part) ?? 0));
+    const revision = numberOf(text);
     this.#settle();
     if (kind !== undefined && revision >= this.#newest()) this.#markCaughtUp(kind, this.#clock.monotonicMs());
     const last = this.#recent.at(-1);
@@ -166,6 +170,11 @@ export class RevisionTracker {
       this.#recent.shift();
     }
   }
+}
+
+/** For a composite revision such as "12/345", returns the lowest number, which every underlying watch has reached. */
+function numberOf(revision: string): number {
+  return minOf(revision.split("/").map((part) => revisionNumber(part) ?? 0));
 }
 
 function revisionOf(event: WatchEvent): string {

@@ -26,6 +26,8 @@ export interface RevisionState {
   readonly revision: number;
   /** Whether every resource kind is up to date. If false, changes older than `revision` may be missing. */
   readonly isCaughtUp: boolean;
+  /** The age of the oldest update that is held because its namespace exceeds its write rate. Absent if there is none. */
+  readonly heldMs?: number;
 }
 
 /** The cache and datastore status of one syncer type. */
@@ -37,6 +39,8 @@ export interface ServedStream {
   readonly revisionState?: () => RevisionState | undefined;
   /** Probes the datastore for every resource kind, to check that the cache is up to date. */
   readonly probe?: () => void;
+  /** Releases held updates faster for a moment. */
+  readonly hurry?: () => void;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
 }
@@ -319,7 +323,8 @@ export class SyncServer {
   /**
    * Returns whether this Typha is behind the datastore revision that a client reports. A datastore restored from a
    * backup may never reach that revision. Typha therefore also counts as caught up once it has received a datastore
-   * response for every resource kind since this client first reported the revision.
+   * response for every resource kind since this client first reported the revision, and has released the updates that
+   * it read until then. Later held updates do not count, or a namespace that keeps writing would lock the client out.
    */
   #isBehind({ syncer: type, hostname }: Hello, revision: number): boolean {
     const stream = this.#streams.get(type);
@@ -337,7 +342,9 @@ export class SyncServer {
     }
     if (!state.isCaughtUp) return true;
     const waitedMs = nowMs - seen.atMs;
-    if (stream.upstreamAgeMs() < waitedMs) return false;
+    if (state.heldMs !== undefined) stream.hurry?.();
+    const mayHoldSeenUpdates = state.heldMs !== undefined && state.heldMs + REVISION_WAIT_MS >= waitedMs;
+    if (stream.upstreamAgeMs() < waitedMs && !mayHoldSeenUpdates) return false;
     if (waitedMs >= REVISION_WAIT_MS) stream.probe?.();
     return true;
   }

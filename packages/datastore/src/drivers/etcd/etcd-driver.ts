@@ -1,14 +1,16 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, must } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
-import type {
-  DatastoreDriver,
-  Item,
-  ListPage,
-  ListRequest,
-  WatchEvent,
-  WatchRequest,
-  WatchStream,
+import {
+  type DatastoreDriver,
+  type EncodedItem,
+  type Item,
+  lazyItemEvent,
+  type ListPage,
+  type ListRequest,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchStream,
 } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import { Pacer } from "../common/pacer.ts";
@@ -163,22 +165,32 @@ export class EtcdDriver implements DatastoreDriver {
 
   #itemOf(kind: DatastoreKind, entry: KeyValue): Item | undefined {
     const item = readItem(kind, entry, this.#config.budgets);
-    if (item === undefined)
-      this.#skipped.add(kind, kind, `Invalid etcd key for this kind: ${entry.key.toString("utf8").slice(0, 300)}`);
+    if (item === undefined) this.#skip(kind, entry);
     return item;
+  }
+
+  #skip(kind: DatastoreKind, { key }: KeyValue): void {
+    this.#skipped.add(kind, kind, `Invalid etcd key for this kind: ${key.toString("utf8").slice(0, 300)}`);
   }
 
   #eventOf({ type, kv }: Event, revision: string, request: WatchRequest): WatchEvent | undefined {
     if (kv === undefined) return undefined;
     const { kind } = request;
-    if (type === EVENT_DELETE) {
-      const id = parseResourceKey(kind, kv.key.toString("utf8"));
-      if (id === undefined || !matchesRequest(id, request)) return undefined;
-      return { type: "deleted", item: { kind, ...id }, revision };
-    }
-    const item = this.#itemOf(kind, kv);
-    if (item === undefined || !matchesRequest(item, request)) return undefined;
-    return { type: kv.create_revision === kv.mod_revision ? "added" : "modified", item, revision };
+    const path = kv.key.toString("utf8");
+    const id = parseResourceKey(kind, path);
+    if (id === undefined && type !== EVENT_DELETE) this.#skip(kind, kv);
+    if (id === undefined || !matchesRequest(id, request)) return undefined;
+    const key = { kind, ...id };
+    if (type === EVENT_DELETE) return { type: "deleted", item: key, revision };
+    const { key: _, value: bytes, ...revisions } = kv;
+    const encoded = { key, bytes, read: this.#valueReader(kind, path, revisions) };
+    return lazyItemEvent(kv.create_revision === kv.mod_revision ? "added" : "modified", revision, encoded);
+  }
+
+  /** A separate method, because a closure in `#eventOf` would retain etcd's response. */
+  #valueReader(kind: DatastoreKind, path: string, revisions: Omit<KeyValue, "key" | "value">): EncodedItem["read"] {
+    return (value) =>
+      must(this.#itemOf(kind, { ...revisions, key: Buffer.from(path), value }), "the item of a valid key");
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {

@@ -1,10 +1,11 @@
+import { assert } from "@bulrush/base";
 import type { ConversionOptions } from "@bulrush/convert";
-import type { KubeEvent, Watch, WatchEnd } from "@bulrush/kube";
-import type { WatchEvent, WatchStream } from "../../../api/driver.ts";
+import type { Frame, KubeEvent, Watch, WatchEnd } from "@bulrush/kube";
+import { type EncodedItem, type Item, lazyItemEvent, type WatchEvent, type WatchStream } from "../../../api/driver.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
-import { readObject } from "./read-object.ts";
-import { joinRevisions, type Selection } from "./source.ts";
+import { peekObject, readObject, type ReadResult } from "./read-object.ts";
+import { joinRevisions, type Selection, type Source } from "./source.ts";
 
 /** A watch on one of the Kubernetes resource types that a kind derives from. */
 export interface SourceWatch {
@@ -102,22 +103,37 @@ export class KubernetesWatch implements WatchStream {
     }
     const { conversion, skipped, name } = this.#options;
     const { source } = watch.selection;
-    const result = readObject(event.object, source, conversion);
+    const { object, frame } = event;
+    const result = peekObject(object, source) ?? readObject(object, source, conversion);
     if (result.type === "malformed") {
       skipped.add(source.plural, source.kind, result.message);
       if (event.type === "deleted") return { type: "deleted", item: undefined, revision: "" };
       if (result.revision === "") return undefined;
     }
-    if (result.type !== "item") return { type: "bookmark", revision: this.#advance(watch, result.revision) };
+    if (!("item" in result)) return { type: "bookmark", revision: this.#advance(watch, result.revision) };
     const { item } = result;
+    const key = { kind: item.kind, namespace: item.namespace, name: item.name };
     const revision = this.#advance(watch, item.revision);
-    if (name !== undefined && item.name !== name) return { type: "bookmark", revision };
-    if (event.type !== "deleted") return { type: event.type, item, revision };
-    return { type: "deleted", item: { kind: item.kind, namespace: item.namespace, name: item.name }, revision };
+    if (name !== undefined && key.name !== name) return { type: "bookmark", revision };
+    if (event.type === "deleted") return { type: "deleted", item: key, revision };
+    const encoded = { key, bytes: frame.bytes, read: frameReader(frame.decode, source, conversion) };
+    return lazyItemEvent(event.type, revision, encoded, () =>
+      result.type === "item" ? result.item : itemOf(readObject(object, source, conversion)),
+    );
   }
 
   #advance(watch: SourceWatch, revision: string): string {
     watch.revision = revision;
     return joinRevisions(this.#options.watches.map((sourceWatch) => sourceWatch.revision));
   }
+}
+
+/** A separate function, because a closure in `#convert` would retain the decoded object. */
+function frameReader(decode: Frame["decode"], source: Source, conversion: ConversionOptions): EncodedItem["read"] {
+  return (bytes) => itemOf(readObject(decode(bytes), source, conversion));
+}
+
+function itemOf(result: ReadResult): Item {
+  assert(result.type === "item", "An object that has a key converts to an item");
+  return result.item;
 }

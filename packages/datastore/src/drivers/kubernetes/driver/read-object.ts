@@ -20,6 +20,25 @@ export type ReadResult =
   /** The object lacks a valid name, namespace or resourceVersion. `revision` is "" if it is unknown. */
   | { readonly type: "malformed"; readonly message: string; readonly revision: string };
 
+/** An object that will convert to an item, but has not been validated. */
+interface PeekResult {
+  readonly type: "unread";
+  readonly item: Pick<Item, "kind" | "namespace" | "name" | "revision">;
+}
+
+/**
+ * Returns the key and revision of the item that {@link readObject} returns for a namespaced object, without validating
+ * the object. Returns undefined if only the conversion can tell.
+ */
+export function peekObject(raw: unknown, source: Source): PeekResult | undefined {
+  const { listedAs: kind, namespaced } = source;
+  const metadata = isObject(raw) ? raw["metadata"] : undefined;
+  if (!namespaced || kind === "WorkloadEndpoint" || kind === "Profile" || !isObject(metadata)) return undefined;
+  const { name, namespace, resourceVersion: revision } = metadata;
+  if (typeof name !== "string" || typeof namespace !== "string" || typeof revision !== "string") return undefined;
+  return name === "" || revision === "" ? undefined : { type: "unread", item: { kind, namespace, name, revision } };
+}
+
 /**
  * Converts an object from a list or watch to an item. Takes ownership of `raw`, which it mutates and reuses. Never
  * throws.

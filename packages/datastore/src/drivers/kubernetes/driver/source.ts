@@ -9,6 +9,7 @@ export interface Source {
   /** The versions among which discovery chooses `apiVersion`, if the type has several. */
   readonly apiVersions?: readonly string[] | undefined;
   readonly kind: string;
+  readonly listedAs: DatastoreKind;
   /** The lowercase plural resource name used in API paths. */
   readonly plural: string;
   readonly namespaced: boolean;
@@ -33,7 +34,7 @@ export function isCalicoKind(kind: DatastoreKind): boolean {
 export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
   return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
     const { apiVersion, plural, namespaced, crd } = facts;
-    const source = { kind: facts.kind, plural, namespaced, convert: toItem };
+    const source = { kind: facts.kind, listedAs: kind, plural, namespaced, convert: toItem };
     if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, apiVersions: facts.apiVersions, isCalico: false }];
     const isStored = crd !== undefined && (crd.only ?? group) === group;
     return isStored ? [{ ...source, apiVersion: group, isCalico: true }] : [];

@@ -1,0 +1,217 @@
+import { type CancelTimer, type Clock, must, Throttle } from "@bulrush/base";
+import type { ItemKey } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
+import type { DatastoreLogger } from "../api/logger.ts";
+
+/** The cost that a namespace may incur at once. A unit of cost is about a microsecond of CPU time in Typha and an agent. */
+export const BURST_COST = 1_000_000;
+/** The cost that a namespace may incur per second after its burst. */
+export const COST_PER_SECOND = 200_000;
+/** Held events are released in batches, because each batch costs every agent a kernel transaction. */
+export const RELEASE_INTERVAL_MS = 250;
+/** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
+export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
+/** Estimated memory of a held event without its object. */
+const ENTRY_BYTES = 512;
+/** The factor by which `hurry` raises the rate. */
+const HURRY_FACTOR = 5;
+/** The interval at which idle namespaces are forgotten, and the minimum interval between log lines. */
+const MINUTE_MS = 60_000;
+
+/** A watch event that waits for its namespace's turn. */
+export interface HeldEvent {
+  readonly key: ItemKey;
+  readonly revision: string;
+  readonly isDeletion: boolean;
+  /** The memory that the event's object retains. */
+  readonly bytes: number;
+  /** Applies the event and returns its cost. */
+  readonly release: () => number;
+}
+
+/** The held events of one kind in one namespace. */
+export interface Backlog {
+  readonly kind: DatastoreKind;
+  readonly namespace: string;
+  readonly events: number;
+  /** The revision of the first change that has not been released. */
+  readonly revision: string;
+  /** The time for which that change has been held. */
+  readonly ageMs: number;
+}
+
+interface Entry {
+  event: HeldEvent;
+  /** The revision and monotonic time of the key's first held event, which later events replace. */
+  readonly revision: string;
+  readonly sinceMs: number;
+  /** Whether a deletion determined the entry's place in the release order. */
+  isPlacedByDeletion: boolean;
+}
+
+/** Invariant: both collections have the same entries, and at least one. */
+interface Lane {
+  /** The entries by item name, oldest first. */
+  readonly byName: Map<string, Entry>;
+  readonly releaseOrder: Set<Entry>;
+}
+
+interface Account {
+  readonly throttle: Throttle;
+  /** The kinds that have held events, in the order of their next turns. */
+  readonly lanes: Map<DatastoreKind, Lane>;
+  bytes: number;
+}
+
+/**
+ * Limits the rate of work that each namespace causes, by holding the watch events that exceed it. An event's cost is
+ * known only once it is applied, so a namespace goes into debt and then waits until the debt is repaid.
+ *
+ * Only the latest event of a key is held. It keeps the place of the event that it replaces, so that a key which keeps
+ * changing neither starves nor is starved. A deletion never overtakes an earlier event of its kind, because the
+ * policy that replaces a deleted one must come first. The kinds of a namespace take turns.
+ *
+ * Invariant: `#backlogged` has the accounts that have lanes, and a timer is pending while there are any.
+ */
+export class FairQueue {
+  readonly #clock: Clock;
+  readonly #logger: DatastoreLogger | undefined;
+  readonly #accounts = new Map<string, Account>();
+  readonly #backlogged = new Map<string, Account>();
+  readonly #logThrottle: Throttle;
+  readonly #sweepThrottle: Throttle;
+  #bytes = 0;
+  #isHurried = false;
+  #cancelTimer: CancelTimer | undefined;
+
+  constructor(clock: Clock, logger: DatastoreLogger | undefined) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#logThrottle = new Throttle(clock.monotonicMs(), 1, MINUTE_MS);
+    this.#sweepThrottle = new Throttle(clock.monotonicMs(), 1, MINUTE_MS);
+  }
+
+  /** Calls `apply`, which returns its cost, if the namespace need not wait. Otherwise holds the result of `toHeld`. */
+  submit(namespace: string, apply: () => number, toHeld: () => HeldEvent): void {
+    const account = this.#accountOf(namespace);
+    if (account.lanes.size === 0 && this.#hasCredit(account)) this.#charge(account, apply());
+    else this.#hold(namespace, account, toHeld());
+  }
+
+  /** Drops the held event of a key, if any. Call when a newer event of the key bypasses the queue. */
+  discard(namespace: string, { kind, name }: ItemKey): void {
+    const account = this.#backlogged.get(namespace);
+    const lane = account?.lanes.get(kind);
+    const entry = lane?.byName.get(name);
+    if (account === undefined || lane === undefined || entry === undefined) return;
+    lane.byName.delete(name);
+    lane.releaseOrder.delete(entry);
+    this.#addBytes(account, -entry.event.bytes - ENTRY_BYTES);
+    if (lane.byName.size === 0) account.lanes.delete(kind);
+    if (account.lanes.size === 0) this.#backlogged.delete(namespace);
+    if (this.#backlogged.size > 0) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  /** Removes and yields the held events of a kind, in release order, regardless of the rate. */
+  *drain(kind: DatastoreKind): Generator<HeldEvent> {
+    for (const [namespace, { lanes }] of this.#backlogged)
+      for (const { event } of lanes.get(kind)?.releaseOrder ?? []) {
+        this.discard(namespace, event.key);
+        yield event;
+      }
+  }
+
+  /** Yields the keys of a kind's held events. */
+  *keys(kind: DatastoreKind): Generator<ItemKey> {
+    for (const { lanes } of this.#backlogged.values())
+      for (const { event } of lanes.get(kind)?.releaseOrder ?? []) yield event.key;
+  }
+
+  backlogs(): Backlog[] {
+    const backlogs: Backlog[] = [];
+    for (const [namespace, { lanes }] of this.#backlogged)
+      for (const [kind, { byName }] of lanes)
+        for (const { revision, sinceMs } of byName.values().take(1))
+          backlogs.push({ kind, namespace, events: byName.size, revision, ageMs: this.#clock.monotonicMs() - sinceMs });
+    return backlogs;
+  }
+
+  /** Raises the rate for the next release, because a client cannot connect until the held events are applied. */
+  hurry(): void {
+    this.#isHurried = this.#backlogged.size > 0;
+  }
+
+  #accountOf(namespace: string): Account {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#sweepThrottle.take(nowMs) === 0)
+      for (const [name, account] of this.#accounts)
+        if (name !== namespace && account.lanes.size === 0 && this.#hasCredit(account)) this.#accounts.delete(name);
+    let account = this.#accounts.get(namespace);
+    if (account === undefined) {
+      const throttle = new Throttle(nowMs, BURST_COST, 1000 / COST_PER_SECOND, BURST_COST);
+      this.#accounts.set(namespace, (account = { throttle, lanes: new Map(), bytes: 0 }));
+    }
+    return account;
+  }
+
+  #hasCredit({ throttle }: Account): boolean {
+    return throttle.reserve(this.#clock.monotonicMs(), 0) === 0;
+  }
+
+  #charge({ throttle }: Account, cost: number): void {
+    throttle.reserve(this.#clock.monotonicMs(), Math.ceil(cost));
+  }
+
+  #addBytes(account: Account, bytes: number): void {
+    account.bytes += bytes;
+    this.#bytes += bytes;
+  }
+
+  #hold(namespace: string, account: Account, event: HeldEvent): void {
+    const { key, revision, isDeletion } = event;
+    const lane: Lane = account.lanes.get(key.kind) ?? { byName: new Map(), releaseOrder: new Set() };
+    const replaced = lane.byName.get(key.name);
+    const entry = replaced ?? { event, revision, sinceMs: this.#clock.monotonicMs(), isPlacedByDeletion: false };
+    this.#addBytes(account, event.bytes + (replaced === undefined ? ENTRY_BYTES : -replaced.event.bytes));
+    entry.event = event;
+    // An entry moves back only once, so that alternately deleting and creating a key cannot hold it forever.
+    if (isDeletion && !entry.isPlacedByDeletion) lane.releaseOrder.delete(entry);
+    entry.isPlacedByDeletion ||= isDeletion;
+    lane.byName.set(key.name, entry);
+    lane.releaseOrder.add(entry);
+    account.lanes.set(key.kind, lane);
+    this.#backlogged.set(namespace, account);
+    this.#cancelTimer ??= this.#clock.after(RELEASE_INTERVAL_MS, () => this.#releaseDue());
+    while (this.#bytes > MAX_HELD_BYTES) this.#releaseNext(...this.#largest());
+  }
+
+  #releaseDue(): void {
+    const factor = this.#isHurried ? HURRY_FACTOR : 1;
+    this.#isHurried = false;
+    this.#cancelTimer = this.#clock.after(RELEASE_INTERVAL_MS, () => this.#releaseDue());
+    if (this.#logThrottle.take(this.#clock.monotonicMs()) === 0) {
+      const [namespace, { lanes }] = this.#largest();
+      const heldUpdates = lanes.values().reduce((sum, { byName }) => sum + byName.size, 0);
+      this.#logger?.warn("Delaying the updates of a namespace that exceeds its write rate", { namespace, heldUpdates });
+    }
+    for (const [namespace, account] of this.#backlogged)
+      while (account.lanes.size > 0 && this.#hasCredit(account))
+        this.#charge(account, this.#releaseNext(namespace, account) / factor);
+  }
+
+  /** Releases the first event of the kind whose turn it is, and returns its cost. */
+  #releaseNext(namespace: string, { lanes }: Account): number {
+    const [kind, lane] = must(lanes.entries().next().value, "a lane");
+    const { event } = must(lane.releaseOrder.values().next().value, "a held event");
+    lanes.delete(kind);
+    lanes.set(kind, lane);
+    this.discard(namespace, event.key);
+    return event.release();
+  }
+
+  #largest(): [namespace: string, account: Account] {
+    return this.#backlogged.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+  }
+}

@@ -1,0 +1,129 @@
+import { type ItemKey, parseProfileName } from "@bulrush/convert";
+import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
+import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
+import type { FairQueue, HeldEvent } from "./fair-queue.ts";
+
+/** The estimated cost of an event, in the units of {@link FairQueue}. */
+const COST = {
+  event: 100,
+  /** Per byte of the stored object, for validating it. */
+  storedByte: 1 / 32,
+  /** Per byte that is sent to the agents. A policy costs more, because its rules are programmed into the kernel. */
+  sentByte: 1 / 4,
+  sentPolicyByte: 1,
+} as const;
+
+/** The receiver of a kind's events. */
+interface Target {
+  /** Applies an item, and returns the estimated size of the resulting updates in bytes. */
+  set(item: Item): number;
+  /** Deletes an item, and returns the size of the updates to other items that this caused. */
+  delete(key: ItemKey, revision: string): number;
+  /** Passes on the updates of an event that was held. */
+  flush(): void;
+}
+
+/**
+ * Passes the watch events of one kind to their target, through the {@link FairQueue} that all kinds share. Events of
+ * cluster-scoped objects bypass the queue. So do the events that add or delete a pod or change its addresses, so that
+ * a new pod starts on time and address ownership never sees an outdated claim.
+ */
+export class KindQueue {
+  readonly #kind: DatastoreKind;
+  readonly #queue: FairQueue;
+  readonly #target: Target;
+  /** The address claims of each pod that has changed since the last list, by namespace and name. */
+  readonly #claims = new Map<string, string>();
+
+  constructor(kind: DatastoreKind, queue: FairQueue, target: Target) {
+    this.#kind = kind;
+    this.#queue = queue;
+    this.#target = target;
+  }
+
+  set(event: ItemEvent, revision: string): void {
+    const { encoded } = event;
+    const key = encoded?.key ?? event.item;
+    const namespace = namespaceOf(key);
+    if (namespace === "" || (this.#kind === "WorkloadEndpoint" && this.#recordClaims(event.item))) {
+      this.#queue.discard(namespace, key);
+      this.#target.set(event.item);
+      return;
+    }
+    this.#queue.submit(
+      namespace,
+      () => this.#costOf(this.#target.set(event.item), encoded?.bytes.length),
+      () => (encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision)),
+    );
+  }
+
+  delete(key: ItemKey, revision: string): void {
+    const namespace = namespaceOf(key);
+    const apply = (): number => this.#costOf(this.#target.delete(key, revision));
+    if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
+      this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
+      return;
+    }
+    this.#claims.delete(idOf(key));
+    this.#queue.discard(namespace, key);
+    apply();
+  }
+
+  /** Removes and yields the held events. Call before a list, which may also change the addresses of any pod. */
+  drain(): Iterable<HeldEvent> {
+    this.#claims.clear();
+    return this.#queue.drain(this.#kind);
+  }
+
+  /** Drops the held events. */
+  clear(): void {
+    for (const _ of this.drain());
+  }
+
+  /** Records the fields of a pod that decide which addresses it owns. Returns true unless they are known to be unchanged. */
+  #recordClaims(item: Item): boolean {
+    const { uid, creationTimestamp, deletionTimestamp, annotations } = item.value?.metadata ?? {};
+    const { node, interfaceName, ipNetworks, ipNATs } = (item.value?.spec ?? {}) as Partial<WorkloadEndpointSpec>;
+    const lifetime = [uid, creationTimestamp, deletionTimestamp, annotations?.[UNCONFIRMED_ADDRESSES_ANNOTATION]];
+    const claims = JSON.stringify([lifetime, node, interfaceName, ipNetworks, ipNATs]);
+    const id = idOf(item);
+    if (this.#claims.get(id) === claims) return false;
+    this.#claims.set(id, claims);
+    return true;
+  }
+
+  /** Holds an item that its driver retains anyway. */
+  #heldItem(item: Item, revision: string): HeldEvent {
+    return this.#held(item, revision, 0, () => this.#costOf(this.#target.set(item)));
+  }
+
+  /** Holds only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
+  #heldEncoded({ key, bytes, read }: EncodedItem, revision: string): HeldEvent {
+    const copy = Buffer.from(new Uint8Array(bytes).buffer);
+    return this.#held(key, revision, copy.length, () => this.#costOf(this.#target.set(read(copy)), copy.length));
+  }
+
+  #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
+    const release = (): number => {
+      const cost = apply();
+      this.#target.flush();
+      return cost;
+    };
+    return { key, revision, isDeletion: false, bytes, release };
+  }
+
+  #costOf(sentBytes: number, storedBytes = 0): number {
+    const perByte = this.#kind.endsWith("NetworkPolicy") ? COST.sentPolicyByte : COST.sentByte;
+    return COST.event + storedBytes * COST.storedByte + sentBytes * perByte;
+  }
+}
+
+/** Returns the namespace whose users can write an item, or "" if there is none. */
+function namespaceOf({ kind, namespace, name }: ItemKey): string {
+  const profile = kind === "Profile" ? parseProfileName(name) : undefined;
+  return profile?.serviceAccount === undefined ? namespace : profile.namespace;
+}
+
+function idOf({ namespace, name }: ItemKey): string {
+  return [namespace, name].join("/");
+}
