@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
-import { type Scenario, skipReason } from "./scenario.ts";
+import { LimitError, type Scenario, skipReason } from "./scenario.ts";
 import { SUITES } from "./scenario.ts";
 
 /** Exit code of a skipped test, as in Automake and Meson. */
@@ -100,7 +100,8 @@ async function run(scenario: Scenario): Promise<number> {
     return 0;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed })}\n`);
+    const figures = error instanceof LimitError ? error.figures : {};
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed, ...figures })}\n`);
     return 1;
   }
 }

@@ -27,6 +27,16 @@ type Suite = (typeof SUITES)[number];
 /** Measurements from a successful run, included in the JSON result on the last line of output. */
 export type ScenarioFigures = Readonly<Record<string, number | string>>;
 
+/** The failure of a scenario that ran to its end but measured too much. The result includes the figures. */
+export class LimitError extends Error {
+  readonly figures: ScenarioFigures;
+
+  constructor(message: string, figures: ScenarioFigures) {
+    super(message);
+    this.figures = figures;
+  }
+}
+
 /** An end-to-end test with real processes, network namespaces and packets. `run()` rejects if a check fails. */
 export interface Scenario {
   readonly name: string;

@@ -8,6 +8,13 @@ export interface Attack {
   readonly objects: readonly KubeObject[];
   /** Whether the attack's policies must block ingress to the pod guest/app, either as written or by failing closed. */
   readonly isolates?: boolean;
+  readonly rewriting?: Rewriting;
+}
+
+export interface Rewriting {
+  /** Second versions of the attack's first objects, in the same order. */
+  readonly versions: readonly KubeObject[];
+  readonly durationMs: number;
 }
 
 const EVERY_NODE = { selector: "has(nobody)", performanceHints: ["AssumeNeededOnEveryNode"] };
@@ -82,6 +89,68 @@ export function singleAttacks(): Attack[] {
     single(ghostPod("ghost-source", "oak", [PODS["shop/db"].ip])),
     single(ghostPod("g-5343422", "elm", [PODS["shop/db-2468437"].ip])),
   ];
+}
+
+/**
+ * Returns attacks that each keep rewriting up to `count` objects of one kind, and one that rewrites all of them. The
+ * policies restrict only ingress, so the tenant's pods can still send.
+ */
+export function rewritingAttacks(count: number, durationMs: number): Attack[] {
+  const metadata = (name: string, labels: number, version: number) => ({
+    name,
+    namespace: TENANT,
+    labels: Object.fromEntries(times(labels, (i) => [`k${i}-0`, `v${version}`])),
+  });
+  const pod = (name: string, labels: number, i: number, version: number) => ({
+    ...ghostPod("", "elm", []),
+    metadata: metadata(name, labels, version),
+    status: { podIP: unusedAddress(i) },
+  });
+  const few = Math.ceil(count / 20);
+  const kinds: Readonly<Record<string, (version: number) => KubeObject[]>> = {
+    policies: (v) => times(count, (i) => peersAndPorts(`policy-${i}`, 300 - v, 300 + v)),
+    selectors: (v) =>
+      times(count / 2, (i) =>
+        calicoPolicy(`selectors-${i}`, {
+          ingress: times(20, (j) => ({ action: "Allow", source: { selector: `k${j}-0 == 'v0' || has(a${i}-${v})` } })),
+        }),
+      ),
+    NetworkSets: (v) =>
+      times(few, (i) =>
+        networkSet(
+          `set-${i}`,
+          times(10_000, (j) => unusedAddress((2 * i + v + 1) * 10_000 + j)),
+        ),
+      ),
+    "pod labels": (v) => times(count / 2, (i) => pod(`labels-${i}`, 200, i, v)),
+    "pod annotations": (v) =>
+      times(few, (i) => {
+        const object = pod(`annotations-${i}`, 1, count + i, 0);
+        return { ...object, metadata: { ...object.metadata, annotations: { a: `${v}`.repeat(200_000) } } };
+      }),
+    ServiceAccounts: (v) =>
+      times(few, (i) => ({ apiVersion: "v1", kind: "ServiceAccount", metadata: metadata(`account-${i}`, 1000, v) })),
+    Services: (v) =>
+      times(few, (i) => ({
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: metadata(`service-${i}`, 0, v),
+        spec: { clusterIP: "None", ports: times(500, (j) => ({ name: `p${j}`, port: 1 + j, targetPort: 1 + j + v })) },
+      })),
+    EndpointSlices: (v) => times(few, (i) => slice(`slice-${i}`, USED_SERVICE, 1000, 4, (2 * i + v) * 1000)),
+  };
+  const makers = Object.values(kinds);
+  // Alternate between the kinds, so that a short attack reaches all of them.
+  const all = (version: number): KubeObject[] =>
+    makers
+      .flatMap((make) => make(version).map((object, i) => ({ object, i })))
+      .sort((a, b) => a.i - b.i)
+      .map(({ object }) => object);
+  return Object.entries({ ...kinds, "all kinds": all }).map(([name, make]) => ({
+    name: `rewriting ${name}`,
+    objects: make(0),
+    rewriting: { versions: make(1), durationMs },
+  }));
 }
 
 /** Returns attacks made of `count` or twice `count` objects, each of which is harmless alone. */

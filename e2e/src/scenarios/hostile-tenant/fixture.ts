@@ -10,11 +10,22 @@ import { LabCluster } from "../../harness/lab/cluster.ts";
 import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import type { Attack } from "./attacks.ts";
+import type { Attack, Rewriting } from "./attacks.ts";
 import type { Growth } from "./memory.ts";
 import { Monitor } from "./monitor.ts";
-import { type Flow, HOSTS, kubernetesPolicy, podPeer, PODS, times, unusedAddress, WORKLOADS } from "./resources.ts";
-import { directoryWriter, tenantWriter, type Writer } from "./writers.ts";
+import {
+  type Flow,
+  HOSTS,
+  kubernetesPolicy,
+  MOVERS,
+  podOf,
+  podPeer,
+  PODS,
+  times,
+  unusedAddress,
+  WORKLOADS,
+} from "./resources.ts";
+import { adminWriter, directoryWriter, tenantWriter, type Writer } from "./writers.ts";
 
 export type Mode = "no admission" | "admission" | "directory";
 
@@ -23,6 +34,8 @@ export interface Measurement extends Growth {
   readonly attack: string;
   /** Longest time that a policy change in another namespace took to be enforced. */
   readonly delayMs: number;
+  /** Longest time that a change of a pod's address took to be enforced. */
+  readonly addressDelayMs: number;
   /** The Typha or agent process whose memory grew the most during the attack. */
   readonly process: string;
   /** Number of objects that an admission policy refused. */
@@ -35,6 +48,14 @@ const READ_TIMEOUT_MS = 900_000;
 /** Objects above this size are written with lower concurrency, because each can cost the API server seconds of CPU. */
 const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
+/** Each of four writers pauses this long after a rewrite. A directory would otherwise take writes as fast as the CPU allows. */
+const REWRITE_PAUSE_MS = 20;
+/** The memory settings of the launchers in the images. */
+const LAUNCHER_ENV = {
+  NODE_OPTIONS: "--max-semi-space-size=8",
+  MALLOC_ARENA_MAX: "1",
+  MALLOC_MMAP_THRESHOLD_: "131072",
+};
 
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
@@ -44,6 +65,7 @@ export class Fixture {
   readonly #monitor: Monitor;
   /** Milliseconds taken to enforce each policy change in the victim's namespace during the current attack. */
   readonly #delays: number[] = [];
+  readonly #addressDelays: number[] = [];
   #step = "startup";
 
   private constructor(mode: Mode, cluster: LabCluster, admin: Writer, tenant: Writer) {
@@ -58,16 +80,21 @@ export class Fixture {
     const workDir = join(WORK_DIR, mode);
     const manifestDir = join(workDir, "manifests");
     writeManifest(join(manifestDir, "workloads.json"), WORKLOADS);
+    const movers = MOVERS.map((id) => podOf(id));
+    for (const pod of movers) await directoryWriter(manifestDir).create(pod as KubeObject);
     const cluster = await LabCluster.create({
       workDir,
       manifestDir,
+      typhaEnv: LAUNCHER_ENV,
+      agentEnv: LAUNCHER_ENV,
       ...(mode !== "directory" && { openStore: () => KubernetesStore.start() }),
     });
     await using cleanup = new AsyncDisposableStack();
     cleanup.defer(() => cluster.stop());
-    const { updates, problems } = await cluster.store.sync(WORKLOADS);
+    const resources = [...WORKLOADS, ...movers];
+    const { updates, problems } = await cluster.store.sync(resources);
     assert.deepEqual(problems, []);
-    cluster.reconcile(WORKLOADS, updates);
+    cluster.reconcile(resources, updates);
     cluster.startTypha();
     for (const host of HOSTS) cluster.startAgent(host);
 
@@ -75,7 +102,7 @@ export class Fixture {
     if (mode === "admission") await installAdmissionPolicies(must(server, "an API server").admin);
     const tenant = server === undefined ? directoryWriter(manifestDir) : await tenantWriter(server);
     cleanup.defer(() => tenant.close());
-    const fixture = new Fixture(mode, cluster, server?.admin ?? tenant, tenant);
+    const fixture = new Fixture(mode, cluster, server === undefined ? tenant : adminWriter(server), tenant);
     cleanup.defer(() => fixture.#monitor.stop());
     try {
       await fixture.#monitor.start();
@@ -95,20 +122,25 @@ export class Fixture {
   }
 
   /** Measures the effect of an attack whose objects already exist, and then deletes the objects. */
-  async measure({ name, objects, isolates = false }: Attack): Promise<Measurement> {
+  async measure({ name, objects, isolates = false, rewriting }: Attack): Promise<Measurement> {
     this.#step = name;
     const monitor = this.#monitor;
     const delays = this.#delays;
-    // Toggle the canary policy twice. Each resource kind has its own watch, so Typha may receive the first toggle
-    // before the attack's objects, and that toggle would not measure their effect.
-    delays.push(await monitor.toggleCanary(), await monitor.toggleCanary());
+    // Each resource kind has its own watch, so Typha may receive this toggle before the attack's objects. The probe
+    // below measures their effect in that case.
+    delays.push(await monitor.toggleCanary());
     if (this.#mode === "directory")
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
+    if (rewriting !== undefined) await this.#rewrite(objects, rewriting);
+    // The objects would otherwise be deleted before the agents have received them.
+    while ((await monitor.heldUpdates()) > 0) await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
+    await this.#probe();
     if (isolates) await monitor.waitUntil("closed", TO_TENANT);
     await this.#writeAll(objects, (object) => this.tenant.delete(object));
     delays.push(await monitor.toggleCanary());
     await monitor.waitUntil("open", TO_TENANT);
-    return { attack: `${this.#mode}: ${name}`, delayMs: maxOf(delays.splice(0)), ...monitor.takeGrowth(), refused: 0 };
+    const [delayMs, addressDelayMs] = [maxOf(delays.splice(0)), maxOf(this.#addressDelays.splice(0))];
+    return { attack: `${this.#mode}: ${name}`, delayMs, addressDelayMs, ...monitor.takeGrowth(), refused: 0 };
   }
 
   /**
@@ -156,9 +188,33 @@ export class Fixture {
   async #writeAll<T>(objects: readonly KubeObject[], write: (object: KubeObject) => Promise<T>): Promise<T[]> {
     const concurrency = objects.some((object) => JSON.stringify(object).length > LARGE_BYTES) ? 2 : 4;
     const writes = pMap(objects, write, { concurrency });
-    while ((await Promise.race([writes, setTimeout(CANARY_INTERVAL_MS)])) === undefined)
-      this.#delays.push(await this.#monitor.toggleCanary());
+    while ((await Promise.race([writes, setTimeout(CANARY_INTERVAL_MS)])) === undefined) await this.#probe();
     return writes;
+  }
+
+  /** Measures one policy change and one address change in the victim's namespace. */
+  async #probe(): Promise<void> {
+    this.#delays.push(await this.#monitor.toggleCanary());
+    this.#addressDelays.push(await this.#monitor.toggleAddress("shop/mover"));
+  }
+
+  /** Switches each object between its two versions without a break, while also changing the address of a tenant's pod. */
+  async #rewrite(objects: readonly KubeObject[], { versions, durationMs }: Rewriting): Promise<void> {
+    const endMs = performance.now() + durationMs;
+    const originals = objects.slice(0, versions.length);
+    function* writes(): Generator<KubeObject> {
+      for (let round = 0; ; round++)
+        for (const object of round % 2 === 0 ? versions : originals) {
+          if (performance.now() >= endMs) return;
+          yield object;
+        }
+    }
+    const write = (object: KubeObject) => this.tenant.update(object).then(() => setTimeout(REWRITE_PAUSE_MS));
+    const done = pMap(writes(), write, { concurrency: 4 });
+    do {
+      await this.#probe();
+      this.#addressDelays.push(await this.#monitor.toggleAddress("guest/mover"));
+    } while ((await Promise.race([done, setTimeout(CANARY_INTERVAL_MS)])) === undefined);
   }
 
   /**

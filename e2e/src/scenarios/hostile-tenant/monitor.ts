@@ -3,15 +3,30 @@ import { setTimeout } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import { waitFor, type WaitOptions } from "@bulrush/testkit";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
+import { fetchMetricLines } from "../../harness/endpoints.ts";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { LabCluster } from "../../harness/lab/cluster.ts";
 import type { Program } from "../../harness/program.ts";
 import { type Growth, PeakMemory } from "./memory.ts";
-import { ALLOWED, CANARIES, CANARY_POLICY, DENIED, type Flow, HOSTS, POLICIES } from "./resources.ts";
+import {
+  ALLOWED,
+  CANARIES,
+  CANARY_POLICY,
+  DENIED,
+  type Flow,
+  HOSTS,
+  type Mover,
+  MOVERS,
+  podOf,
+  POLICIES,
+  TENANT,
+} from "./resources.ts";
 import type { Writer } from "./writers.ts";
 
 const LEAK_PROBE_INTERVAL_MS = 10;
 const LEAK_PORT = 7000;
 const CHECK_PORT = 7100;
+const METRICS_PORT = 9093;
 
 /**
  * Monitors the victim namespace's connectivity and the Typha and agent processes during an attack. Probes are
@@ -23,6 +38,7 @@ export class Monitor {
   readonly #programs: ReadonlyMap<string, Program>;
   readonly #memory = new Map<string, PeakMemory>();
   readonly #leaks = new Set<string>();
+  readonly #moved = new Set<Mover>();
   #watchers: Promise<void>[] = [];
   #isStopped = false;
   #isCanaryDenied = false;
@@ -41,7 +57,12 @@ export class Monitor {
    * denied traffic that gets through.
    */
   async start(): Promise<void> {
-    await this.waitUntil("open", [...DENIED, ...ALLOWED, ...CANARIES]);
+    await this.waitUntil("open", [
+      ...DENIED,
+      ...ALLOWED,
+      ...CANARIES,
+      ...MOVERS.map((pod): Flow => [pod, "shop/client"]),
+    ]);
     for (const policy of POLICIES) await this.#admin.create(policy);
     await this.waitUntil("closed", DENIED);
     this.#watchers = DENIED.map((flow, i) => this.#watch(flow, LEAK_PORT + i));
@@ -64,6 +85,27 @@ export class Monitor {
     for (const flow of ALLOWED)
       assert.ok(await this.#isOpen(flow, 100), `Allowed flow ${flow.join(" -> ")} is blocked`);
     return delayMs;
+  }
+
+  /**
+   * Alternately takes a pod's address away and gives it back, as the pod's kubelet would report it.
+   *
+   * @returns Milliseconds from the completed write until the pod's traffic stops or starts.
+   */
+  async toggleAddress(pod: Mover): Promise<number> {
+    const isMoved = !this.#moved.delete(pod);
+    if (isMoved) this.#moved.add(pod);
+    await this.#admin.update(podOf(pod, isMoved) as KubeObject);
+    const startMs = performance.now();
+    await this.waitUntil(isMoved ? "closed" : "open", [[pod, "shop/client"]]);
+    return Math.round(performance.now() - startMs);
+  }
+
+  /** Returns the number of the tenant's updates that Typha holds. Throws if it holds those of another namespace. */
+  async heldUpdates(): Promise<number> {
+    const lines = await fetchMetricLines(METRICS_PORT, "bulrush_typha_held_updates{");
+    for (const line of lines) assert.ok(line.includes(`namespace="${TENANT}"`), line);
+    return lines.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
   }
 
   async waitUntil(state: "open" | "closed", flows: readonly Flow[], options: WaitOptions = {}): Promise<void> {

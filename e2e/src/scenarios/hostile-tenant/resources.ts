@@ -18,6 +18,8 @@ export const PODS = {
   "shop/canary-elm": { node: "elm", ip: "10.65.2.12" },
   // This name hashes to the same interface name as guest/g-5343422.
   "shop/db-2468437": { node: "elm", ip: "10.65.2.20" },
+  "shop/mover": { node: "elm", ip: "10.65.2.14" },
+  "guest/mover": { node: "elm", ip: "10.65.2.68" },
   "guest/app": { node: "elm", ip: "10.65.2.66" },
   "guest/confined": { node: "elm", ip: "10.65.2.67" },
 } as const;
@@ -68,6 +70,18 @@ export function podPeer(namespace: string, name: string): object {
   return { namespaceSelector: namespaceNamed(namespace), podSelector: apps(name) };
 }
 
+/** The pods whose addresses change during an attack. */
+export const MOVERS = ["shop/mover", "guest/mover"] as const;
+export type Mover = (typeof MOVERS)[number];
+
+/** Returns one of {@link PODS}. If `isMoved`, its status has an address that its interface does not have. */
+export function podOf(id: keyof typeof PODS, isMoved = false): Resource {
+  const [namespace = "", name = ""] = id.split("/");
+  const { node, ip } = PODS[id];
+  return runningPod({ namespace, name, labels: { app: name }, node, ips: [isMoved ? ip.replace(".2.", ".3.") : ip] });
+}
+
+/** The cluster's objects, except for the {@link MOVERS}. */
 export const WORKLOADS: readonly Resource[] = [
   ...["shop", TENANT].map((name) => ({
     apiVersion: "v1",
@@ -80,10 +94,7 @@ export const WORKLOADS: readonly Resource[] = [
     metadata: { name },
     status: { addresses: [{ type: "InternalIP", address: `192.0.2.${11 + i}` }] },
   })),
-  ...Object.entries(PODS).map(([id, { node, ip }]) => {
-    const [namespace = "", name = ""] = id.split("/");
-    return runningPod({ namespace, name, labels: { app: name }, node, ips: [ip] });
-  }),
+  ...(Object.keys(PODS) as Flow[0][]).filter((id) => !id.endsWith("/mover")).map((id) => podOf(id)),
 ];
 
 export const POLICIES: readonly KubeObject[] = [

@@ -1,20 +1,27 @@
 import assert from "node:assert/strict";
+import { cpus } from "node:os";
+import { setTimeout } from "node:timers/promises";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
-import type { Scenario } from "../scenario.ts";
-import { bulkAttacks, OWN_TIER, singleAttacks } from "./attacks.ts";
+import { LimitError, type Scenario } from "../scenario.ts";
+import { bulkAttacks, OWN_TIER, rewritingAttacks, singleAttacks } from "./attacks.ts";
 import { dnsAttacks } from "./dns-attacks.ts";
 import { createLargest } from "./fit.ts";
 import { Fixture, type Measurement } from "./fixture.ts";
 import { generateTemplates } from "./generator.ts";
 
+const MAX_DELAY_MS = 2000;
+const MAX_GROWTH_MB = 200;
+/** The machine counts as quiet if other programs keep fewer CPUs than this busy between the clusters. */
+const MAX_BUSY_CPUS = 0.5;
+
 /**
  * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
- * gets the hand-written attacks. The first gets the generated objects one at a time, and the others get them all at
+ * gets the hand-written attacks and sustained rewriting. The first gets the generated objects one at a time, and the others get them all at
  * once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
- * enforced. Delay (goal: 2 s) and memory growth (goal: 200 MB) depend on the machine, so they are only reported.
+ * enforced. On a quiet machine, also fails if a delay exceeds 2 s or a process grows by more than 200 MB.
  */
 export const hostileTenant: Scenario = {
   name: "hostile-tenant",
@@ -27,8 +34,9 @@ export const hostileTenant: Scenario = {
     const results: Measurement[] = [];
     const record = (result: Measurement): void => {
       results.push(result);
-      const { attack, delayMs, growthMB, process, refused } = result;
-      progress(`${attack}: ${delayMs} ms, ${process} +${growthMB} MB${refused > 0 ? `, ${refused} refused` : ""}`);
+      const { attack, delayMs, addressDelayMs, growthMB, process, refused } = result;
+      const delays = `policy ${delayMs} ms, address ${addressDelayMs} ms`;
+      progress(`${attack}: ${delays}, ${process} +${growthMB} MB${refused > 0 ? `, ${refused} refused` : ""}`);
     };
     const runGenerated = async (fixture: Fixture): Promise<void> => {
       for (const template of generateTemplates(seed)) {
@@ -43,29 +51,51 @@ export const hostileTenant: Scenario = {
     const dns = await dnsAttacks(seed, quick ? 200 : 900);
     progress(`DNS attacks: ${JSON.stringify(dns)}`);
 
+    const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
+    let busyCpus = await countBusyCpus();
     for (const mode of ["no admission", "admission", "directory"] as const) {
       await Fixture.use(mode, async (fixture) => {
         if (!quick || mode === "admission") await fixture.verifyLargePolicies();
         if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
-        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200)]) record(await fixture.run(attack));
+        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...rewriting])
+          record(await fixture.run(attack));
         if (mode === "no admission") await runGenerated(fixture);
         else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));
       });
+      busyCpus = Math.max(busyCpus, await countBusyCpus());
     }
 
-    const slowest = results.reduce((a, b) => (b.delayMs > a.delayMs ? b : a));
-    const largest = results.reduce((a, b) => (b.growthMB > a.growthMB ? b : a));
-    return {
+    const worst = (figure: "delayMs" | "addressDelayMs" | "growthMB"): Measurement =>
+      results.reduce((a, b) => (b[figure] > a[figure] ? b : a));
+    const [slowest, slowestAddress, largest] = [worst("delayMs"), worst("addressDelayMs"), worst("growthMB")];
+    // The quick form shares the machine with the rest of the test suite, whose load can start at any time.
+    const isQuiet = !quick && busyCpus < MAX_BUSY_CPUS;
+    const figures = {
       ...dns,
       attacks: results.length,
       generated: generated.length,
       generatedMB: Math.round(generated.reduce((sum, object) => sum + JSON.stringify(object).length, 0) / 1e6),
       worstDelayMs: slowest.delayMs,
       worstDelayAttack: slowest.attack,
+      worstAddressDelayMs: slowestAddress.addressDelayMs,
+      worstAddressDelayAttack: slowestAddress.attack,
       worstGrowthMB: largest.growthMB,
       worstGrowthProcess: largest.process,
       worstGrowthAttack: largest.attack,
       totalGrowthMB: results.reduce((max, { totalGrowthMB }) => Math.max(max, totalGrowthMB), 0),
+      limits: isQuiet ? "checked" : `not checked (${quick ? "quick run" : `${busyCpus.toFixed(1)} CPUs were busy`})`,
     };
+    const delayMs = Math.max(slowest.delayMs, slowestAddress.addressDelayMs);
+    if (isQuiet && (delayMs > MAX_DELAY_MS || largest.growthMB > MAX_GROWTH_MB))
+      throw new LimitError(`A delay exceeds ${MAX_DELAY_MS} ms, or a growth exceeds ${MAX_GROWTH_MB} MB`, figures);
+    return figures;
   },
 };
+
+/** Returns the average number of busy CPUs over half a second. */
+async function countBusyCpus(): Promise<number> {
+  const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
+  const before = busyMs();
+  await setTimeout(500);
+  return (busyMs() - before) / 500;
+}

@@ -11,6 +11,8 @@ import { CANARY_POLICY, kubernetesPolicy, TENANT } from "./resources.ts";
 /** Write access to a datastore. */
 export interface Writer {
   create(object: KubeObject, options?: { dryRun: boolean }): Promise<unknown>;
+  /** Replaces the fields that `object` has. */
+  update(object: KubeObject): Promise<unknown>;
   delete(object: KubeObject): Promise<unknown>;
   close(): void;
 }
@@ -18,10 +20,25 @@ export interface Writer {
 /** Returns a writer that keeps each object in its own file. It does not support dry runs. */
 export function directoryWriter(directory: string): Writer {
   const fileOf = ({ kind, metadata }: KubeObject): string =>
-    join(directory, `${kind}-${metadata.name?.slice(0, 63)}.json`);
+    join(directory, `${kind}-${metadata.namespace}-${metadata.name?.slice(0, 63)}.json`);
+  const write = (object: KubeObject) => Promise.resolve(writeManifest(fileOf(object), JSON.stringify(object)));
   return {
-    create: (object) => Promise.resolve(writeManifest(fileOf(object), JSON.stringify(object))),
+    create: write,
+    update: write,
     delete: (object) => Promise.resolve(rmSync(fileOf(object))),
+    close() {},
+  };
+}
+
+/** Returns a writer with the administrator's rights. It updates only the status of pods. */
+export function adminWriter({ admin }: KubeServer): Writer {
+  return {
+    create: (object) => admin.create(object),
+    update(pod) {
+      const { podIPs } = pod["status"] as { podIPs: { ip: string }[] };
+      return admin.patch(pod, { status: { podIP: podIPs[0]?.ip, podIPs } }, "status");
+    },
+    delete: (object) => admin.delete(object),
     close() {},
   };
 }
@@ -50,6 +67,7 @@ export async function tenantWriter(server: KubeServer): Promise<Writer> {
       // No kubelet runs, so the administrator reports the pod's address.
       if (status !== undefined && options?.dryRun !== true) await admin.patch(object, { status }, "status");
     },
+    update: ({ status: _, ...object }) => client.patch(object, object),
     delete: (object) => client.delete(object),
     close: () => client.close(),
   };
