@@ -65,3 +65,10 @@ test("compareWith() reports a difference for a missing resource", () => {
   const kvs = [{ path: "node", includes: {} }];
   assert.deepEqual(compareWith(emptyCache(), { syncer: "felix", kvs }).differing, ["node"]);
 });
+
+test("compareWith() lists a key whose value matches while a newer update of it is held", () => {
+  const cache = emptyCache();
+  cache.publish({ updates: ["held=1@1", "other=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
+  const kvs = ["held", "other"].map((path) => ({ path, hash: hashOf(path, "1") }));
+  assert.deepEqual(compareWith(cache, { syncer: "felix", kvs }, undefined, new Set(["held"])).differing, ["held"]);
+});

@@ -161,3 +161,15 @@ test("RevisionTracker reports no revision for the file datastore", async () => {
   await list(tracker.observe(driverOf("file", "17")));
   assert.equal(tracker.state(), undefined);
 });
+
+test("RevisionTracker reports a revision below every held event, and still counts as caught up", async () => {
+  const clock = new ManualClock(0);
+  const tracker = new RevisionTracker(clock);
+  await list(tracker.observe(driverOf("kubernetes", "50")));
+  await clock.advance(2000);
+  const backlogs = [
+    { kind: "NetworkSet", namespace: "a", events: 1, revision: "40", ageMs: 900 },
+    { kind: "Profile", namespace: "b", events: 1, revision: "45/30", ageMs: 20 },
+  ] as const;
+  assert.deepEqual(tracker.state(backlogs), { revision: 29, isCaughtUp: true, heldMs: 900 });
+});

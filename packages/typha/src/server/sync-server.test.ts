@@ -118,6 +118,9 @@ class Fixture {
       case "revision":
         this.revisionState = { revision: Number(name), isCaughtUp: args[1] !== "lagging" };
         return "ok";
+      case "held":
+        this.revisionState = { revision: Number(name), isCaughtUp: true, heldMs: Number(args[1]) * 1000 };
+        return "ok";
       case "peers":
         this.peers = args;
         return "ok";

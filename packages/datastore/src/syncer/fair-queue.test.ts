@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { DatastoreKind } from "@bulrush/model";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
+import fc from "fast-check";
+import { BURST_COST, COST_PER_SECOND, FairQueue, MAX_HELD_BYTES, RELEASE_INTERVAL_MS } from "./fair-queue.ts";
+
+/** The cost that a namespace regains between two releases. */
+const TICK_COST = (COST_PER_SECOND * RELEASE_INTERVAL_MS) / 1000;
+
+interface Write {
+  readonly namespace?: string;
+  readonly kind?: DatastoreKind;
+  readonly name: string;
+  readonly isDeletion?: boolean;
+  readonly cost?: number;
+  readonly bytes?: number;
+}
+
+function fixture() {
+  const clock = new ManualClock(0);
+  const logger = recordingLogger();
+  const queue = new FairQueue(clock, logger);
+  const applied: (Write & { readonly revision: number })[] = [];
+  let revision = 0;
+  const write = (event: Write): number => {
+    const {
+      namespace = "guest",
+      kind = "NetworkPolicy",
+      name,
+      isDeletion = false,
+      cost = TICK_COST,
+      bytes = 0,
+    } = event;
+    const own = ++revision;
+    const release = (): number => applied.push({ ...event, revision: own }) && cost;
+    const key = { kind, namespace, name };
+    queue.submit(namespace, release, () => ({ key, revision: String(own), isDeletion, bytes, release }));
+    return own;
+  };
+  /** Uses up the burst of `guest`, which then has credit for one event of the default cost per release. */
+  const exhaust = (): void => {
+    write({ name: "burst", cost: BURST_COST + 1 });
+    applied.length = 0;
+  };
+  const take = (): string[] => applied.splice(0).map(({ name, isDeletion }) => (isDeletion ? `-${name}` : name));
+  return { clock, logger, queue, applied, write, exhaust, take };
+}
+
+test("FairQueue lets a key that keeps changing neither starve nor be starved", async () => {
+  const { clock, write, exhaust, take } = fixture();
+  exhaust();
+  for (const name of ["a", "hot", "b"]) write({ name });
+  for (let i = 0; i < 4; i++) {
+    write({ name: "hot" });
+    await clock.advance(RELEASE_INTERVAL_MS);
+  }
+  assert.deepEqual(take(), ["a", "hot", "b", "hot"]);
+});
+
+test("FairQueue lets the kinds of a namespace take turns", async () => {
+  const { clock, write, exhaust, take } = fixture();
+  exhaust();
+  for (const name of ["set-1", "set-2", "set-3"]) write({ kind: "NetworkSet", name });
+  write({ name: "policy" });
+  await clock.advance(1000);
+  assert.deepEqual(take(), ["set-1", "policy", "set-2", "set-3"]);
+});
+
+test("FairQueue deletes a policy only after it has applied the replacement", async () => {
+  const { clock, write, exhaust, take } = fixture();
+  exhaust();
+  for (const name of ["old", "new"]) write({ name });
+  write({ name: "old", isDeletion: true });
+  await clock.advance(1000);
+  assert.deepEqual(take(), ["new", "-old"]);
+});
+
+test("FairQueue skips the deletion of a recreated key, and does not move the key back again", async () => {
+  const { clock, write, exhaust, take } = fixture();
+  exhaust();
+  write({ name: "a", isDeletion: true });
+  write({ name: "b" });
+  for (const isDeletion of [false, true, false]) write({ name: "a", isDeletion });
+  await clock.advance(1000);
+  assert.deepEqual(take(), ["a", "b"]);
+});
+
+test("FairQueue releases the namespace that holds the most when it runs out of memory", () => {
+  const { write, exhaust, take } = fixture();
+  write({ namespace: "shop", name: "burst", cost: BURST_COST + 1 });
+  exhaust();
+  write({ namespace: "shop", name: "small", bytes: 1000 });
+  for (const name of ["a", "a", "a", "b", "c"]) write({ name, bytes: MAX_HELD_BYTES / 4 });
+  assert.deepEqual(take(), []);
+  write({ name: "d", bytes: MAX_HELD_BYTES / 4 });
+  assert.deepEqual(take(), ["a"]);
+});
+
+test("FairQueue releases faster only while it is hurried, and names the namespace in one log line", async () => {
+  const { clock, logger, queue, write, exhaust, take } = fixture();
+  exhaust();
+  for (let i = 0; i < 100; i++) write({ name: `p${i}` });
+  queue.hurry();
+  await clock.advance(RELEASE_INTERVAL_MS);
+  assert.equal(take().length, 5);
+  await clock.advance(10 * RELEASE_INTERVAL_MS);
+  assert.equal(take().length, 10);
+  assert.partialDeepStrictEqual(logger.records, [{ fields: { namespace: "guest", heldUpdates: 100 } }]);
+  assert.equal(logger.records.length, 1);
+});
+
+test("FairQueue limits the rate, loses nothing and reports every held revision, for random writes", async () => {
+  const MAX_COST = 400_000;
+  const step = fc.record({
+    namespace: fc.constantFrom("guest", "other"),
+    kind: fc.constantFrom<DatastoreKind>("NetworkPolicy", "NetworkSet"),
+    name: fc.constantFrom("a", "b", "c", "d"),
+    isDeletion: fc.boolean(),
+    cost: fc.constantFrom(100, 100_000, MAX_COST),
+    pauseMs: fc.constantFrom(0, 0, 0, 0, 0, 100, 700),
+  });
+  const idOf = ({ namespace, kind, name }: Write): string => `${namespace}/${kind}/${name}`;
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+      const { clock, queue, applied, write } = fixture();
+      const written: (Write & { readonly revision: number })[] = [];
+      const outstanding = () =>
+        written.filter((w) => !applied.some((a) => idOf(a) === idOf(w) && a.revision >= w.revision));
+      for (const { pauseMs, ...event } of steps) {
+        written.push({ ...event, revision: write(event) });
+        if (pauseMs > 0) await clock.advance(pauseMs);
+        assert.equal(write({ namespace: "shop", name: "x", cost: 1000 }), applied.at(-1)?.revision, "shop waited");
+
+        const expected = Map.groupBy(outstanding(), ({ namespace, kind }) => `${namespace}/${kind}`)
+          .entries()
+          .map(([lane, writes]) => `${lane} ${writes[0]?.revision} ${new Set(writes.map(idOf)).size}`);
+        const reported = queue.backlogs().map((b) => `${b.namespace}/${b.kind} ${b.revision} ${b.events}`);
+        assert.deepEqual(reported.sort(), [...expected].sort());
+        const spent = applied.reduce((sum, { namespace, cost = 0 }) => sum + (namespace === "guest" ? cost : 0), 0);
+        assert.ok(spent <= BURST_COST + MAX_COST + (COST_PER_SECOND * clock.nowMs()) / 1000);
+      }
+      // A namespace has at most eight keys, and the debt of one more event.
+      await clock.advance((9 * MAX_COST * 1000) / COST_PER_SECOND);
+      assert.deepEqual(outstanding(), []);
+      for (const revisions of Map.groupBy(applied, idOf).values())
+        assert.deepEqual(
+          revisions,
+          revisions.toSorted((a, b) => a.revision - b.revision),
+        );
+      assert.equal(clock.pending, 0);
+    }),
+    { numRuns: 60 },
+  );
+});

@@ -1,0 +1,206 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "@bulrush/base";
+import { convertResources, toItem } from "@bulrush/convert";
+import { type DatastoreKind, plainValue, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import fc from "fast-check";
+import { type Item, lazyItemEvent } from "../api/driver.ts";
+import { errorEvent, harness } from "../testing/syncer-harness.ts";
+
+function policy(namespace: string, name: string, version: number, ports = 1): Resource {
+  const ingress = [{ ports: Array.from({ length: ports }, (_, i) => ({ port: 1 + version + 2 * i })) }];
+  const metadata = { name, namespace };
+  return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {}, ingress } };
+}
+
+function pod(name: string, version: number, ip: string): Resource {
+  const metadata = { name, namespace: "guest", labels: { version: `v${version}` } };
+  return { apiVersion: "v1", kind: "Pod", metadata, spec: { nodeName: "n", containers: [] }, status: { podIP: ip } };
+}
+
+function account(name: string, version: number): Resource {
+  const metadata = { name, namespace: "guest", labels: { version: `v${version}` } };
+  return { apiVersion: "v1", kind: "ServiceAccount", metadata };
+}
+
+/** Starts a felix syncer on a scripted datastore whose lists follow its writes. */
+async function start() {
+  const h = harness({ type: "felix" });
+  const stored = new Map<string, { readonly resource: Resource; readonly item: Item }>();
+  let [revision, validations] = [1, 0];
+  const save = (resource: Resource, isDeletion: boolean): Item => {
+    const item = { ...must(toItem(resource), "an item"), revision: String(++revision) };
+    const id = `${item.kind}/${item.namespace}/${item.name}`;
+    if (isDeletion) stored.delete(id);
+    else stored.set(id, { resource, item });
+    const items = [...stored.values()].map((entry) => entry.item).filter(({ kind }) => kind === item.kind);
+    h.driver.lists.set(item.kind, [{ pages: [items], revision: item.revision }]);
+    return item;
+  };
+  const put = (resource: Resource, storedBytes = 1000): void => {
+    const item = save(resource, false);
+    const read = (): Item => (validations++, item);
+    const encoded = { key: item, bytes: Buffer.allocUnsafe(storedBytes), read };
+    h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));
+  };
+  const remove = (resource: Resource): void => {
+    const item = save(resource, true);
+    h.driver.stream(item.kind).emit({ type: "deleted", item, revision: item.revision });
+  };
+  h.syncer.start();
+  await h.advance(0);
+  h.take();
+  return {
+    clock: h.clock,
+    driver: h.driver,
+    syncer: h.syncer,
+    take: () => h.take(),
+    advance: (ms: number) => h.advance(ms),
+    put,
+    remove,
+    validations: () => validations,
+    streamed: () => stateOf(h.batches.flat()),
+    /** The state without a queue. */
+    expected: () => stateOf(convertResources([...stored.values()].map(({ resource }) => resource)).updates),
+    /** Puts `guest` into debt for about a second. */
+    async exhaust(): Promise<void> {
+      while (h.syncer.backlogs().length === 0) {
+        put(policy("guest", "burst", revision), 8_000_000);
+        await h.advance(0);
+      }
+      h.take();
+    },
+  };
+}
+
+function stateOf(updates: readonly Update[]): Map<string, unknown> {
+  const state = new Map<string, unknown>();
+  for (const { path, value } of updates) {
+    if (value === undefined) state.delete(path);
+    else if (/guest|shop/.test(path) && !/kns\.|\/resources\//.test(path)) state.set(path, plainValue(value));
+  }
+  return state;
+}
+
+test("a syncer validates only the latest version of an object that it holds, and reports its key", async () => {
+  const s = await start();
+  s.put(policy("guest", "a", 0));
+  await s.exhaust();
+  const before = s.validations();
+  for (let version = 1; version <= 20; version++) s.put(policy("guest", "a", version));
+  await s.advance(0);
+  assert.equal(s.validations(), before);
+  assert.deepEqual([...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)).sort(), ["a", "burst"]);
+  await s.advance(10_000);
+  assert.equal(s.validations(), before + 2);
+  assert.deepEqual(s.streamed(), s.expected());
+  assert.equal(s.syncer.heldPaths().size, 0);
+});
+
+test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or a pod's addresses", async () => {
+  const s = await start();
+  s.put(pod("web", 1, "10.0.0.1"));
+  await s.exhaust();
+  s.put(account("sa", 1));
+  s.put(pod("web", 2, "10.0.0.1"));
+  await s.advance(0);
+  assert.deepEqual(s.take(), []);
+  s.put({ apiVersion: "v1", kind: "Namespace", metadata: { name: "guest" } });
+  s.remove(pod("web", 2, "10.0.0.1"));
+  s.put(pod("db", 1, "10.0.0.1"));
+  await s.advance(0);
+  assert.ok(s.take().some((line) => line.includes("kns.guest")));
+  await s.advance(10_000);
+  assert.deepEqual(s.streamed(), s.expected(), "the held labels must not bring back the deleted pod");
+  assert.deepEqual(s.syncer.addressConflicts(), []);
+});
+
+test("a syncer releases the events that it holds before it reports a resync, and drops them when it stops", async () => {
+  const s = await start();
+  await s.exhaust();
+  for (let i = 0; i < 20; i++) s.put(policy("guest", `p${i}`, 0), 1_000_000);
+  s.driver.lists.set("KubernetesNetworkPolicy", [{ error: "DATASTORE_FAILED" }]);
+  s.driver.stream("KubernetesNetworkPolicy").emit(errorEvent("DATASTORE_EXPIRED"));
+  s.put(account("sa", 1));
+  await s.advance(500);
+  assert.equal(s.take().at(-1), "status resync");
+  assert.equal([...s.streamed().keys()].filter((path) => /\/p\d+$/.test(path)).length, 20);
+  await s.syncer.stop();
+  assert.deepEqual([s.syncer.backlogs(), s.clock.pending], [[], 0]);
+});
+
+test("a syncer does not delay the installation of a large chart or a rollout of 500 pods in 20 s", async () => {
+  const s = await start();
+  const slice = (version: number): Resource =>
+    ({
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { name: "web", namespace: "guest", labels: { "kubernetes.io/service-name": "web" } },
+      addressType: "IPv4",
+      endpoints: Array.from({ length: 100 }, (_, i) => ({ addresses: [`10.9.${version % 256}.${i}`] })),
+    }) as Resource;
+  for (let i = 0; i < 200; i++) {
+    s.put(policy("guest", `p${i}`, 0, 10), 4000);
+    s.put(account(`sa${i}`, 0), 2000);
+  }
+  for (let i = 0; i < 500; i++) {
+    // The status conditions of the old and the new pod change about six times, and their slice twice.
+    for (let version = 0; version < 7; version++) s.put(pod(`web-${i}`, 0, `10.0.${i >> 8}.${i & 255}`), 8000);
+    for (const version of [i, i + 1]) s.put(slice(version), 30_000);
+    if (i % 5 !== 0) continue;
+    await s.advance(0);
+    assert.deepEqual(s.syncer.backlogs(), []);
+    await s.advance(200);
+  }
+});
+
+test("a syncer converges, and never delays addresses or other namespaces, under random writes and faults", async () => {
+  const kinds: readonly DatastoreKind[] = ["KubernetesNetworkPolicy", "WorkloadEndpoint", "Profile"];
+  const step = fc.record({
+    action: fc.constantFrom("put", "put", "put", "put", "put", "delete", "end", "disconnect", "expire", "pause"),
+    kind: fc.nat(2),
+    id: fc.nat(2),
+    address: fc.nat(1),
+  });
+  const addressesOf = (state: Map<string, unknown>) =>
+    new Map(
+      [...state].flatMap(([path, value]) =>
+        path.includes("/workload/") ? [[path, (value as WorkloadEndpoint).ipv4_nets]] : [],
+      ),
+    );
+  const shopOf = (state: Map<string, unknown>) => [...state].filter(([path]) => path.includes("shop"));
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 20 }), async (steps) => {
+      const s = await start();
+      await s.exhaust();
+      for (const [version, { action, kind, id, address }] of steps.entries()) {
+        const name = `o${id}`;
+        const objects = [
+          policy("guest", name, version),
+          pod(name, version, `10.0.${address}.${id}`),
+          account(name, version),
+        ];
+        const [object, stream] = [must(objects[kind], "an object"), s.driver.stream(must(kinds[kind], "a kind"))];
+        if (action === "put") s.put(object, 4_000_000);
+        else if (action === "delete") s.remove(object);
+        else if (action === "expire") stream.emit(errorEvent("DATASTORE_EXPIRED"));
+        else if (action !== "pause") {
+          stream.isDisconnected = action === "disconnect";
+          stream.end();
+        }
+        if (action !== "put" && action !== "delete") await s.advance(500);
+        s.put(policy("shop", "web", version));
+        await s.advance(0);
+        const [streamed, expected] = [s.streamed(), s.expected()];
+        assert.deepEqual(shopOf(streamed), shopOf(expected));
+        assert.deepEqual(addressesOf(streamed), addressesOf(expected));
+        const held = s.syncer.heldPaths();
+        for (const [path, value] of streamed) if (!held.has(path)) assert.deepEqual(value, expected.get(path), path);
+      }
+      await s.advance(10_000);
+      assert.deepEqual(s.streamed(), s.expected());
+      await s.syncer.stop();
+    }),
+    { numRuns: 25 },
+  );
+});
