@@ -21,6 +21,14 @@ export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernet
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
+export {
+  canRollBack,
+  checkRollback,
+  confirmedVersion,
+  readRollback,
+  resourceInEffect,
+  withRollback,
+} from "./rollback/annotations.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";

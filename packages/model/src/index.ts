@@ -61,7 +61,16 @@ export {
   type ValueOf,
   type Wireguard,
   type WorkloadEndpoint,
+  type Rollback,
 } from "./v1/value.ts";
+export {
+  describeRollback,
+  formatDeadline,
+  ROLLBACK_ANNOTATIONS,
+  rollbackOf,
+  stateInEffect,
+  updateInEffect,
+} from "./v1/rollback.ts";
 export { serviceOfSlice, ServiceReferences, servicesNamedBy } from "./v1/service-references.ts";
 export {
   NAME_LABEL,

@@ -30,6 +30,7 @@ import { convertKubernetesNode } from "../kubernetes/node.ts";
 import { convertPod, isVisiblePod, type PodConversionOptions, podEndpointName } from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
 import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
+import { attachRollback } from "../rollback/attach.ts";
 import { isUnscoped } from "../v1/config.ts";
 
 export interface ConversionOptions extends PodConversionOptions {
@@ -116,7 +117,8 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
         : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
     const issues = boundedIssues(found.concat(converted.issues ?? []));
-    const item = { kind, namespace, name, subject, value: converted.resource, issues };
+    const current = { kind, namespace, name, subject, value: converted.resource, issues };
+    const item = attachRollback(current, resource, (previous) => toItem(previous, options));
     return info.namespaced ? withinBudget(item, subject.namespace, budgets) : item;
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];

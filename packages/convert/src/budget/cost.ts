@@ -16,6 +16,7 @@ import {
 } from "@bulrush/model";
 import { RECOVERY } from "../fail-closed/recovery.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+import type { RollbackResource } from "../rollback/attach.ts";
 
 const COST = {
   character: 1 / 32,
@@ -60,7 +61,8 @@ export function validationCost(kind: DatastoreKind, resource: Resource): number 
 export function enforcementCost(kind: DatastoreKind, resource: Resource): number {
   if (!RECOVERY[kind]?.policy) return validationCost(kind, resource) + expansionCost(kind, resource);
   const { spec } = kind === "StagedKubernetesNetworkPolicy" ? convertKubernetesPolicy(resource) : resource;
-  return Math.ceil(policyCost(spec ?? {}));
+  const previous = (resource as RollbackResource).rollback?.previous;
+  return Math.ceil(policyCost(spec ?? {}) + (previous ? policyCost(previous) : 0));
 }
 
 /**

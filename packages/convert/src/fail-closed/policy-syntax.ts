@@ -87,7 +87,7 @@ export const V1_SYNTAX: PolicySyntax = {
   order: "order",
   types: { field: "types", values: ["ingress", "egress"] },
   flags: ["apply_on_forward", "untracked", "pre_dnat"],
-  hints: ["namespace", "performance_hints", "staged_action", "annotations"],
+  hints: ["namespace", "performance_hints", "staged_action", "annotations", "rollback"],
   deny: "deny",
   // When removing a Service's namespace from a rule, remove the Service's name too. The name alone would match nothing.
   conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],

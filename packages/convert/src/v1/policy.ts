@@ -13,15 +13,28 @@ import { type Converter, type KeyValue, passThrough } from "./converter.ts";
 import { convertRules } from "./rule.ts";
 import { appliesToSelector } from "../item/selector.ts";
 import type { ExpandedRules } from "../kubernetes/expand-rule.ts";
+import type { RollbackResource } from "../rollback/attach.ts";
 import { sortedMap } from "./sorted-map.ts";
 
 /** Converts a v3 policy of any kind to v1. A staged policy with `stagedAction: Delete` has no v1 form. */
 export const convertPolicy: Converter = (resource, { kind, namespace, name }) => {
-  const spec = (resource.spec ?? {}) as GlobalNetworkPolicySpec & StagedFields & Pick<ExpandedRules, "annotations">;
+  const spec = (resource.spec ?? {}) as PolicySpec;
   if (spec.stagedAction === "Delete") return [];
+  const { rollback }: RollbackResource = resource;
+  const previous = rollback?.previous && convertSpec(rollback.previous, namespace);
+  const value: Policy = {
+    ...convertSpec(spec, namespace),
+    ...(rollback && { rollback: { deadlineMs: rollback.deadlineMs, ...(previous && { previous }) } }),
+  };
+  return [{ key: { type: "Policy", kind: kind as PolicyKind, namespace, name }, value }];
+};
+
+type PolicySpec = GlobalNetworkPolicySpec & StagedFields & Pick<ExpandedRules, "annotations">;
+
+function convertSpec(spec: PolicySpec, namespace: string): Policy {
   const types = calicoPolicyTypes({ ...spec }).types ?? spec.types ?? [];
   const hints = [...new Set(spec.performanceHints)];
-  const value: Policy = {
+  return {
     ...(namespace !== "" && { namespace }),
     tier: spec.tier || "default",
     ...(typeof spec.order === "number" && { order: spec.order }),
@@ -35,8 +48,7 @@ export const convertPolicy: Converter = (resource, { kind, namespace, name }) =>
     ...(spec.stagedAction && { staged_action: spec.stagedAction }),
     ...(spec.annotations && { annotations: spec.annotations }),
   };
-  return [{ key: { type: "Policy", kind: kind as PolicyKind, namespace, name }, value }];
-};
+}
 
 export const convertTier: Converter<ResourceOf<TierSpec>> = ({ spec }, { name }) => {
   const value: Tier = {

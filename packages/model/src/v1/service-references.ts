@@ -1,5 +1,5 @@
 import type { EndpointSliceResource } from "../v3/kubernetes-core.ts";
-import type { ProfileRules } from "./value.ts";
+import type { Policy } from "./value.ts";
 import { SERVICE_NAME_LABEL } from "./well-known.ts";
 
 /** Returns the Service of an EndpointSlice as `namespace/name`, or undefined if the slice has no service name label. */
@@ -8,10 +8,11 @@ export function serviceOfSlice({ metadata }: EndpointSliceResource): string | un
   return name ? `${metadata.namespace ?? ""}/${name}` : undefined;
 }
 
-/** Returns the distinct Services, as `namespace/name`, that the rules of a policy or profile name. */
-export function servicesNamedBy(rules: Partial<ProfileRules> | undefined): readonly string[] {
+/** Returns the distinct Services, as `namespace/name`, that the rules of a profile or either version of a policy name. */
+export function servicesNamedBy(rules: Partial<Policy> | undefined): readonly string[] {
   let services: Set<string> | undefined;
-  for (const list of [rules?.inbound_rules, rules?.outbound_rules])
+  const previous = rules?.rollback?.previous;
+  for (const list of [rules?.inbound_rules, rules?.outbound_rules, previous?.inbound_rules, previous?.outbound_rules])
     for (const rule of list ?? []) {
       if (rule.src_service) (services ??= new Set()).add(`${rule.src_service_ns ?? ""}/${rule.src_service}`);
       if (rule.dst_service) (services ??= new Set()).add(`${rule.dst_service_ns ?? ""}/${rule.dst_service}`);

@@ -117,32 +117,41 @@ export type HostEndpoint = Infer<typeof hostEndpoint>;
 
 const ruleLists = { inbound_rules: expected(list(rule)), outbound_rules: expected(list(rule)) };
 
-const policy = object(
-  {
-    ...ruleLists,
-    /** The policy's namespace. Absent for global policies. */
-    namespace: string(),
-    tier: expected(string(orEmpty(v1Name))),
-    /** The policy's position in its tier, lowest first. A policy without an order is evaluated last. */
-    order: number,
-    /** Selects the endpoints to which the policy applies. For a namespaced policy, it includes a namespace term. */
-    selector: expected(v1Selector),
-    /** `untracked`, `pre_dnat` and `apply_on_forward` only affect host endpoints. */
-    untracked: boolean,
-    pre_dnat: boolean,
-    apply_on_forward: boolean,
-    /** The traffic directions to which the policy applies. Empty or absent means both. */
-    types: list<string>(anyCaseOf("ingress", "egress")),
-    performance_hints: list<string>(oneOf("AssumeNeededOnEveryNode"), unique),
-    staged_action: string(),
-    annotations: labelMap,
-  },
-  constraint({
-    message: "untracked and pre_dnat are mutually exclusive",
-    field: "pre_dnat",
-    violated: (value) => value.untracked === true && value.pre_dnat === true,
-  }),
-);
+const policyFields = {
+  ...ruleLists,
+  /** The policy's namespace. Absent for global policies. */
+  namespace: string(),
+  tier: expected(string(orEmpty(v1Name))),
+  /** The policy's position in its tier, lowest first. A policy without an order is evaluated last. */
+  order: number,
+  /** Selects the endpoints to which the policy applies. For a namespaced policy, it includes a namespace term. */
+  selector: expected(v1Selector),
+  /** `untracked`, `pre_dnat` and `apply_on_forward` only affect host endpoints. */
+  untracked: boolean,
+  pre_dnat: boolean,
+  apply_on_forward: boolean,
+  /** The traffic directions to which the policy applies. Empty or absent means both. */
+  types: list<string>(anyCaseOf("ingress", "egress")),
+  performance_hints: list<string>(oneOf("AssumeNeededOnEveryNode"), unique),
+  staged_action: string(),
+  annotations: labelMap,
+};
+const oneHook = constraint<{ readonly untracked?: boolean; readonly pre_dnat?: boolean }>({
+  message: "untracked and pre_dnat are mutually exclusive",
+  field: "pre_dnat",
+  violated: (value) => value.untracked === true && value.pre_dnat === true,
+});
+
+const rollback = object({
+  /** The Unix time in milliseconds at which each agent reverts the change, by its own clock. */
+  deadlineMs: required(integer(0, 8.64e15)),
+  /** The version that returns. Absent if the change created the policy. */
+  previous: object(policyFields, oneHook),
+});
+/** The way back from an unconfirmed change. */
+export type Rollback = Infer<typeof rollback>;
+
+const policy = object({ ...policyFields, rollback }, oneHook);
 export type Policy = Infer<typeof policy>;
 
 const tier = object({

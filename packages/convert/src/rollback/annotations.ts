@@ -1,0 +1,106 @@
+/** Reads and writes the annotations of a change that reverts itself. See docs/how-to/confirm-changes.md. */
+import {
+  applyDefaults,
+  errorAt,
+  type FieldPath,
+  formatDeadline,
+  isObject,
+  type Issue,
+  type JsonObject,
+  policyKeyOf,
+  type Resource,
+  ROLLBACK_ANNOTATIONS,
+  sameValue,
+  warningAt,
+} from "@bulrush/model";
+
+const DEADLINE_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.deadline];
+export const PREVIOUS_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.previous];
+
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+
+/** The rollback of a resource. `previous` is a spec in the resource's own format, and is absent for a creation. */
+export interface SpecRollback {
+  readonly deadlineMs: number;
+  readonly previous?: JsonObject;
+}
+
+/** Returns whether a resource is of a kind whose changes can revert themselves: a policy that is not staged. */
+export function canRollBack(resource: Resource): boolean {
+  return policyKeyOf(resource)?.kind.startsWith("Staged") === false;
+}
+
+/**
+ * Returns the rollback that a policy's annotations describe, or undefined if it has no deadline. A malformed deadline
+ * counts as expired, so that the change never takes effect. `issues` names the malformed annotations.
+ */
+export function readRollback(resource: Resource): (SpecRollback & { readonly issues: readonly Issue[] }) | undefined {
+  const { [ROLLBACK_ANNOTATIONS.deadline]: deadline, [ROLLBACK_ANNOTATIONS.previous]: text } =
+    resource.metadata.annotations ?? {};
+  if (deadline === undefined || !canRollBack(resource)) return undefined;
+  // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
+  const deadlineMs = RFC_3339.test(deadline) ? Date.parse(deadline) : Number.NaN;
+  const previous = text === undefined ? undefined : parseObject(text);
+  const issues = [];
+  if (!(deadlineMs > 0)) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
+  if (text !== undefined && previous === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
+  return { deadlineMs: deadlineMs > 0 ? deadlineMs : 0, ...(previous && { previous }), issues };
+}
+
+function parseObject(text: string): JsonObject | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return isObject(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a resource with the annotations of `rollback`, or without any if it is undefined. */
+export function withRollback(resource: Resource, rollback: SpecRollback | undefined): Resource {
+  const { annotations: old, ...metadata } = resource.metadata;
+  const { [ROLLBACK_ANNOTATIONS.deadline]: _deadline, [ROLLBACK_ANNOTATIONS.previous]: _previous, ...rest } = old ?? {};
+  const annotations = {
+    ...rest,
+    ...(rollback && { [ROLLBACK_ANNOTATIONS.deadline]: formatDeadline(rollback.deadlineMs) }),
+    ...(rollback?.previous && { [ROLLBACK_ANNOTATIONS.previous]: JSON.stringify(rollback.previous) }),
+  };
+  return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
+}
+
+/** Returns the last confirmed version of a resource, or undefined if its creation has not been confirmed. */
+export function confirmedVersion(resource: Resource): Resource | undefined {
+  const rollback = readRollback(resource);
+  if (rollback === undefined) return resource;
+  return rollback.previous && withRollback({ ...resource, spec: rollback.previous }, undefined);
+}
+
+/** Returns the version of a resource that applies at Unix time `nowMs`, or undefined if its creation has been reverted. */
+export function resourceInEffect(resource: Resource, nowMs: number): Resource | undefined {
+  return nowMs < (readRollback(resource)?.deadlineMs ?? Infinity) ? resource : confirmedVersion(resource);
+}
+
+/**
+ * Checks that a write at Unix time `nowMs` cannot hide a policy in its annotations: the previous spec is the version
+ * that the write replaces, and the written spec takes effect. `stored` is undefined for a creation. `toItem` reports
+ * malformed annotations.
+ */
+export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
+  const [before, after] = [stored && readRollback(stored), readRollback(written)];
+  const specOf = (version: Resource | undefined): unknown => version && (applyDefaults(version).spec ?? {});
+  const isSameSpec = sameValue(specOf(stored), specOf(written));
+  if (after === undefined)
+    return before && before.deadlineMs <= nowMs && isSameSpec
+      ? [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")]
+      : [];
+  if (after.issues.length > 0 || (isSameSpec && sameValue(before, after))) return [];
+  if (after.deadlineMs <= nowMs) {
+    const message = `The deadline ${formatDeadline(after.deadlineMs)} has passed, so the spec would not take effect; remove the annotation or set a later time`;
+    return [errorAt(DEADLINE_PATH, message)];
+  }
+  // A second change before the deadline may return to the first change, or to the version before both.
+  const replaced = stored ? [confirmedVersion(stored), resourceInEffect(stored, nowMs)] : [undefined];
+  if (replaced.some((version) => sameValue(specOf(version), specOf(confirmedVersion(written))))) return [];
+  const expected = replaced[1] ? "Must equal the spec that this change replaces" : "Must be absent for a new policy";
+  return [errorAt(PREVIOUS_PATH, `${expected}; bulrushctl apply --confirm-within sets it`)];
+}

@@ -1,0 +1,45 @@
+/** Changes that revert themselves unless they are confirmed. See docs/how-to/confirm-changes.md. */
+import type { Update } from "./update.ts";
+import type { Policy, Rollback } from "./value.ts";
+
+/** The annotations of a policy with an unconfirmed change. Without the deadline, the previous spec has no effect. */
+export const ROLLBACK_ANNOTATIONS = {
+  /** The time at which the change is reverted, in RFC 3339 format. */
+  deadline: "bulrush.io/confirm-by",
+  /** The spec that returns at the deadline, as JSON. Absent if the change created the policy. */
+  previous: "bulrush.io/previous-spec",
+} as const;
+
+/** Returns the rollback of a valid update, or undefined unless it is a policy with an unconfirmed change. */
+export function rollbackOf({ key, value }: Pick<Update, "key" | "value">): Rollback | undefined {
+  return key.type === "Policy" ? (value as Policy | undefined)?.rollback : undefined;
+}
+
+/**
+ * Returns a valid update as it applies at Unix time `nowMs`: from the deadline of an unconfirmed change, the previous
+ * version of the policy, or its deletion.
+ */
+export function updateInEffect(update: Update, nowMs: number): Update {
+  const rollback = rollbackOf(update);
+  if (rollback === undefined || nowMs < rollback.deadlineMs) return update;
+  return { ...update, value: rollback.previous, type: rollback.previous ? update.type : "deleted" };
+}
+
+/** Returns the keys of a complete state that exist at Unix time `nowMs`, each with the version in effect. */
+export function stateInEffect(updates: readonly Update[], nowMs: number): Update[] {
+  return updates.map((update) => updateInEffect(update, nowMs)).filter(({ value }) => value !== undefined);
+}
+
+/** Formats a deadline in RFC 3339 format, in UTC and to the second. */
+export function formatDeadline(deadlineMs: number): string {
+  // oxlint-disable-next-line no-restricted-globals -- Formatting does not read the clock.
+  return new Date(deadlineMs).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** Describes an unconfirmed change at Unix time `nowMs`, in a phrase that follows the policy's name. */
+export function describeRollback(deadlineMs: number, hasPrevious: boolean, nowMs: number): string {
+  const deadline = formatDeadline(deadlineMs);
+  if (nowMs < deadlineMs)
+    return `${hasPrevious ? "returns to its previous version" : "stops applying"} at ${deadline} unless it is confirmed`;
+  return `was not confirmed by ${deadline}, so ${hasPrevious ? "its previous version is" : "it is not"} in effect`;
+}
