@@ -101,9 +101,11 @@ test("logs an invalid update, keeps the last good value and lists the policy as 
 });
 
 test("names a policy that failed closed in the log and a metric until it is deleted", async () => {
-  const rig = agentRig({ FELIX_NAMESPACEMAXIPSETS: "1" });
+  const rig = agentRig();
   const key = { type: "Policy", kind: "NetworkPolicy", namespace: "shop", name: "wide" } as const;
-  const rule = { action: "allow", src_selector: "has(a)", dst_selector: "has(b)" } as const;
+  // Each selector is valid, but together they are too long.
+  const half = `a == '${"b".repeat(600_000)}'`;
+  const rule = { action: "allow", src_selector: half, "!src_selector": half } as const;
   const value: Policy = { tier: "default", selector: "all()", inbound_rules: [rule], outbound_rules: [] };
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), update(key, value)]);
   await rig.clock.advance(100);

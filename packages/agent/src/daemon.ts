@@ -1,6 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
+import { removedSettingWarnings } from "@bulrush/datastore";
 import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
@@ -96,6 +97,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     [...loaded.origins].map(([name, { source: from, text }]) => [name, `${text} (${from})`]),
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
+  for (const problem of removedSettingWarnings(options.env)) logger.warn("Ignoring a removed setting", { problem });
 
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, clock, logger });

@@ -1,5 +1,5 @@
 export { planAddresses } from "./repository/addresses.ts";
-export { ASSUMED_NODE, assumeCluster, loadRepository } from "./repository/assume.ts";
+export { assumeCluster, loadRepository } from "./repository/assume.ts";
 export { withAssumedBackends, withUpdatedBackends } from "./repository/backends.ts";
 export { ignoreRulesOfChange } from "./repository/ignore.ts";
 export { readRepository } from "./repository/read.ts";

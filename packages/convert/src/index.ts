@@ -1,4 +1,13 @@
-export { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "./budget/budgets.ts";
+export {
+  type Budget,
+  BUDGET_VARIABLE,
+  COUNTS,
+  DEFAULT_BUDGET,
+  formatUse,
+  isCharged,
+  nearBudgetIssues,
+} from "./budget/budget.ts";
+export { BudgetLedger } from "./budget/ledger.ts";
 export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";

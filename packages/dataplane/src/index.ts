@@ -19,7 +19,6 @@ export { deleteTables, findHandOverTables, hasPolicyRules } from "./cleanup/hand
 export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
 export { enforcementRecord } from "./features/flow-recheck/first-install.ts";
 export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";
-export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";
 export { VXLAN_DEVICE } from "./kernel/interface-names.ts";

@@ -57,12 +57,9 @@ test("datastoreConfigFromEnvironment() rejects an invalid interface prefix", () 
   assert.throws(() => datastoreConfigFromEnvironment(env), /FELIX_INTERFACEPREFIX: .* not a valid interface prefix/);
 });
 
-test("datastoreConfigFromEnvironment() reads the budgets and rejects invalid ones", () => {
-  const { budgets } = datastoreConfigFromEnvironment({ BULRUSH_OBJECT_BUDGET: "5000" });
-  assert.deepEqual(budgets, { object: 5000, namespace: 1_000_000 });
-  for (const value of ["0", "many"])
-    assert.throws(
-      () => datastoreConfigFromEnvironment({ BULRUSH_NAMESPACE_BUDGET: value }),
-      /BULRUSH_NAMESPACE_BUDGET/,
-    );
+test("datastoreConfigFromEnvironment() reads the budget and rejects an invalid one", () => {
+  const { budget } = datastoreConfigFromEnvironment({ BULRUSH_BUDGET: "rules=5, sets=7" });
+  assert.deepEqual(budget, { rules: 5, sets: 7, addresses: 150_000, bytes: 8_000_000 });
+  for (const value of ["1000", "rules=0", "rules=1e6", "rule=5", "rules=5,"])
+    assert.throws(() => datastoreConfigFromEnvironment({ BULRUSH_BUDGET: value }), /BULRUSH_BUDGET has/);
 });

@@ -1,5 +1,5 @@
 import { loadFelixConfig } from "@bulrush/config";
-import { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "@bulrush/convert";
+import { type Budget, BUDGET_VARIABLE, COUNTS, DEFAULT_BUDGET } from "@bulrush/convert";
 import { readApiConfigFile } from "./api-config.ts";
 import { badConfig, type Env, isTrue, readVariable } from "./api/environment.ts";
 import { type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
@@ -10,7 +10,10 @@ import {
 } from "./drivers/kubernetes/kubernetes-config.ts";
 
 /** The datastore type and its connection settings. See {@link openDatastore}. */
-export type DatastoreConfig = FileDatastoreConfig | KubernetesDatastoreConfig | EtcdDatastoreConfig;
+export type DatastoreConfig = (FileDatastoreConfig | KubernetesDatastoreConfig | EtcdDatastoreConfig) & {
+  /** The budget of each namespace, for syncers. Absent for the default. */
+  readonly budget?: Budget;
+};
 
 /**
  * Reads the datastore configuration from environment variables.
@@ -26,25 +29,32 @@ export type DatastoreConfig = FileDatastoreConfig | KubernetesDatastoreConfig | 
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
  */
 export function datastoreConfigFromEnvironment(env: Env, prefix: "TYPHA_" | "FELIX_" | "" = ""): DatastoreConfig {
-  const budgets = budgetsFromEnvironment(env);
-  return { ...connectionFromEnvironment(env, prefix), ...(budgets && { budgets }) };
+  const budget = budgetFromEnvironment(env);
+  return { ...connectionFromEnvironment(env, prefix), ...(budget && { budget }) };
 }
 
 /**
- * Reads the per-object and per-namespace limits on processing cost from their environment variables. Returns undefined
- * if neither is set.
+ * Reads BULRUSH_BUDGET, such as "rules=20000,sets=8000". Other counts keep their default. Returns undefined if it is unset.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the invalid variable.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG
  */
-export function budgetsFromEnvironment(env: Env): Budgets | undefined {
-  if (!Object.values(BUDGET_VARIABLES).some((variable) => env[variable])) return undefined;
-  const read = (budget: keyof Budgets): number => {
-    const variable = BUDGET_VARIABLES[budget];
-    const value = Number(env[variable] || DEFAULT_BUDGETS[budget]);
-    if (Number.isSafeInteger(value) && value >= FREE_COST) return value;
-    throw badConfig(`${variable} is "${env[variable]}", expected a whole number of at least ${FREE_COST}`);
-  };
-  return { object: read("object"), namespace: read("namespace") };
+export function budgetFromEnvironment(env: Env): Budget | undefined {
+  const text = env[BUDGET_VARIABLE];
+  if (!text) return undefined;
+  const limits = text.split(",").map((part) => {
+    const [, name, limit] = /^\s*(\w+)=([1-9]\d{0,11})\s*$/.exec(part) ?? [];
+    const count = COUNTS.find((known) => known === name);
+    if (count !== undefined) return [count, Number(limit)] as const;
+    throw badConfig(`${BUDGET_VARIABLE} has "${part}", expected NAME=NUMBER with one of ${COUNTS.join(", ")}`);
+  });
+  return { ...DEFAULT_BUDGET, ...Object.fromEntries(limits) };
+}
+
+/** Returns a warning for each variable that BULRUSH_BUDGET replaced and that is still set. */
+export function removedSettingWarnings(env: Env): string[] {
+  return Object.keys(env)
+    .filter((name) => /^(?:BULRUSH_(?:OBJECT|NAMESPACE)_BUDGET|FELIX_NAMESPACEMAX\w+)$/.test(name) && env[name])
+    .map((name) => `${name} was removed and has no effect; use ${BUDGET_VARIABLE} (docs/reference/budgets.md)`);
 }
 
 function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {

@@ -1,4 +1,9 @@
-export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
+export {
+  budgetFromEnvironment,
+  type DatastoreConfig,
+  datastoreConfigFromEnvironment,
+  removedSettingWarnings,
+} from "./config.ts";
 export { applyResource, isWriteConflict, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";

@@ -1,7 +1,7 @@
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
-import { createSyncers, type DatastoreWriter } from "@bulrush/datastore";
+import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
@@ -26,6 +26,8 @@ import type { TlsMaterial } from "./server/tls-material.ts";
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
+  /** The budget of each namespace, unless it is the default. */
+  readonly budget?: DatastoreConfig["budget"];
   readonly clock: Clock;
   /** Returns a number in [0, 1). */
   readonly random: () => number;
@@ -198,7 +200,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       const consumers = pipelines.map(({ consumer }) =>
         consumer.type === "felix" ? { ...consumer, callbacks: nodes.wrap(consumer.callbacks) } : consumer,
       );
-      const syncers = createSyncers(consumers, { driver, clock });
+      const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
       for (const [i, pipeline] of pipelines.entries()) pipeline.start(must(syncers[i], "the pipeline's syncer"));
     },
   });

@@ -45,7 +45,7 @@ export function datastoreSource(options: DatastoreSourceOptions, callbacks: Sour
     }
     failure = "";
     if (stopped) return driver.close();
-    syncer = createSyncer(type, { driver, nodeName, clock, callbacks: downstream, logger });
+    syncer = createSyncer(type, { driver, nodeName, clock, callbacks: downstream, logger, budget: datastore.budget });
     syncer.start();
   };
 

@@ -55,11 +55,11 @@ export const WARNING_CODES = [
   "address-request-denied",
 ] as const;
 
-/** All the warning codes that `validate` reports: also those of the schemas, the cost checks and the reader. */
+/** All the warning codes that `validate` reports: also those of the schemas, the budget and the reader. */
 export const ALL_WARNING_CODES: readonly string[] = [
   ...WARNING_CODES,
   "incorrect-case",
-  "node-limit",
+  "near-budget",
   "duplicate-definition",
 ];
 

@@ -18,7 +18,7 @@ import { formatNames, type Repository, type RepositoryOptions, type RepositoryRe
 import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
 
 /** The node of unscheduled pods, unless {@link AssumeOptions.nodes} is set. */
-export const ASSUMED_NODE = "assumed-node";
+const ASSUMED_NODE = "assumed-node";
 
 export interface AssumeOptions {
   /** The nodes to which unscheduled pods are assigned, round-robin. */

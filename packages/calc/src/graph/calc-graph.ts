@@ -23,7 +23,6 @@ import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts"
 import { Passthrough } from "../passthrough/passthrough.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
-import { NamespaceBudget } from "../policy/namespace-budget.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
 import type { Rejection } from "../policy/policy-state.ts";
 import { L3RouteResolver } from "../routes/l3-route-resolver.ts";
@@ -170,16 +169,8 @@ export class CalcGraph {
       this.#sets,
       this.#sequencer,
       this.#resolver,
-      // The namespace cost limits are per node, so skip them when the graph covers all hosts ("*").
-      options.hostname === "*"
-        ? undefined
-        : {
-            // If a namespace has too many (policy, pod) pairs, the pods that its policies select are denied all
-            // traffic. Above twice that limit, selector matching stops and the denial covers every pod in the
-            // namespace.
-            maxMatchCost: 2 * config.limits.bindings,
-            createBudget: (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
-          },
+      // The guard protects one node, so skip it when the graph covers all hosts ("*").
+      options.hostname === "*" ? undefined : { limits: config.limits, members: this.#members },
     );
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
@@ -321,7 +312,7 @@ export class CalcGraph {
   }
 
   /**
-   * Enforces the per-namespace cost limits before the next `flush` if many selector matches have changed. Dataplane
+   * Runs the last guard before the next `flush` if many selector matches have changed. Dataplane
    * messages are still sent only by `flush`.
    */
   #limitPending(): void {

@@ -1,24 +1,10 @@
 import type { PodCidrPoolSettings } from "../routes/pod-cidr-pools.ts";
 
-/**
- * Limits on the resources that one namespace's policies may use on one node. Each field has a `NamespaceMax*` setting.
- */
-export interface NamespaceLimits {
-  readonly ipSets: number;
-  /**
-   * Maximum total members of the IP sets for one namespace's selectors and named ports. This limit is in addition to a
-   * base allowance that grows with the cluster.
-   */
+/** The fixed limits of the last guard, for each namespace on one node. See docs/design/fail-closed.md. */
+export interface GuardLimits {
+  /** Maximum number of IP set members that repeat an address of the namespace's other IP sets. */
   readonly members: number;
-  /**
-   * Maximum total number of label conditions in the selectors of a namespace's policy rules. Identical selectors count
-   * once.
-   */
-  readonly selectorTerms: number;
-  /**
-   * Maximum number of (policy, selected local endpoint) pairs per namespace. If a policy has the same selector and tier
-   * as the policy evaluated before it, they share kernel rules, so each of its pairs counts as 1/8 of a pair.
-   */
+  /** Maximum number of (policy, selected local endpoint) pairs. */
   readonly bindings: number;
   /** Maximum number of (address, port) pairs in the EndpointSlices of a namespace's Services that rules name. */
   readonly serviceMembers: number;
@@ -43,10 +29,14 @@ export interface CalcGraphConfig {
   /** Explicit values of FELIX_IPINIPENABLED and FELIX_VXLANENABLED override the encapsulation derived from IP pools. */
   readonly explicitIPIPEnabled: boolean | undefined;
   readonly explicitVXLANEnabled: boolean | undefined;
-  readonly limits: NamespaceLimits;
+  readonly limits: GuardLimits;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
 }
+
+const MAX_REPEATED_MEMBERS = 150_000;
+const MAX_BINDINGS = 50_000;
+const MAX_SERVICE_MEMBERS = 50_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */
 export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
@@ -60,5 +50,5 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   programClusterRoutes: "EnabledIPIPOnly",
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
-  limits: { ipSets: 2000, members: 100_000, selectorTerms: 20_000, bindings: 50_000, serviceMembers: 50_000 },
+  limits: { members: MAX_REPEATED_MEMBERS, bindings: MAX_BINDINGS, serviceMembers: MAX_SERVICE_MEMBERS },
 };

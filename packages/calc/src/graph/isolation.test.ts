@@ -3,11 +3,11 @@ import { test } from "node:test";
 import type { Policy, Rule } from "@bulrush/model";
 import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
-import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type NamespaceLimits } from "./config.ts";
+import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type GuardLimits } from "./config.ts";
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
 const address = (i: number): string => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`;
-const limits = (values: Partial<NamespaceLimits>) => ({ limits: { ...DEFAULT_CALC_CONFIG.limits, ...values } });
+const limits = (values: Partial<GuardLimits>) => ({ limits: { ...DEFAULT_CALC_CONFIG.limits, ...values } });
 const distinctRules = (count: number, selector = "all()"): Rule[] =>
   times(count, (i) => ({ src_selector: `${selector} && !has(x${i})` }));
 
@@ -111,7 +111,6 @@ test("uses one IP set for a long list of port names", () => {
 });
 
 const HALF = `a == '${"b".repeat(600_000)}'`;
-const manyTerms = times(21_000, (i) => `has(a${i})`).join("||");
 const portRules = times(1000, (i): Rule => ({ protocol: "tcp", dst_ports: [`p${i}`] }));
 const ATTACKS: Record<string, readonly [policy: KV, reason: RegExp, objects?: State]> = {
   "selectors that are too long once joined": [
@@ -119,16 +118,14 @@ const ATTACKS: Record<string, readonly [policy: KV, reason: RegExp, objects?: St
     /Cannot parse/,
   ],
   "an invalid selector": [namespaced("guest", "bad", [{}], { selector: "((" }), /Cannot parse/],
-  "too many IP sets": [namespaced("guest", "bad", distinctRules(2001)), /MaxIPSets/],
-  "too many selector terms": [namespaced("guest", "bad", [{ src_selector: manyTerms }]), /MaxSelectorTerms/],
   "many selectors of a large NetworkSet": [
     namespaced("guest", "bad", distinctRules(1000)),
-    /MaxIPSetMembers/,
+    /too many selectors/,
     [guestNets(20_000)],
   ],
   "many named ports of many pods": [
     namespaced("guest", "bad", portRules),
-    /MaxIPSetMembers/,
+    /too many selectors/,
     times(200, (i) => pod("guest", i + 10, "remote")),
   ],
 };
@@ -142,8 +139,8 @@ for (const [title, [bad, reason, objects = []]] of Object.entries(ATTACKS))
     assert.deepEqual(rejected, ["bad"]);
     assert.match(harness.graph.rejections()[0]?.reason ?? "", reason);
     assert.deepEqual(
-      ["bad", "good", "victim"].flatMap(rules).map(({ action }) => action),
-      ["deny", "allow", "allow"],
+      ["bad", "good", "victim"].map((name) => rules(name).map(({ action }) => action)),
+      [[], ["allow"], ["allow"]],
     );
     assert.equal(harness.graph.activity.activeIpSets, 1);
     harness.setState([]);
@@ -188,8 +185,8 @@ test("stops matching the selectors of a namespace that has far too many bindings
     const { harness, rejected, rules } = run([first, [...policies, ...pods]], limits({ bindings: 500 }));
     assert.equal(rejected.length, 300);
     assert.deepEqual(
-      ["s0", "victim"].flatMap(rules).map(({ action }) => action),
-      ["deny", "allow"],
+      ["s0", "victim"].map((name) => rules(name).map(({ action }) => action)),
+      [[], ["allow"]],
     );
     assert.ok(harness.graph.activity.selectorEvaluations < 5000);
   }
@@ -219,10 +216,10 @@ test("stops and resumes matching independently of the update order", () => {
 test("admits a policy that is active only because of a hint last", () => {
   const hint = { selector: "has(nobody)", performance_hints: ["AssumeNeededOnEveryNode"] } as const;
   const state = [
-    namespaced("guest", "a", [{ src_selector: "has(a)" }], hint),
+    namespaced("guest", "a", [{ src_selector: "!has(a)" }], hint),
     namespaced("guest", "b", distinctRules(2)),
   ];
-  assert.deepEqual(run([state], limits({ ipSets: 2 })).rejected, ["a"]);
+  assert.deepEqual(run([state], limits({ members: 1 })).rejected, ["a"]);
 });
 
 test("bounds the matches that one profile update starts", () => {
@@ -237,15 +234,47 @@ test("bounds the matches that one profile update starts", () => {
   assert.deepEqual(harness.normalized, freshState([...BASE, ...(states[1] ?? [])], limits({ members: 5000 })));
 });
 
-test("gives an endpoint one closed policy when its namespace has too many bindings", () => {
-  const policies = times(6, (i) => namespaced("guest", `p${i}`, [{}]));
-  const { harness, rejected } = run([policies, [...policies, pod("guest", 3)]], limits({ bindings: 3 }));
-  const updates = harness.messages.filter((message) => message.msg === "WorkloadEndpointUpdate");
-  assert.equal(rejected.length, 6);
-  assert.deepEqual(
-    updates.map(({ endpoint }) => endpoint.tiers[0]?.ingress_policies.length),
-    [1, 1],
+test("lists one shed allow-only policy, and nothing after a shed policy that denies", () => {
+  const policies = (action: "allow" | "deny") => [
+    ...times(6, (i) => namespaced("guest", `p${i}`, [{ action: i === 3 ? action : "allow" }])),
+    namespaced("guest", "small", [{}], { selector: "has(small)" }),
+  ];
+  const small = workload("small", { labels: labelMap({ "projectcalico.org/namespace": "guest", small: "" }) }, HOST);
+  for (const [first, last, expected] of [
+    ["deny", "allow", "p0,small"],
+    ["allow", "deny", "p0,p3"],
+  ] as const) {
+    const { harness, rejected, rules } = run(
+      [
+        [small, ...policies(first)],
+        [small, ...policies(last)],
+      ],
+      limits({ bindings: 1 }),
+    );
+    const update = harness.messages
+      .filter((message) => message.msg === "WorkloadEndpointUpdate")
+      .find(({ id }) => id.workload_id.includes("small"));
+    assert.equal(update?.endpoint.tiers[0]?.ingress_policies.map(({ name }) => name).join(), expected);
+    assert.deepEqual([rejected.length, rules("p3").length, rules("small").length], [6, Number(last === "deny"), 1]);
+  }
+});
+
+test("does not count large network sets that different selectors match", () => {
+  const feeds = times(
+    5,
+    (i): KV => ({
+      key: { type: "NetworkSet", name: `feed-${i}` },
+      value: { nets: times(500, (j) => `${address(1000 * (i + 1) + j)}/32`), labels: labelMap({ feed: `${i}` }) },
+    }),
   );
+  const selectors = [...times(5, (i) => `feed == '${i}'`), "has(feed)"];
+  const block = namespaced(
+    "guest",
+    "block",
+    selectors.map((src_selector) => ({ action: "deny", src_selector })),
+  );
+  const global = policy("admin", { inbound_rules: distinctRules(20, "has(feed)") });
+  assert.deepEqual(run([[...feeds, block, global]], limits({ members: 10 })).rejected, []);
 });
 
 test("rejects and readmits policies independently of the update order", () => {

@@ -11,6 +11,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import { tryParseSelectorCached } from "@bulrush/selector";
+import { mayDeny } from "../rules/compile-rules.ts";
 
 /**
  * Maximum number of over-budget NetworkSets per namespace against which rule selectors are evaluated. If a namespace
@@ -22,7 +23,7 @@ const MAX_EVALUATED_SETS = 16;
 type ByNamespace<T> = Map<string, Map<string, T>>;
 
 /**
- * Makes deny and pass rules fail closed when they match a NetworkSet or EndpointSlice that exceeds its cost budget.
+ * Makes deny and pass rules fail closed when they match a NetworkSet or EndpointSlice that exceeds a budget or limit.
  * Such an object arrives without its addresses, so the rule is rewritten to deny every peer. Only policies in the
  * object's own namespace are changed, so that a tenant cannot cut off another namespace by exceeding a budget.
  */
@@ -46,7 +47,7 @@ export class OverBudgetPeers {
     const { key, path, value } = update;
     if (key.type === "Policy" && key.namespace !== "") {
       const policy = value as Policy | undefined;
-      const isTracked = policy?.inbound_rules?.some(restricts) || policy?.outbound_rules?.some(restricts);
+      const isTracked = policy?.inbound_rules?.some(mayDeny) || policy?.outbound_rules?.some(mayDeny);
       store(this.#policies, key.namespace, path, isTracked ? update : undefined);
       return this.#next(isTracked ? this.#close(key.namespace, update) : update);
     }
@@ -83,7 +84,7 @@ export class OverBudgetPeers {
     if (!this.#setLabels.has(namespace) && !this.#serviceNames.has(namespace)) return update;
     const services = new Set(this.#serviceNames.get(namespace)?.values());
     const close = (rule: Rule): Rule => {
-      if (!restricts(rule)) return rule;
+      if (!mayDeny(rule)) return rule;
       const unknown = (["src", "dst"] as const).flatMap((side) => [
         ...(this.#selectsSet(namespace, rule[`${side}_selector`]) ? [`${side}_selector`, `!${side}_selector`] : []),
         ...(rule[`${side}_service_ns`] === namespace && services.has(rule[`${side}_service`] ?? "")
@@ -119,10 +120,6 @@ export class OverBudgetPeers {
           parsed.selector.evaluate({ get: (name) => labels.get(name) ?? inherited.get(name) }),
       );
   }
-}
-
-function restricts({ action }: Rule): boolean {
-  return action === "deny" || action === "pass" || action === "next-tier";
 }
 
 /** Sets or deletes a value. Returns false if there was nothing to delete. */

@@ -42,13 +42,6 @@ export function probeGraphConfig(
     programClusterRoutes: settings.ProgramClusterRoutes ?? "EnabledIPIPOnly",
     // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
-    limits: {
-      ipSets: settings.NamespaceMaxIPSets,
-      members: settings.NamespaceMaxIPSetMembers,
-      selectorTerms: settings.NamespaceMaxSelectorTerms,
-      bindings: settings.NamespaceMaxPolicyBindings,
-      serviceMembers: settings.NamespaceMaxServiceMembers,
-    },
     explicitIPIPEnabled: settings.IpInIpEnabled,
     explicitVXLANEnabled: settings.VXLANEnabled,
     ...(settings.NetworkingEnabled && {

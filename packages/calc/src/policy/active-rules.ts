@@ -7,17 +7,19 @@ import {
   sameValue,
   type WorkloadEndpoint,
 } from "@bulrush/model";
+import type { GuardLimits } from "../graph/config.ts";
 import type { LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
-import { type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
+import { closedRules, type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
 import { policySeed, profileSeed } from "../rules/rule-ids.ts";
 import { SpecCache } from "../rules/spec-cache.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
+import type { MemberIndex } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged, policyIdText } from "../state/id-text.ts";
-import type { NamespaceBudget, Reviewer } from "./namespace-budget.ts";
+import { OverloadGuard, type Reviewer } from "./overload-guard.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
 import {
   type EndpointKey,
@@ -30,14 +32,13 @@ import {
   samePlacement,
 } from "./policy-state.ts";
 
-/** Per-namespace limits on the cost of the policies that are active on this node. */
-interface Limits {
-  readonly maxMatchCost: number;
-  createBudget(namespace: string): NamespaceBudget;
+interface GuardOptions {
+  readonly limits: GuardLimits;
+  readonly members: MemberIndex;
 }
 
 interface Restriction {
-  /** If set, the reason why the rules of the policy or profile are replaced with deny-all rules. */
+  /** If set, the reason why the rules of the policy or profile are replaced with rules that allow nothing. */
   readonly problem?: string | undefined;
   /** A namespace whose addresses are left out of allow rules, to stay within the limit on IP set members. */
   readonly omitted?: string | undefined;
@@ -52,7 +53,7 @@ const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
  * Activation is deferred until `flush`, so a policy stays active if it loses its last endpoint and gains another
  * between flushes.
  *
- * A policy that cannot be compiled, or that exceeds its namespace's budget, denies all traffic of its endpoints.
+ * A policy that cannot be compiled, or that the {@link OverloadGuard} sheds, gets {@link closedRules}.
  *
  * Invariant: after a flush, the sequencer has the current rules of exactly the needed policies and referenced profiles,
  * and the IP sets of those rules are retained.
@@ -60,8 +61,8 @@ const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
 export class ActiveRules {
   readonly #cache = weakCache(() => new SpecCache());
   readonly #services: ServiceIndex;
-  readonly #limits: Limits | undefined;
-  readonly #budgets = new Map<string, NamespaceBudget>();
+  readonly #guardOptions: GuardOptions | undefined;
+  readonly #guards = new Map<string, OverloadGuard>();
   readonly #rejections = new Map<PolicyState | ProfileState, Rejection>();
   readonly #sets: IpSetRegistry;
   readonly #sequencer: EventSequencer;
@@ -82,10 +83,10 @@ export class ActiveRules {
     sets: IpSetRegistry,
     sequencer: EventSequencer,
     listener: PlacementListener,
-    limits: Limits | undefined,
+    guardOptions: GuardOptions | undefined,
   ) {
     this.#services = services;
-    this.#limits = limits;
+    this.#guardOptions = guardOptions;
     this.#sets = sets;
     this.#sequencer = sequencer;
     this.#listener = listener;
@@ -94,7 +95,8 @@ export class ActiveRules {
       endpoints: this.#endpoints,
       listener,
       onPolicyDirty: (policy) => this.#markDirty(policy),
-      maxCost: limits?.maxMatchCost ?? Infinity,
+      // Far beyond the limit on bindings, even finding out which pods the policies select is too much work.
+      maxCost: 2 * (guardOptions?.limits.bindings ?? Infinity),
     });
   }
 
@@ -162,7 +164,9 @@ export class ActiveRules {
     if (old !== undefined && value !== undefined && sameValue(old, value)) return;
     policy.value = value;
     if (!old || !value || value.selector !== old.selector) this.#matcher.onSelectorChanged(policy);
-    if (policy.group && old && value && !samePlacement(old, value)) this.#listener.onGroupDirty(policy.group);
+    // The rules of a shed policy decide whether later policies are listed.
+    if (policy.group && old && value && (policy.overload || !samePlacement(old, value)))
+      this.#listener.onGroupDirty(policy.group);
     this.#markDirty(policy);
   }
 
@@ -193,9 +197,9 @@ export class ActiveRules {
         policy.sets = compiled.sets;
         changed.set(policy, compiled);
       }
-      this.#budgetOf(policy.id.namespace)?.onPolicyChanged(policy);
+      this.#guardOf(policy.id.namespace)?.onPolicyChanged(policy);
     }
-    this.#reviewBudgets((policy) => changed.set(policy, changed.get(policy)));
+    this.#reviewGuards((policy) => changed.set(policy, changed.get(policy)));
     for (const [policy, compiled] of changed) this.#sendPolicy(policy, compiled);
     for (const profile of this.#dirtyProfiles) if (profile.refCount > 0) this.#activateProfile(profile);
     for (const policy of this.#dirtyPolicies) if (!policy.isNeeded) this.#deactivatePolicy(policy);
@@ -210,27 +214,28 @@ export class ActiveRules {
       this.#dirtyPolicies.add(policy);
   }
 
-  #budgetOf(namespace: string): NamespaceBudget | undefined {
-    if (namespace === "" || this.#limits === undefined) return undefined;
-    let budget = this.#budgets.get(namespace);
-    if (budget === undefined) this.#budgets.set(namespace, (budget = this.#limits.createBudget(namespace)));
-    return budget;
+  #guardOf(namespace: string): OverloadGuard | undefined {
+    if (namespace === "" || this.#guardOptions === undefined) return undefined;
+    const { limits, members } = this.#guardOptions;
+    let guard = this.#guards.get(namespace);
+    if (guard === undefined) this.#guards.set(namespace, (guard = new OverloadGuard(namespace, limits, members)));
+    return guard;
   }
 
-  #reviewBudgets(onChanged: (policy: PolicyState) => void): void {
+  #reviewGuards(onChanged: (policy: PolicyState) => void): void {
     const reviewer: Reviewer = {
       setsWithout: (policy, omitted) => this.#compilePolicy(policy, { omitted }).sets,
-      decide: (policy, exceeded, omitted) => {
-        if (policy.exceeded === exceeded && policy.omitted === omitted) return;
-        policy.exceeded = exceeded;
+      decide: (policy, overload, omitted) => {
+        if (policy.overload === overload && policy.omitted === omitted) return;
+        policy.overload = overload;
         policy.omitted = omitted;
         if (policy.group !== undefined) this.#listener.onGroupDirty(policy.group);
         onChanged(policy);
       },
     };
-    for (const [namespace, budget] of this.#budgets) {
-      budget.review(this.#matcher.bindingChurn, reviewer);
-      if (budget.isEmpty) this.#budgets.delete(namespace);
+    for (const [namespace, guard] of this.#guards) {
+      guard.review(this.#matcher.bindingChurn, reviewer);
+      if (guard.isEmpty) this.#guards.delete(namespace);
     }
   }
 
@@ -266,28 +271,29 @@ export class ActiveRules {
 
   #compilePolicy(policy: PolicyState, { problem = policy.selectorError, omitted }: Restriction = {}): CompiledRules {
     const seedOf = (direction: "in" | "out"): string => policySeed(direction, policy.tier, policy.id);
-    return this.#compile(policy.value ?? {}, seedOf, { problem, omitted });
+    return this.#compile(policy.value ?? {}, seedOf, closedRules, { problem, omitted });
   }
 
-  /** Compiles rules. Substitutes deny-all rules if the compiler throws. */
+  /** Compiles rules. Substitutes the result of `close` if there is a problem, or if the compiler throws. */
   #compile(
     lists: Partial<RuleLists>,
     seedOf: (direction: "in" | "out") => string,
+    close: (lists: Partial<RuleLists>) => RuleLists,
     { problem, omitted }: Restriction = {},
   ): CompiledRules {
     const { oversized } = this.#services;
-    if (problem !== undefined) return { ...compileRules(DENY_ALL, seedOf, this.#cache(), oversized), problem };
+    if (problem !== undefined) return { ...compileRules(close(lists), seedOf, this.#cache(), oversized), problem };
     try {
       return compileRules(lists, seedOf, this.#cache(), oversized, omitted);
     } catch (error) {
-      return this.#compile(lists, seedOf, { problem: messageOf(error) });
+      return this.#compile(lists, seedOf, close, { problem: messageOf(error) });
     }
   }
 
   #sendPolicy(policy: PolicyState, precompiled: CompiledRules | undefined): void {
-    const { value, tier, exceeded, omitted, sentSelector: selector } = policy;
+    const { value, tier, overload, omitted, sentSelector: selector } = policy;
     if (value === undefined) return;
-    const problem = exceeded && `The policies of namespace ${policy.id.namespace} exceed ${exceeded} on this node`;
+    const problem = overload && `The policies of namespace ${policy.id.namespace} ${overload} on this node`;
     const compiled =
       precompiled && !problem && !omitted ? precompiled : this.#compilePolicy(policy, { problem, omitted });
     this.#sequencer.policies.update(policy.text, {
@@ -321,7 +327,11 @@ export class ActiveRules {
     const { name } = profile;
     const rules = this.#profileRules.get(name) ?? DENY_ALL;
     if (profile.active && sameValue(profile.sentRules, rules)) return;
-    const compiled = this.#compile(rules, (direction) => profileSeed(direction, name));
+    const compiled = this.#compile(
+      rules,
+      (direction) => profileSeed(direction, name),
+      () => DENY_ALL,
+    );
     this.#sequencer.profiles.update(name, {
       msg: "ActiveProfileUpdate",
       id: name,

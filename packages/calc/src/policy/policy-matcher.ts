@@ -33,7 +33,7 @@ interface MatcherOptions {
  * one scope, and its staged policies another. Policies of a scope that share a selector are matched as a group.
  *
  * A scope that exceeds the limit is marked as closed, and its selectors are no longer evaluated. Each of its policies
- * then selects the whole namespace, and NamespaceBudget replaces the policy's rules with deny-all rules.
+ * then selects the whole namespace, and OverloadGuard sheds it.
  *
  * Invariant: after a flush, a scope is closed exactly if matching all of its selectors would exceed the limit.
  */

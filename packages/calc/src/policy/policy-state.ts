@@ -78,10 +78,8 @@ export class PolicyState {
    * exceeding a limit.
    */
   sets: readonly IpSetSpec[] = NO_SETS;
-  /**
-   * The name of the namespace limit that the policy exceeds, if any. A policy that exceeds a limit denies all traffic.
-   */
-  exceeded: string | undefined;
+  /** The reason why the last guard sheds this policy, if it does. */
+  overload: string | undefined;
   /**
    * Another namespace whose addresses are left out of this policy's allow rules, because including them would exceed
    * the limit on IP set members.

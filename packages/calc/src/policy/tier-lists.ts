@@ -1,6 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { type Tier, UNKNOWN_TIER } from "@bulrush/model";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
+import { mayDeny } from "../rules/compile-rules.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
 
@@ -107,24 +108,25 @@ function select(
   withEgress = true,
 ): readonly TierInfo[] {
   const out: TierInfo[] = [];
-  // A policy that exceeds its namespace's budget denies all traffic. Later policies are unreachable, so omit them from
-  // the endpoint's policy lists.
-  let [isIngressOpen, isEgressOpen] = [true, withEgress];
-  for (const tier of tiers) {
-    const ingress: PolicyID[] = [];
-    const egress: PolicyID[] = [];
-    for (const policy of tier.policies) {
-      const fits = policy.exceeded === undefined;
-      if (!predicate(policy) || (!fits && isStaged(policy.id))) continue;
-      if (isIngressOpen && policy.appliesTo("ingress")) {
-        ingress.push(policy.id);
-        isIngressOpen = fits;
+  // Shed policies must not cost one kernel rule per endpoint. After one that denies everything, the other policies are
+  // unreachable. Of those without rules, one per tier is enough to isolate the endpoint.
+  const isOpen = { ingress: true, egress: withEgress };
+  const listOf = ({ policies }: OrderedTier, direction: "ingress" | "egress"): PolicyID[] => {
+    const ids: PolicyID[] = [];
+    let hasShed = false;
+    for (const policy of policies) {
+      if (!isOpen[direction] || !predicate(policy) || !policy.appliesTo(direction)) continue;
+      if (policy.overload !== undefined) {
+        const denies = policy.value?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"]?.some(mayDeny);
+        if (isStaged(policy.id) || (hasShed && !denies)) continue;
+        [hasShed, isOpen[direction]] = [true, !denies];
       }
-      if (isEgressOpen && policy.appliesTo("egress")) {
-        egress.push(policy.id);
-        isEgressOpen = fits;
-      }
+      ids.push(policy.id);
     }
+    return ids;
+  };
+  for (const tier of tiers) {
+    const [ingress, egress] = [listOf(tier, "ingress"), listOf(tier, "egress")];
     if (ingress.length + egress.length === 0) continue;
     out.push({
       name: tier.name,

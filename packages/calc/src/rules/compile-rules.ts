@@ -21,8 +21,21 @@ export interface CompiledRules {
   readonly problem: string | undefined;
 }
 
-/** Deny-all rules, used in place of a rejected policy or a missing profile. */
+/** Deny-all rules, used in place of a missing or rejected profile. */
 export const DENY_ALL: RuleLists = { inbound_rules: [{ action: "deny" }], outbound_rules: [{ action: "deny" }] };
+
+/** Returns whether a rule can keep a later policy of its tier from allowing traffic. */
+export function mayDeny({ action }: Rule): boolean {
+  return Boolean(action) && action !== "allow" && action !== "log";
+}
+
+/** Returns the rules of a rejected policy. They allow nothing, and deny only in a direction that has a deny or pass rule. */
+export function closedRules({ inbound_rules, outbound_rules }: Partial<RuleLists>): RuleLists {
+  return {
+    inbound_rules: inbound_rules?.some(mayDeny) ? DENY_ALL.inbound_rules : [],
+    outbound_rules: outbound_rules?.some(mayDeny) ? DENY_ALL.outbound_rules : [],
+  };
+}
 
 /**
  * Converts rules to dataplane rules. It changes no graph state, so the caller can recover if it throws.
@@ -46,7 +59,7 @@ export function compileRules(
     const service = rule.dst_service && `${rule.dst_service_ns ?? ""}/${rule.dst_service}`;
     let scanned = scanRule(rule, cache);
     if (service && oversized.has(service)) {
-      problem ??= `The addresses and ports of Service ${service} exceed NamespaceMaxServiceMembers`;
+      problem ??= `Service ${service} has too many addresses and ports`;
       // An oversized Service has an empty IP set. That is safe for allow and log rules, but not for deny and pass
       // rules.
       if (scanned.rule.action === "deny" || scanned.rule.action === "pass")
@@ -54,7 +67,7 @@ export function compileRules(
     }
     const narrowed = omitted && scanned.rule.action === "allow" && omitNamespace(scanned, omitted, cache);
     if (narrowed) {
-      problem ??= `Allow rules omit namespace ${omitted}, whose addresses exceed NamespaceMaxIPSetMembers on this node`;
+      problem ??= `Allow rules omit namespace ${omitted}, which has too many matching addresses`;
       scanned = narrowed;
     }
     for (const spec of scanned.sets) sets.set(spec.id, spec);

@@ -15,6 +15,9 @@ export const NO_PORTS: readonly EndpointPort[] = [];
 /** Number of pending selector match changes at which the IP set member index requests a flush. */
 const MAX_PENDING = 100_000;
 
+/** An item with more addresses than this is a source of its own in {@link MemberSelector.costs}. */
+const MAX_POOLED_NETS = 64;
+
 /** The addresses and named ports that an endpoint or network set contributes to IP sets. */
 interface Contribution {
   readonly nets: readonly string[];
@@ -36,17 +39,17 @@ export class MemberSelector extends IndexedSelector {
   /** True from the creation of this selector until the next flush of IP set changes. */
   isNew = true;
   /**
-   * Upper bounds on the member counts of this selector's address IP set and named port IP set. Each matching endpoint
-   * or network set adds at least 1.
+   * Upper bounds on the member counts of this selector's address IP set and named port IP set, by source. A source is
+   * a namespace, or "" for cluster-scoped items, followed by a space and a key path for a large network set.
    */
-  addressCost = 0;
-  portCost = 0;
+  readonly costs: Map<string, { addresses: number; ports: number }> = new Map();
 }
 
 /** An endpoint or network set, with the addresses and ports that it contributes to matching IP sets. */
 class MemberItem extends IndexedItem<MemberSelector> {
   nets: readonly string[] = NO_NETS;
   ports: readonly EndpointPort[] = NO_PORTS;
+  source = "";
   /** Distinguishes pods with the same name. */
   uidHash: number | undefined;
 }
@@ -71,17 +74,7 @@ export class MemberIndex {
    */
   readonly #pending = new Map<MemberSelector, Map<MemberItem, Contribution | undefined>>();
   #pendingCount = 0;
-  readonly #namespaceCosts = new Map<string, number>();
-  /**
-   * Total cost of all endpoints and network sets. Each costs its number of addresses times its number of named ports,
-   * and at least 1.
-   */
-  totalCost = 0;
-  /**
-   * Running totals of absolute cost changes: `itemChurn` for endpoints and network sets, and `matchChurn` for IP sets.
-   * They determine when namespace budgets must be checked again.
-   */
-  itemChurn = 0;
+  /** Running total of the absolute cost changes of IP sets. It determines when the last guard must check again. */
   matchChurn = 0;
 
   constructor(profiles: ProfileLabels) {
@@ -135,26 +128,6 @@ export class MemberIndex {
   }
 
   /**
-   * Returns an upper bound on the members that a namespace's endpoints and network sets can add to one IP set. Pass ""
-   * for cluster-scoped objects.
-   */
-  costOf(namespace: string): number {
-    return this.#namespaceCosts.get(namespace) ?? 0;
-  }
-
-  /**
-   * Returns the namespace, other than `except`, whose endpoints and network sets can contribute the most IP set
-   * members. Ties go to the name that sorts first.
-   */
-  largestNamespace(except: string): string | undefined {
-    let [largest, most] = ["", 0];
-    for (const [name, cost] of this.#namespaceCosts)
-      if (name !== "" && name !== except && (cost > most || (cost === most && name < largest)))
-        [largest, most] = [name, cost];
-    return largest || undefined;
-  }
-
-  /**
    * Adds or updates an endpoint or network set, identified by its datastore key path. `nets` must be canonical and free
    * of duplicates. Returns true if the item is new.
    */
@@ -169,16 +142,17 @@ export class MemberIndex {
     let item = this.#items.get(path);
     const isNew = item === undefined;
     if (item === undefined) this.#items.set(path, (item = new MemberItem()));
-    else this.#count(item, -1);
-    if (!sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
+    const profile = profiles.find((name) => name.startsWith(NAMESPACE_PROFILE_PREFIX)) ?? "";
+    const source = profile.slice(NAMESPACE_PROFILE_PREFIX.length) + (nets.length > MAX_POOLED_NETS ? ` ${path}` : "");
+    if (source !== item.source || !sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
       for (const selector of item.matches) this.#onMatch(selector, item, -1);
       item.nets = nets;
+      item.source = source;
       item.ports = this.#ports.intern(hashPorts(ports), ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
     }
     item.uidHash = uidHash;
     this.#index.setItem(item, labels, profiles);
-    this.#count(item, 1);
     return isNew;
   }
 
@@ -187,7 +161,6 @@ export class MemberIndex {
     const item = this.#items.get(path);
     if (item === undefined) return false;
     this.#items.delete(path);
-    this.#count(item, -1);
     this.#index.removeItem(item);
     return true;
   }
@@ -262,25 +235,17 @@ export class MemberIndex {
 
   #onMatch(selector: MemberSelector, item: MemberItem, sign: 1 | -1): void {
     if (selector.refCount === 0) return;
-    selector.addressCost += sign * (item.nets.length || 1);
-    selector.portCost += sign * itemCost(item);
+    let costs = selector.costs.get(item.source);
+    if (costs === undefined) selector.costs.set(item.source, (costs = { addresses: 0, ports: 0 }));
+    costs.addresses += sign * (item.nets.length || 1);
+    costs.ports += sign * itemCost(item);
+    if (costs.addresses === 0) selector.costs.delete(item.source);
     if (!selector.isNew) this.matchChurn += itemCost(item) * (selector.sets.length || 1);
     let changes = this.#pending.get(selector);
     if (changes === undefined) this.#pending.set(selector, (changes = new Map()));
     if (changes.has(item)) return;
     changes.set(item, sign > 0 ? undefined : { nets: item.nets, ports: item.ports });
     this.#pendingCount++;
-  }
-
-  #count(item: MemberItem, sign: 1 | -1): void {
-    const profile = item.parents.find(({ name }) => name.startsWith(NAMESPACE_PROFILE_PREFIX));
-    const namespace = profile?.name.slice(NAMESPACE_PROFILE_PREFIX.length) ?? "";
-    const cost = itemCost(item);
-    const total = this.costOf(namespace) + sign * cost;
-    if (total === 0) this.#namespaceCosts.delete(namespace);
-    else this.#namespaceCosts.set(namespace, total);
-    this.totalCost += sign * cost;
-    this.itemChurn += cost;
   }
 }
 

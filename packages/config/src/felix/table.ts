@@ -66,36 +66,6 @@ const STARTUP = settings(
       default: "/var/run/calico/bulrush-agent.sock",
       doc: "Unix socket for `bulrushctl debug drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
     },
-    NamespaceMaxIPSets: {
-      type: felix.positive(1_000_000_000),
-      default: 2000,
-      critical: false,
-      doc: "Maximum number of IP sets that one namespace's policies use on a node.",
-    },
-    NamespaceMaxIPSetMembers: {
-      type: felix.positive(1_000_000_000),
-      default: 100_000,
-      critical: false,
-      doc: "Maximum number of IP set members that one namespace's policies use on a node, beyond an allowance that grows with the cluster.",
-    },
-    NamespaceMaxSelectorTerms: {
-      type: felix.positive(1_000_000_000),
-      default: 20_000,
-      critical: false,
-      doc: "Maximum number of label conditions in the rule selectors that one namespace uses on a node.",
-    },
-    NamespaceMaxPolicyBindings: {
-      type: felix.positive(1_000_000_000),
-      default: 50_000,
-      critical: false,
-      doc: "Maximum number of pairs of a policy and a pod that it selects, per namespace and node.",
-    },
-    NamespaceMaxServiceMembers: {
-      type: felix.positive(1_000_000_000),
-      default: 50_000,
-      critical: false,
-      doc: "Maximum number of pairs of an address and a port in the EndpointSlices of one namespace's Services that rules name.",
-    },
     HandOverOnStop: {
       type: bool(),
       doc: "When the agent stops, move its rules to standby tables, so that they stay in effect while Calico's Felix starts. This resets rule counters. Run `bulrush-agent hand-over` to remove the tables.",

@@ -15,8 +15,8 @@ import {
   validateResource,
   warningAt,
 } from "@bulrush/model";
-import { type Budgets, DEFAULT_BUDGETS, FREE_COST, isOverBudget, overBudgetIssue } from "../budget/budgets.ts";
-import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
+import { OVER_BUDGET } from "../budget/budget.ts";
+import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
@@ -36,8 +36,6 @@ import { isUnscoped } from "../v1/config.ts";
 export interface ConversionOptions extends PodConversionOptions {
   /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
   readonly usePodCIDR?: boolean;
-  /** Limits on the cost of namespaced objects. Defaults to {@link DEFAULT_BUDGETS}. */
-  readonly budgets?: Budgets | undefined;
 }
 
 /** Describes how one kind of Kubernetes resource is converted to a datastore item. */
@@ -80,7 +78,7 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
 
 /**
  * The datastore trust boundary. Validates a Calico or Kubernetes resource, replaces an invalid one as {@link RECOVERY}
- * specifies, and converts the result to v3. A namespaced resource that is too costly to validate or to enforce is
+ * specifies, and converts the result to v3. A namespaced resource that exceeds a limit on one object is
  * replaced by a placeholder. Never throws.
  *
  * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
@@ -107,63 +105,22 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
   try {
     if (mapping.name) name = mapping.name(resource);
     if (name === undefined) return undefined;
-    const { budgets = DEFAULT_BUDGETS } = options;
-    const { input, found } = info.namespaced
-      ? validateWithinBudget(kind, resource, budgets.object)
-      : { input: resource, found: validateResource(resource) };
-    const usable =
-      input && found.some((issue) => isBlocking(issue) && !isOverBudget(issue))
-        ? fallbackOf(kind, input, found)
-        : input;
+    let found = info.namespaced ? validateWithinLimits(resource) : validateResource(resource);
+    const input = found[0]?.code === OVER_BUDGET ? placeholderOf(kind, resource) : resource;
+    if (input && input !== resource) found = [...found, ...validateResource(input)];
+    const isInvalid = found.some((issue) => isBlocking(issue) && issue.code !== OVER_BUDGET);
+    const usable = input && isInvalid ? fallbackOf(kind, input, found) : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
+    let value = converted.resource;
+    const tooLarge = value && info.namespaced ? checkConverted(kind, value) : undefined;
+    if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
-    const current = { kind, namespace, name, subject, value: converted.resource, issues };
-    const item = attachRollback(current, resource, (previous) => toItem(previous, options));
-    return info.namespaced ? withinBudget(item, subject.namespace, budgets) : item;
+    const item = { kind, namespace, name, subject, value, issues };
+    return attachRollback(item, resource, (previous) => toItem(previous, options));
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];
     return { kind, namespace, name: name ?? subject.name, subject, value: undefined, issues };
   }
-}
-
-/**
- * Validates a resource. If the cost of validating it would exceed `budget`, a placeholder replaces the resource.
- * Returns the resource or placeholder, with the validation issues.
- */
-function validateWithinBudget(
-  kind: DatastoreKind,
-  resource: Resource,
-  budget: number,
-): { input: Resource | undefined; found: readonly Issue[] } {
-  let cost = validationCost(kind, resource);
-  let found: readonly Issue[] = [];
-  if (cost <= budget) {
-    const maxIssues = Math.ceil(budget / ISSUE_COST);
-    found = validateResource(resource, maxIssues);
-    if (found[0]?.code !== "too-many-issues") return { input: resource, found };
-    cost += maxIssues * ISSUE_COST;
-  }
-  const input = placeholderOf(kind, resource, "object");
-  return {
-    input,
-    found: [overBudgetIssue("object", cost, budget), ...found, ...(input ? validateResource(input) : [])],
-  };
-}
-
-/**
- * Replaces a converted resource with a placeholder if its processing cost exceeds the per-object budget. Also records
- * how much the resource counts against its namespace's budget.
- */
-function withinBudget(item: ConvertedItem, namespace: string, budgets: Budgets): ConvertedItem {
-  let { value, issues = [] } = item;
-  let cost = value ? enforcementCost(item.kind, value) : 0;
-  if (value && cost > budgets.object) {
-    issues = [overBudgetIssue("object", cost, budgets.object), ...issues];
-    value = placeholderOf(item.kind, value, "object");
-    cost = value ? enforcementCost(item.kind, value) : 0;
-  } else if (cost <= FREE_COST) return item;
-  const charge = { namespace, amount: cost - FREE_COST, limit: budgets.namespace };
-  return { ...item, value, issues, ...(charge.amount > 0 && { charge }) };
 }
 
 /**

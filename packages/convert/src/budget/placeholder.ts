@@ -6,22 +6,25 @@ import {
   type JsonObject,
   OVER_BUDGET_LABEL,
   NAMESPACE_LABEL,
+  namespaceTerm,
+  SERVICE_ACCOUNT_LABEL_PREFIX,
+  UNKNOWN_TIER,
   ORCHESTRATOR_LABEL,
   type Resource,
   type StringMap,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
-import { RECOVERY } from "../fail-closed/recovery.ts";
+import { RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
+import type { ConvertedItem } from "../item/item.ts";
 import { convertServiceAccount, parseProfileName } from "../kubernetes/profile.ts";
-import type { Budgets } from "./budgets.ts";
+import type { KeyValue } from "../v1/converter.ts";
+import { OVER_BUDGET } from "./budget.ts";
 
-/**
- * Maximum JSON length of a field copied from an over-budget resource to the placeholder that replaces it. The limit
- * depends on which cost budget was exceeded. If it was the namespace's budget, the placeholder counts against no budget
- * and must therefore be small.
- */
-const MAX_FIELD_LENGTH = { object: 131_072, namespace: 2048 } as const;
+/** Maximum JSON length of a policy's selector in its placeholder. A longer one is invalid, and is dropped. */
+const MAX_SELECTOR_LENGTH = 131_072;
+/** Maximum JSON length of any other field that a placeholder keeps. */
+const MAX_FIELD_LENGTH = 2048;
 
 const POLICY_FIELDS = ["tier", "order", "selector", "serviceAccountSelector", "podSelector", "stagedAction"];
 const DIRECTIONS = ["Ingress", "Egress"];
@@ -39,24 +42,23 @@ const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, "kubernetes.io/ser
 const MAX_LABELS = 32;
 
 /**
- * Returns a small fail-closed placeholder for a resource that exceeds the given cost budget. The placeholder has the
+ * Returns a small fail-closed placeholder for a resource that exceeds a budget or limit. The placeholder has the
  * same format as `resource` (as stored, or v3), and is valid if `resource` is valid. Returns undefined for kinds that
  * do not affect policy verdicts.
  */
-export function placeholderOf(kind: DatastoreKind, resource: Resource, budget: keyof Budgets): Resource | undefined {
-  const fits = (value: unknown): boolean =>
-    value !== undefined && JSON.stringify(value).length <= MAX_FIELD_LENGTH[budget];
-  const pick = (from: unknown, fields: readonly string[]): JsonObject =>
-    isObject(from) ? Object.fromEntries(fields.filter((key) => fits(from[key])).map((key) => [key, from[key]])) : {};
+export function placeholderOf(kind: DatastoreKind, resource: Resource): Resource | undefined {
   const { name, namespace = "", labels: written } = resource.metadata;
   const names = Object.keys(written ?? {});
-  const kept = pick(written, [...IDENTITY_LABELS, ...names.slice(0, MAX_LABELS).filter(fits)]);
+  const kept = pick(written, [...IDENTITY_LABELS, ...names.slice(0, MAX_LABELS).filter((key) => fits(key))]);
   const labels = { ...kept, [OVER_BUDGET_LABEL]: Object.keys(kept).length < names.length ? "labels" : "contents" };
   const metadata = { ...pick(resource.metadata, ["creationTimestamp", "deletionTimestamp"]), name, namespace, labels };
   const empty = { apiVersion: resource.apiVersion, kind: resource.kind, metadata };
 
   if (RECOVERY[kind]?.policy)
-    return { ...empty, spec: { ...pick(resource.spec, POLICY_FIELDS), ...closedRules(kind, resource) } };
+    return {
+      ...empty,
+      spec: { ...pick(resource.spec, POLICY_FIELDS, MAX_SELECTOR_LENGTH), ...closedRules(kind, resource) },
+    };
   switch (resource.kind) {
     case "NetworkSet":
       return { ...empty, spec: {} };
@@ -100,8 +102,42 @@ function closedRules(kind: DatastoreKind, policy: Resource): JsonObject {
   const written = isObject(spec) ? spec[field] : undefined;
   const isValid = Array.isArray(written) && written.length > 0 && written.every((type) => DIRECTIONS.includes(type));
   const types = DIRECTIONS.filter((type) => !isValid || written.includes(type));
-  // A Kubernetes NetworkPolicy has no deny action, so give it empty rule lists, which isolate the selected pods.
-  const action = RECOVERY[kind]?.policy?.deny;
-  const rules = types.map((type) => [type.toLowerCase(), action === undefined ? [] : [{ action }]]);
-  return { [field]: types, ...Object.fromEntries(rules) };
+  const closed = withoutRules(kind, policy)?.spec as JsonObject;
+  const lists = types.map((type) => type.toLowerCase());
+  return { [field]: types, ...Object.fromEntries(lists.map((list) => [list, closed[list]])) };
+}
+
+/**
+ * Returns a policy that denies all traffic of the pods of an oversized Pod or ServiceAccount, and nothing for any other
+ * item. Their placeholders can lack the labels, ports or addresses that a deny rule depends on.
+ */
+export function quarantineOf({ kind, name, subject, issues }: ConvertedItem): KeyValue[] {
+  const isOversized = subject !== undefined && issues?.some(({ code }) => code === OVER_BUDGET);
+  if (!isOversized || (kind !== "WorkloadEndpoint" && kind !== "Profile")) return [];
+  const { namespace } = subject;
+  const label = (kind === "Profile" ? SERVICE_ACCOUNT_LABEL_PREFIX : "") + OVER_BUDGET_LABEL;
+  const rules = [{ action: "deny" as const }];
+  return [
+    {
+      // No stored policy can have this name.
+      key: { type: "Policy", kind: "NetworkPolicy", namespace, name: `_oversized.${name}` },
+      value: {
+        namespace,
+        tier: UNKNOWN_TIER,
+        selector: `has(${label}) && ${namespaceTerm(namespace)}`,
+        types: ["ingress", "egress"],
+        inbound_rules: rules,
+        outbound_rules: rules,
+      },
+    },
+  ];
+}
+
+function fits(value: unknown, maxLength = MAX_FIELD_LENGTH): boolean {
+  return value !== undefined && JSON.stringify(value).length <= maxLength;
+}
+
+function pick(from: unknown, fields: readonly string[], maxLength?: number): JsonObject {
+  if (!isObject(from)) return {};
+  return Object.fromEntries(fields.filter((key) => fits(from[key], maxLength)).map((key) => [key, from[key]]));
 }

@@ -14,14 +14,6 @@ export interface ItemSubject {
   readonly name: string;
 }
 
-/** The estimated processing cost of one resource, which counts against its namespace's cost budget. */
-export interface Charge {
-  readonly namespace: string;
-  readonly amount: number;
-  /** The maximum total cost of the objects in the namespace. */
-  readonly limit: number;
-}
-
 /** A stored resource after validation, in its v3 form. */
 export interface ConvertedItem extends ItemKey {
   /**
@@ -30,8 +22,6 @@ export interface ConvertedItem extends ItemKey {
    */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
-  /** The cost charged to the namespace's budget. Absent for cluster-scoped objects and for objects of ordinary size. */
-  readonly charge?: Charge;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

@@ -1,17 +1,22 @@
 import { compareStrings } from "@bulrush/base";
 import { type ConversionOptions, toItem } from "../boundary/datastore.ts";
-import { type DatastoreKind, type Resource, type Update, validateResource } from "@bulrush/model";
+import type { Budget } from "../budget/budget.ts";
+import { BudgetLedger } from "../budget/ledger.ts";
+import type { ItemKey } from "../item/item.ts";
+import { type DatastoreKind, type Issue, type Resource, type Update, validateResource } from "@bulrush/model";
 import { type Problem, problemOf } from "../item/problem.ts";
 import { type ManifestResource, type SourcedResource, resourceIdOf } from "../item/resource.ts";
 import { converterOf } from "../v1/converters.ts";
-import { storeItems } from "./items.ts";
-import { KeyTracker } from "./key-tracker.ts";
+import { keyOf, storeItems } from "./items.ts";
+import { KeyTracker, type TrackedChange } from "./key-tracker.ts";
 
 export interface ConversionResult {
   /** The v1 updates, sorted by key path. All have the type "new". */
   readonly updates: readonly Update[];
   /** Every validation and conversion issue, including those of resources that produce no update. */
   readonly problems: readonly Problem[];
+  /** The use of each namespace's budget. */
+  readonly ledger: BudgetLedger;
 }
 
 /**
@@ -21,7 +26,7 @@ export interface ConversionResult {
  */
 export function convertResources(
   resources: Iterable<Resource | ManifestResource>,
-  options: ConversionOptions = {},
+  options: ConversionOptions & { readonly budget?: Budget | undefined } = {},
 ): ConversionResult {
   const entries = [...resources].map((entry): SourcedResource => ("resource" in entry ? entry : { resource: entry }));
   const store = storeItems(entries, (resource) => toItem(resource, options));
@@ -31,18 +36,18 @@ export function convertResources(
 
   const trackers = new Map<DatastoreKind, KeyTracker>();
   const updates = new Map<string, Update>();
-  // Convert the cheapest resources first, which is the order in which a namespace's budget admits them. A later
-  // resource then never pushes an already converted resource over the budget.
-  const items = store.items.toSorted(
-    ({ item: a }, { item: b }) =>
-      (a.charge?.amount ?? 0) - (b.charge?.amount ?? 0) || (a.charge ? compareStrings(a.name, b.name) : 0),
-  );
-  for (const { item, source } of items) {
-    const tracker = trackers.get(item.kind) ?? new KeyTracker(converterOf(item.kind, options));
-    trackers.set(item.kind, tracker);
-    const change = tracker.set(item, "1");
+  const issues = new Map<string, readonly Issue[]>();
+  const ledger = new BudgetLedger(options.budget);
+  const onChange = (item: ItemKey, change: TrackedChange): void => {
     for (const update of change.updates) updates.set(update.path, { ...update, type: "new" });
-    for (const issue of change.issues) problems.push(problemOf(item.subject ?? item, issue, source));
+    issues.set(keyOf(item), change.issues);
+  };
+  for (const { item } of store.items) {
+    const tracker = trackers.get(item.kind) ?? new KeyTracker(converterOf(item.kind, options), { ledger, onChange });
+    trackers.set(item.kind, tracker);
+    onChange(item, tracker.set(item, "1"));
   }
-  return { updates: [...updates.values()].sort((a, b) => compareStrings(a.path, b.path)), problems };
+  for (const { item, source } of store.items)
+    for (const issue of issues.get(keyOf(item)) ?? []) problems.push(problemOf(item.subject ?? item, issue, source));
+  return { updates: [...updates.values()].sort((a, b) => compareStrings(a.path, b.path)), problems, ledger };
 }

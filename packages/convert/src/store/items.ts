@@ -2,7 +2,7 @@ import { errorAt, type Resource } from "@bulrush/model";
 import { type Problem, problemOf, type SourcePosition } from "../item/problem.ts";
 import { builtInResources } from "./built-in.ts";
 import type { SourcedResource } from "../item/resource.ts";
-import type { ConvertedItem } from "../item/item.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import { undeclaredNamespaces } from "./undeclared.ts";
 
 export interface SourcedItem {
@@ -48,7 +48,7 @@ export function storeItems(
   return { items: [...byKey.values()], unlisted, problems };
 }
 
-function keyOf({ kind, namespace, name }: ConvertedItem): string {
+export function keyOf({ kind, namespace, name }: ItemKey): string {
   return `${kind} ${namespace}/${name}`;
 }
 

@@ -11,9 +11,9 @@ import {
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
 import { checkSendable } from "../boundary/sendable.ts";
-import { isOverBudget } from "../budget/budgets.ts";
-import { NamespaceLedger } from "../budget/namespace-ledger.ts";
-import { Quarantine } from "../budget/quarantine.ts";
+import { OVER_BUDGET } from "../budget/budget.ts";
+import type { BudgetLedger } from "../budget/ledger.ts";
+import { quarantineOf } from "../budget/placeholder.ts";
 import { keepsLastGood, RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
@@ -41,11 +41,12 @@ export interface TrackedChange {
   readonly effect?: string;
 }
 
-/**
- * Called when an object starts or stops fitting its namespace's cost budget because another object in that namespace
- * changed.
- */
-type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
+/** Connects a tracker to the budgets of namespaces, which it shares with the trackers of the other kinds. */
+interface BudgetLink {
+  readonly ledger: BudgetLedger;
+  /** Called when an item starts or stops fitting because another object, possibly of another kind, changed. */
+  readonly onChange: (item: ConvertedItem, change: TrackedChange) => void;
+}
 
 interface Conversion {
   readonly pairs: KeyValue[];
@@ -62,9 +63,8 @@ const CLAIMING_KINDS: ReadonlySet<ItemKey["kind"]> = new Set(["WorkloadEndpoint"
 
 /**
  * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions, keeps the
- * last good version of an invalid item, and deletes keys that an item no longer produces. It also enforces each
- * namespace's cost budget. It stores values only for items that count against a budget, and for shared keys, which
- * several items can produce.
+ * last good version of an invalid item, and deletes keys that an item no longer produces. It stores values only
+ * for shared keys, which several items can produce.
  *
  * Invariant: the receiver of the updates holds exactly the keys in `#entries`. A shared key has the value of its first
  * entry in `#claims`. Claims are sorted by age and item name, so that every replica picks the same value.
@@ -73,21 +73,21 @@ export class KeyTracker {
   readonly #convert: Converter;
   readonly #entries = new Map<string, Entry>();
   readonly #claims = new Map<string, readonly Claim[]>();
-  readonly #ledger = new NamespaceLedger();
-  readonly #quarantine = new Quarantine();
-  readonly #onBudgetChange: BudgetListener;
+  readonly #budget: BudgetLink | undefined;
+  /** The kind of the items, once one has been set. */
+  #kind: ItemKey["kind"] | undefined;
   #generation = 0;
   #size = 0;
   #emittedBytes = 0;
 
-  constructor(convert: Converter, onBudgetChange: BudgetListener = () => {}) {
-    this.#onBudgetChange = onBudgetChange;
+  constructor(convert: Converter, budget?: BudgetLink) {
+    this.#budget = budget;
     this.#convert = convert;
   }
 
   /** The number of v1 keys that have been emitted and not deleted. */
   get size(): number {
-    return this.#size + this.#quarantine.size;
+    return this.#size;
   }
 
   /** Returns the estimated encoded size of the values that were emitted since the previous call. */
@@ -105,15 +105,15 @@ export class KeyTracker {
     const current = this.#entries.get(id);
     if (current !== undefined) {
       current.generation = this.#generation;
-      if (keepsLastGood(item.kind, current.validity, validity) && !issues.some(isOverBudget))
+      if (keepsLastGood(item.kind, current.validity, validity) && !issues.some(({ code }) => code === OVER_BUDGET))
         return { updates: [], issues, effect: "keeping the last good version" };
     }
-    const decisions = this.#ledger.update(id, item);
-    const placeholder = decisions.get(id);
-    const next = placeholder ? this.#pairsOf(placeholder) : conversion;
+    this.#kind = item.kind;
+    const admitted = this.#budget?.ledger.set(item, this.#onBudgetChange) ?? item;
+    const next = admitted === item ? conversion : this.#pairsOf(admitted);
     const isUnchanged = current?.revision === revision && current.validity === next.validity;
-    const updates = isUnchanged ? [] : this.#write(placeholder ?? item, id, next, revision);
-    return this.#describe(item, id, next, this.#withDecisions(updates, decisions, id));
+    const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
+    return this.#describe(item, id, next, updates);
   }
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity }: Conversion, revision: string): Update[] {
@@ -121,23 +121,15 @@ export class KeyTracker {
     const updates = this.#replace(id, pairs, revision, lifetimeOf(item));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
-    return this.#quarantine.update(id, item, updates, revision);
-  }
-
-  /**
-   * Appends updates for the other items that started or stopped fitting the namespace's cost budget when the item with
-   * ID `cause` changed.
-   */
-  #withDecisions(updates: Update[], decisions: ReadonlyMap<string, ConvertedItem>, cause: string): Update[] {
-    for (const [id, item] of decisions) {
-      if (id === cause) continue;
-      const conversion = this.#pairsOf(item);
-      const written = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
-      this.#onBudgetChange(item, this.#describe(item, id, conversion, written));
-      for (const update of written) updates.push(update);
-    }
     return updates;
   }
+
+  readonly #onBudgetChange = (item: ConvertedItem): void => {
+    const id = idOf(item);
+    const conversion = this.#pairsOf(item);
+    const updates = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
+    this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
+  };
 
   #describe(item: ItemKey, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
     for (const { key } of pairs) {
@@ -150,7 +142,7 @@ export class KeyTracker {
     return {
       updates,
       issues,
-      effect: failsClosed(item) || issues.some(isOverBudget) ? "failing closed" : "field ignored",
+      effect: failsClosed(item) || issues.some(({ code }) => code === OVER_BUDGET) ? "failing closed" : "field ignored",
     };
   }
 
@@ -178,9 +170,11 @@ export class KeyTracker {
   }
 
   #delete(id: string, revision: string): Update[] {
-    const updates = this.#quarantine.update(id, undefined, this.#replace(id, [], revision), revision);
+    const updates = this.#replace(id, [], revision);
     this.#entries.delete(id);
-    return this.#withDecisions(updates, this.#ledger.update(id, undefined), id);
+    const [namespace = "", ...name] = id.split("/");
+    if (this.#kind) this.#budget?.ledger.delete({ kind: this.#kind, namespace, name: name.join("/") });
+    return updates;
   }
 
   #pairsOf(item: ConvertedItem): Conversion {
@@ -188,7 +182,7 @@ export class KeyTracker {
     let bytes = 0;
     const attempt = (resource: Resource | undefined): KeyValue[] | undefined => {
       try {
-        const converted = resource && this.#convert(resource, item);
+        const converted = resource && [...quarantineOf(item), ...this.#convert(resource, item)];
         bytes = converted?.reduce((sum, pair) => sum + checkSendable(pair), 0) ?? 0;
         return converted;
       } catch (error) {

@@ -1,7 +1,8 @@
-import { nearestName, pluralize } from "@bulrush/base";
+import { nearestName, pluralize, printable } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
+import { removedSettingWarnings } from "@bulrush/datastore";
 import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
-import { assumeCluster, ASSUMED_NODE } from "@bulrush/analysis/repository";
+import { assumeCluster } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -14,7 +15,7 @@ import {
   REPOSITORY_OPTIONS,
   requireContent,
 } from "../input/repository.ts";
-import { nodeLimitProblems } from "../input/node-limits.ts";
+import { budgetUsage, formatUsage, usageWarnings } from "../input/budget-usage.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
 
 /** Maximum number of warnings of one code in the text output. */
@@ -24,7 +25,7 @@ export const validate: Command = withOutputFormat({
   usage: ["validate -f PATH... [-n NAMESPACE] [--ignore-warning CODE] [--fail-on-warning CODE] [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
-    "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET, and against the FELIX_NAMESPACEMAX* limits on each node.",
+    "Policies and NetworkSets are also checked against their namespace's budget, which BULRUSH_BUDGET changes. The usage is shown for each namespace that uses at least 1% of it.",
     "For a workload, only the pod template fields that affect policy are validated. Exits with 1 if any resource is invalid or if there is no resource. Warnings about likely mistakes affect the exit code only with --fail-on-warning or --warnings-as-errors. The text output shows at most 10 warnings of each code.",
   ],
   options: [
@@ -42,6 +43,7 @@ export const validate: Command = withOutputFormat({
       choices: ALL_WARNING_CODES,
     },
     { name: "warnings-as-errors", doc: "Exit with 1 on any warning that is not ignored." },
+    { name: "show-usage", doc: "Show the budget usage of every namespace, however small." },
   ],
   formats: ["text", "json", "ndjson", "yaml"],
   examples: [
@@ -65,19 +67,22 @@ export const validate: Command = withOutputFormat({
     requireContent(repository, "the input");
     const input = convertRepository(assumeCluster(repository), io);
     const resources = input.resources.filter(({ isAssumed }) => !isAssumed);
-    // The scheduler would not put all pods on one node, so the assumed node's load proves nothing.
-    const scheduled = input.updates.filter(
-      ({ key }) => key.type !== "WorkloadEndpoint" || key.hostname !== ASSUMED_NODE,
-    );
-    const found = [...input.problems, ...nodeLimitProblems({ ...input, updates: scheduled }, io.env)];
+    for (const message of removedSettingWarnings(io.env)) await reportProblems([{ severity: "warning", message }], io);
+    const usages = budgetUsage(resources, input.ledger, args.has("show-usage"));
+    const found = [...input.problems, ...usages.flatMap(usageWarnings)];
     const { validations, problems } = validateManifests(
       { resources, updates: input.updates, problems: found },
       ignored,
     );
     const invalidCount = validations.filter((result) => !result.valid).length;
-    if (format !== "text") await printItems(io.out, format, validations);
-    else {
+    if (format !== "text") {
+      const budgets = new Map(usages.map(({ entry, used, limit }) => [entry, { budget: { used, limit } }]));
+      // The first results correspond to the resources.
+      const results = validations.map((result, i) => ({ ...result, ...(resources[i] && budgets.get(resources[i])) }));
+      await printItems(io.out, format, results);
+    } else {
       await reportProblems(withoutRepeats(problems), io);
+      for (const usage of usages) await io.out.write(`${printable(formatUsage(usage))}\n`);
       await io.out.write(`${formatSummary(validations.length, invalidCount, problems, io)}\n`);
     }
     const failed = problems.filter(

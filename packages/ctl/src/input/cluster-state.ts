@@ -70,12 +70,14 @@ export async function readSelectedState(
 /** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */
 export async function readLiveState(io: CommandIo): Promise<ClusterState> {
   const clock = systemClock({ keepAlive: true });
-  const driver = await openDatastore(datastoreConfigFromEnvironment(io.env), { clock });
+  const config = datastoreConfigFromEnvironment(io.env);
+  const driver = await openDatastore(config, { clock });
   const updatesByPath = new Map<string, Update>();
   const inSync = Promise.withResolvers<void>();
   const syncer = createSyncer("felix", {
     driver,
     clock,
+    budget: config.budget,
     callbacks: {
       onUpdates(updates) {
         for (const update of updates) {

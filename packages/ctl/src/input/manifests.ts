@@ -6,10 +6,10 @@ import { basename, dirname, resolve } from "node:path";
 import { Readable } from "node:stream";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "@bulrush/analysis/repository";
 import { pluralize } from "@bulrush/base";
-import { budgetsFromEnvironment } from "@bulrush/datastore";
+import { budgetFromEnvironment } from "@bulrush/datastore";
 import { type LoadedManifests, loadAppliedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import {
-  type ConversionOptions,
+  type BudgetLedger,
   convertResources,
   formatProblem,
   type ManifestResource,
@@ -56,12 +56,6 @@ export interface ManifestInput {
   readonly problems: readonly Problem[];
 }
 
-/** Returns the conversion options that Typha would use with the same environment variables. */
-function conversionOptions({ env }: CommandIo): ConversionOptions {
-  const interfacePrefix = env["FELIX_INTERFACEPREFIX"] ?? "";
-  return { budgets: budgetsFromEnvironment(env), ...(interfacePrefix !== "" && { interfacePrefix }) };
-}
-
 /** Returns every -f path. Throws CTL_USAGE if there is none. */
 export function requiredPaths(args: Arguments): readonly string[] {
   args.required("file");
@@ -72,9 +66,11 @@ export function requiredPaths(args: Arguments): readonly string[] {
 export function convertManifests(
   { resources, problems }: Omit<ManifestInput, "updates">,
   io: CommandIo,
-): ManifestInput {
-  const converted = convertResources(resources, conversionOptions(io));
-  return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
+): ManifestInput & { readonly ledger: BudgetLedger } {
+  const interfacePrefix = io.env["FELIX_INTERFACEPREFIX"] ?? "";
+  const options = { budget: budgetFromEnvironment(io.env), ...(interfacePrefix !== "" && { interfacePrefix }) };
+  const converted = convertResources(resources, options);
+  return { ...converted, resources, problems: [...problems, ...converted.problems] };
 }
 
 /** The verb for a command's use of its input, as in "Nothing to apply". */

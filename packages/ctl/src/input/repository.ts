@@ -1,4 +1,5 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
+import type { BudgetLedger } from "@bulrush/convert";
 import { printable } from "@bulrush/base";
 import {
   asWorkloadProblem,
@@ -48,8 +49,12 @@ function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
 }
 
 /** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
-export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
-  const { updates, problems } = asDatastore(convertManifests({ resources: repository.resources, problems: [] }, io));
+export function convertRepository(
+  repository: Repository,
+  io: CommandIo,
+): ConvertedRepository & { readonly ledger: BudgetLedger } {
+  const converted = convertManifests({ resources: repository.resources, problems: [] }, io);
+  const { updates, problems } = asDatastore(converted);
   const workloads = new Map(
     repository.resources.flatMap(({ source, workload }) => (workload ? [[source, workload]] : [])),
   );
@@ -57,7 +62,7 @@ export function convertRepository(repository: Repository, io: CommandIo): Conver
     const workload = problem.source && workloads.get(problem.source);
     return workload ? asWorkloadProblem(problem, workload) : problem;
   });
-  return { ...repository, updates, problems: [...repository.problems, ...attributed] };
+  return { ...repository, updates, problems: [...repository.problems, ...attributed], ledger: converted.ledger };
 }
 
 /**

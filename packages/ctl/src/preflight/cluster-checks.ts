@@ -53,7 +53,7 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
       checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),
     "http-rules": async () => checkHttpRules(await input(), await calicoEnvs()),
-    verdicts: async () => checkVerdicts(await input(), io.env),
+    verdicts: async () => checkVerdicts(await input()),
     kernel: onEachNode,
     "iptables-legacy": onEachNode,
     "forward-chain": onEachNode,

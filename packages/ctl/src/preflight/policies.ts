@@ -3,13 +3,11 @@ import { formatProblem, type Problem, problemOf, resourceIdOf } from "@bulrush/c
 import { withStoredTypes } from "@bulrush/datastore";
 import { applyDefaults, CALICO_V3, errorAt, isObject, type Resource, sameValue } from "@bulrush/model";
 import { compatibilityWarnings } from "@bulrush/analysis/lint";
-import { nodeLimitProblems } from "../input/node-limits.ts";
 import { fail, type Finding, orPass, warn } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { sourcesWhere } from "./settings.ts";
 
 const HTTP = "ignored-http-match";
-const BUDGET_REMEDY = "Make the object smaller, or raise the limit; see docs/reference/budgets.md";
 
 /** Remedies by problem code. A validation error without a code means that the object is invalid. */
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -18,8 +16,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "Add the set's CIDRs as a networks peer (egress), or match the set in a Calico policy (ingress)",
   "reserved-label": "Remove the label, and select the object by another label",
   "address-request-denied": "Label the Namespace if its users may choose pod addresses",
-  "over-budget": BUDGET_REMEDY,
-  "node-limit": BUDGET_REMEDY,
+  "over-budget": "Make the object smaller, or raise the budget; see docs/reference/budgets.md",
   "stored-without-types": "Set spec.types explicitly",
 };
 
@@ -43,13 +40,9 @@ export function checkHttpRules(input: PolicyInput, envs: readonly ContainerEnv[]
 }
 
 /** Reports every object that Bulrush would enforce differently from Felix. */
-export function checkVerdicts(
-  input: PolicyInput,
-  env: Readonly<Record<string, string | undefined>>,
-): readonly Finding[] {
+export function checkVerdicts(input: PolicyInput): readonly Finding[] {
   const problems = [
     ...input.problems.filter(({ severity, kind }) => severity === "error" && kind !== "FelixConfiguration"),
-    ...nodeLimitProblems(input, env),
     ...(input.stored ?? []).flatMap(typesProblems),
     ...warningsOf(input).filter(({ code }) => code !== HTTP),
   ];

@@ -123,14 +123,7 @@ const cases: readonly [
     [np("p", { ingress: manyRules })],
     "verdicts",
     /^fail .*budget/,
-    { BULRUSH_OBJECT_BUDGET: "1000" },
-  ],
-  [
-    "a policy over a node's limit",
-    [np("p", { ingress: manyRules })],
-    "verdicts",
-    /^fail .*Fails closed/,
-    { FELIX_NAMESPACEMAXRULESETCOST: "100" },
+    { BULRUSH_BUDGET: "rules=10" },
   ],
   ["an ordinary policy", [np("p", { ingress: [allow] })], "verdicts", /^pass /],
 ];

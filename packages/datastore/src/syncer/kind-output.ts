@@ -1,5 +1,5 @@
 import type { BoundedQueue, Clock } from "@bulrush/base";
-import { type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
+import { type BudgetLedger, type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -8,6 +8,7 @@ import { ItemProblems } from "./item-problems.ts";
 
 interface KindOutputOptions {
   readonly convert: Converter;
+  readonly ledger: BudgetLedger;
   readonly clock: Clock;
   /** The index of the kind in the syncer. It identifies the kind's statuses in the queue that all kinds share. */
   readonly index: number;
@@ -43,7 +44,15 @@ export class KindOutput {
   constructor(options: KindOutputOptions) {
     this.#options = options;
     this.problems = new ItemProblems(options.clock, options.logger, options.onProblems);
-    this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
+    this.#tracker = new KeyTracker(options.convert, {
+      ledger: options.ledger,
+      onChange: (item, change) => {
+        this.problems.set(item, change);
+        this.#add(change.updates);
+        // The cause can be an object of another kind, whose watch does not flush this output.
+        this.flush(this.#status);
+      },
+    });
   }
 
   get keys(): number {

@@ -1,5 +1,5 @@
 import { assert, BoundedQueue, type Clock, must } from "@bulrush/base";
-import type { Problem } from "@bulrush/convert";
+import { type Budget, BudgetLedger, type Problem } from "@bulrush/convert";
 import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
@@ -17,6 +17,8 @@ interface WatchOptions {
   readonly clock: Clock;
   /** Restricts the bgp and tunnel-ip-allocation syncers to one node. Absent or "" selects all nodes. */
   readonly nodeName?: string;
+  /** The budget of each namespace. Defaults to `DEFAULT_BUDGET`. */
+  readonly budget?: Budget | undefined;
 }
 
 /** The receiver of one syncer's updates. */
@@ -58,6 +60,8 @@ export interface KindReport {
  */
 export interface Syncer {
   readonly type: SyncerType;
+  /** The use of each namespace's budget. It is complete only in a felix syncer that is in sync. */
+  readonly ledger: Pick<BudgetLedger, "budget" | "usageOf" | "review">;
   /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
   start(): void;
   /** Stops the lists and watches that no other syncer needs, and resolves after the last callback. Idempotent. */
@@ -115,12 +119,14 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
         consumer,
         kinds.filter((kind) => kind.consumer === consumer),
         clock,
+        new BudgetLedger(options.budget),
       ),
   );
 }
 
 class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
+  readonly ledger: BudgetLedger;
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #aggregator: Aggregator;
   /** Only the felix stream carries the addresses that agents act on. */
@@ -132,8 +138,10 @@ class WatcherSyncer implements Syncer {
     { type, callbacks, logger, onProblems }: SyncerConsumer,
     kinds: readonly (SyncerKind & { readonly cache: WatcherCache })[],
     clock: Clock,
+    ledger: BudgetLedger,
   ) {
     this.type = type;
+    this.ledger = ledger;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const reportProblems = (): void => onProblems?.(this.problems());
     if (type === "felix")
@@ -142,6 +150,7 @@ class WatcherSyncer implements Syncer {
     this.#kinds = kinds.map(({ cache, convert }, index) => {
       const output = new KindOutput({
         convert,
+        ledger,
         clock,
         index,
         queue,

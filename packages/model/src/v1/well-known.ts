@@ -84,7 +84,7 @@ export function uidHash(uid: string): number {
 }
 
 /**
- * An object that exceeds its cost budget is replaced by a placeholder with this label. The label's value is "contents"
+ * An object that exceeds a budget or limit is replaced by a placeholder with this label. The label's value is "contents"
  * if only the object's contents were dropped, or "labels" if some of its labels were dropped too.
  */
 export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";

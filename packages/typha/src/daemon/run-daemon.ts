@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { systemClock } from "@bulrush/base";
 import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
-import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
+import { openDatastore, openDatastoreWriter, removedSettingWarnings } from "@bulrush/datastore";
 import { openTransport } from "@bulrush/kube";
 import {
   createLogger,
@@ -96,6 +96,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     [...loaded.origins].map(([name, { source, text }]) => [name, `${text} (${source})`]),
   );
   logger.info("Starting", { version: programVersion(), datastore: datastore.type, settings });
+  for (const problem of removedSettingWarnings(options.env)) logger.warn("Ignoring a removed setting", { problem });
 
   const profiling = { path: config.DebugMemoryProfilePath, clock, logger, signals: process };
   shutdown.onStop("heap profile", writeHeapProfileOnSignal(profiling));
@@ -115,6 +116,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     metrics,
     health,
     openDatastore: (onProblems) => openDatastore(datastore, { clock, logger, onProblems }),
+    budget: datastore.budget,
     openWriter: () => openDatastoreWriter(datastore, { clock, logger }),
     openServices: async () => openDatastoreWriter(servicesConfig(options.env, datastore), { clock, logger }),
     openKubernetes: async () => openTransport(servicesConfig(options.env, datastore), clock),

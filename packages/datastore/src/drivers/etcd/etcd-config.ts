@@ -1,4 +1,3 @@
-import type { Budgets } from "@bulrush/convert";
 import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../api/environment.ts";
 import { parseEndpoint } from "./client/endpoint.ts";
 
@@ -22,8 +21,6 @@ export interface EtcdDatastoreConfig {
   readonly caPem?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default limits on the estimated processing cost of resources. */
-  readonly budgets?: Budgets;
   /** Idle time before a watch sends a progress request. Defaults to 30,000 ms. */
   readonly watchIdleMs?: number;
   /** Time to wait for a watch's create or progress response before reconnecting. Defaults to 10,000 ms. */

@@ -162,7 +162,7 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   #itemOf(kind: DatastoreKind, entry: KeyValue): Item | undefined {
-    const item = readItem(kind, entry, this.#config.budgets);
+    const item = readItem(kind, entry);
     if (item === undefined)
       this.#skipped.add(kind, kind, `Invalid etcd key for this kind: ${entry.key.toString("utf8").slice(0, 300)}`);
     return item;

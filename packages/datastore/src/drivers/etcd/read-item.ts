@@ -1,5 +1,5 @@
 import { messageOf, printable } from "@bulrush/base";
-import { type Budgets, toItem } from "@bulrush/convert";
+import { toItem } from "@bulrush/convert";
 import {
   applyDefaults,
   CALICO_V3,
@@ -26,12 +26,12 @@ import { parseResourceKey, type NamespacedName } from "./key-layout.ts";
  * Converts an etcd entry to an item, with defaults applied. Returns undefined if the key is invalid for the kind. A
  * malformed value produces an item with issues and no value. Never throws.
  */
-export function readItem(kind: DatastoreKind, entry: KeyValue, budgets?: Budgets): Item | undefined {
+export function readItem(kind: DatastoreKind, entry: KeyValue): Item | undefined {
   const path = entry.key.toString("utf8");
   const id = parseResourceKey(kind, path);
   if (id === undefined) return undefined;
   const parsed = readValue(kind, path, id, entry);
-  const item = parsed.value && toItem(applyDefaults(parsed.value), { budgets });
+  const item = parsed.value && toItem(applyDefaults(parsed.value));
   const issues = [...parsed.issues, ...(item?.issues ?? [])];
   return {
     kind,

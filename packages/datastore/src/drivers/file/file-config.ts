@@ -1,5 +1,3 @@
-import type { Budgets } from "@bulrush/convert";
-
 /** Settings for a datastore backed by a directory of manifests. Exceeding a limit is reported as a problem. */
 export interface FileDatastoreConfig {
   readonly type: "file";
@@ -16,6 +14,4 @@ export interface FileDatastoreConfig {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default limits on the estimated processing cost of resources. */
-  readonly budgets?: Budgets;
 }

@@ -216,9 +216,8 @@ export class FileDriver implements DatastoreDriver {
   /** Converts a resource, caching by object identity because unchanged files return the same objects. */
   #itemOf(resource: Resource): ConvertedItem | undefined {
     if (this.#items.has(resource)) return this.#items.get(resource);
-    const { interfacePrefix, budgets } = this.#config;
+    const { interfacePrefix } = this.#config;
     const conversion = {
-      budgets,
       usePodCIDR: this.usePodCIDR,
       ...(interfacePrefix !== undefined && { interfacePrefix }),
     };

@@ -1,5 +1,4 @@
 import { delimiter } from "node:path";
-import type { Budgets } from "@bulrush/convert";
 import type { KubeSettings } from "@bulrush/kube";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { badConfig, type Env, isTrue, omitUndefined, readVariable } from "../../api/environment.ts";
@@ -18,8 +17,6 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly usePodCIDR?: boolean;
   /** Whether to ignore the addresses that agents publish in a pod annotation. Defaults to false. */
   readonly ignoreEarlyAddresses?: boolean;
-  /** Overrides the default limits on the estimated processing cost of resources. */
-  readonly budgets?: Budgets;
   /** Idle time after which a watch is restarted. Defaults to 90,000 ms, because bookmarks arrive every minute. */
   readonly watchIdleTimeoutMs?: number;
 }

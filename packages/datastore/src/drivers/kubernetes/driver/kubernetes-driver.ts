@@ -59,14 +59,13 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #skipped: SkippedObjects;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
-    const { budgets, ignoreEarlyAddresses = false, interfacePrefix } = config;
+    const { ignoreEarlyAddresses = false, interfacePrefix } = config;
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
     this.#logger = context.logger;
     this.#random = context.random ?? Math.random;
     this.#conversion = {
-      budgets,
       ignoreEarlyAddresses,
       usePodCIDR: this.usePodCIDR,
       ...(interfacePrefix !== undefined && { interfacePrefix }),

@@ -1,0 +1,170 @@
+import { compareStrings } from "@bulrush/base";
+import type { GuardLimits } from "../graph/config.ts";
+import type { IpSetSpec } from "../sets/ip-set-spec.ts";
+import type { MemberIndex, MemberSelector } from "../sets/member-index.ts";
+import { isStaged } from "../state/id-text.ts";
+import type { PolicyState } from "./policy-state.ts";
+import { comparePolicies } from "./tier-lists.ts";
+
+/** The number of a namespace's IP sets that may hold an address before it counts, by the owner of the address. */
+const FREE_COPIES = { own: 1, global: 2, otherNamespace: 8 };
+
+const TOO_MANY_MEMBERS = "have too many selectors that match the same addresses";
+const TOO_MANY_BINDINGS = "select too many pods";
+
+export interface Reviewer {
+  /** Returns the IP sets that a policy needs if its allow rules exclude the addresses of the namespace `omitted`. */
+  setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
+  /** Receives the reason to shed a policy, if any, and the namespace that its allow rules must exclude, if any. */
+  decide(policy: PolicyState, overload: string | undefined, omitted: string | undefined): void;
+}
+
+/**
+ * The last guard for one namespace's active policies. It bounds the two products that a budget cannot count in
+ * manifests: policies times local pods, and selectors times matching addresses. Policies are admitted in a fixed
+ * order, and no IP set is populated before its policy is admitted.
+ *
+ * If another namespace's addresses cause the overload, allow rules exclude them instead. A tenant that floods this
+ * namespace's IP sets therefore blocks only its own traffic.
+ */
+export class OverloadGuard {
+  readonly #namespace: string;
+  readonly #limits: GuardLimits;
+  readonly #members: MemberIndex;
+  readonly #policies = new Set<PolicyState>();
+  /** The selectors that the last review measured, by text. They stay indexed, so that their costs stay current. */
+  #selectors = new Map<string, MemberSelector>();
+  /** No cost can cross a limit before the running total of cost changes reaches this value. */
+  #reviewAt = 0;
+  /** The smallest distance between a cost and its limit in the current review. */
+  #slack = 0;
+  /** Caches {@link Reviewer.setsWithout}, which is needed after every change while the overload lasts. */
+  readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
+
+  constructor(namespace: string, limits: GuardLimits, members: MemberIndex) {
+    this.#namespace = namespace;
+    this.#limits = limits;
+    this.#members = members;
+  }
+
+  get isEmpty(): boolean {
+    return this.#policies.size === 0;
+  }
+
+  onPolicyChanged(policy: PolicyState): void {
+    if (policy.isNeeded) this.#policies.add(policy);
+    else this.#policies.delete(policy);
+    this.#narrowed.delete(policy);
+    this.#reviewAt = 0;
+  }
+
+  /**
+   * Decides which policies to shed. Does nothing if the previous decisions still hold.
+   *
+   * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
+   */
+  review(bindingChurn: number, reviewer: Reviewer): void {
+    const churn = (): number => bindingChurn + this.#members.matchChurn * FREE_COPIES.otherNamespace;
+    if (churn() < this.#reviewAt) return;
+    const previous = this.#selectors;
+    this.#selectors = new Map();
+    this.#slack = Infinity;
+    const policies = this.#admitBindings((policy) => reviewer.decide(policy, TOO_MANY_BINDINGS, undefined));
+    policies.sort(compareAdmission);
+    const full = this.#admitMembers(policies, ({ sets }) => sets);
+    // A staged policy must not change what the enforced policies allow.
+    const culprit = full.shed.values().every(isIdle) ? undefined : full.culprit;
+    const retried = culprit && this.#admitMembers(policies, (policy) => this.#setsWithout(policy, culprit, reviewer));
+    const [{ shed }, omitted] = retried && retried.shed.values().every(isIdle) ? [retried, culprit] : [full];
+    for (const policy of policies) reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
+    for (const selector of previous.values()) this.#members.release(selector);
+    this.#reviewAt = churn() + this.#slack;
+  }
+
+  /** Returns the policies whose bindings fit, starting with those that select the fewest pods. */
+  #admitBindings(onShed: (policy: PolicyState) => void): PolicyState[] {
+    const byStage = (a: PolicyState, b: PolicyState): number => Number(isStaged(a.id)) - Number(isStaged(b.id));
+    const costs = [...this.#policies]
+      .sort((a, b) => byStage(a, b) || compareStrings(a.tier, b.tier) || comparePolicies(a, b))
+      .map((policy, i, ordered) => {
+        const pods = policy.group?.matchCount ?? 0;
+        // Consecutive policies with the same selector share kernel rules.
+        const isShared = ordered[i - 1]?.group === policy.group && ordered[i - 1]?.tier === policy.tier;
+        return { policy, pods, bindings: pods / (isShared ? 8 : 1) };
+      })
+      .sort((a, b) => byStage(a.policy, b.policy) || a.pods - b.pods);
+    let total = 0;
+    return costs.flatMap(({ policy, bindings }) => {
+      total += bindings;
+      if (!this.#exceeds(total, this.#limits.bindings) && !policy.group?.scope.isClosed) return policy;
+      onShed(policy);
+      return [];
+    });
+  }
+
+  /**
+   * Returns the policies whose IP sets do not fit, and the other namespace that adds the most members. Only the copies
+   * beyond {@link FREE_COPIES} count, so neither the size of the cluster nor that of a blocklist matters.
+   */
+  #admitMembers(
+    policies: readonly PolicyState[],
+    setsOf: (policy: PolicyState) => readonly IpSetSpec[],
+  ): { shed: Set<PolicyState>; culprit: string | undefined } {
+    const sources = new Map<string, { sum: number; largest: number; excess: number }>();
+    const admitted = new Set<string>();
+    let total = 0;
+    const fits = (spec: IpSetSpec): boolean => {
+      // ServiceIndex limits the size of a Service's sets.
+      if (spec.kind === "service" || admitted.has(spec.id)) return true;
+      // Do not even match further selectors.
+      if (total > this.#limits.members) return false;
+      const selector = this.#selectors.get(spec.selector.text) ?? this.#members.retain(spec.selector);
+      this.#selectors.set(selector.text, selector);
+      for (const [name, costs] of selector.costs) {
+        const [cost, owner] = [spec.kind === "selector" ? costs.addresses : costs.ports, ownerOf(name)];
+        const copies = FREE_COPIES[owner === "" ? "global" : owner === this.#namespace ? "own" : "otherNamespace"];
+        const old = sources.get(name) ?? { sum: 0, largest: 0, excess: 0 };
+        const [sum, largest] = [old.sum + cost, Math.max(old.largest, cost)];
+        const excess = Math.max(0, sum - copies * largest);
+        sources.set(name, { sum, largest, excess });
+        total += excess - old.excess;
+      }
+      if (this.#exceeds(total, this.#limits.members)) return false;
+      admitted.add(spec.id);
+      return true;
+    };
+    const shed = new Set(policies.filter((policy) => !setsOf(policy).every(fits)));
+    const [culprit] = [...sources]
+      .filter(([name, { excess }]) => excess > 0 && !["", this.#namespace].includes(ownerOf(name)))
+      .sort(([a, x], [b, y]) => y.excess - x.excess || compareStrings(a, b));
+    return { shed, culprit: culprit && ownerOf(culprit[0]) };
+  }
+
+  #exceeds(cost: number, limit: number): boolean {
+    // During an overload, any change can alter the order of admission.
+    this.#slack = Math.min(this.#slack, Math.max(1, limit - cost));
+    return cost > limit;
+  }
+
+  #setsWithout(policy: PolicyState, omitted: string, reviewer: Reviewer): readonly IpSetSpec[] {
+    let entry = this.#narrowed.get(policy);
+    if (entry?.omitted !== omitted)
+      this.#narrowed.set(policy, (entry = { omitted, sets: reviewer.setsWithout(policy, omitted) }));
+    return entry.sets;
+  }
+}
+
+/** Returns the namespace of a key of {@link MemberSelector.costs}, or "" for cluster-scoped objects. */
+function ownerOf(source: string): string {
+  return source.split(" ", 1)[0] ?? "";
+}
+
+/** Orders the policies that affect traffic first, and then those with fewer IP sets. */
+function compareAdmission(a: PolicyState, b: PolicyState): number {
+  return Number(isIdle(a)) - Number(isIdle(b)) || a.sets.length - b.sets.length || compareStrings(a.sortKey, b.sortKey);
+}
+
+/** Whether a policy is staged, or is active only because of a performance hint. */
+function isIdle(policy: PolicyState): boolean {
+  return isStaged(policy.id) || policy.group?.matchCount === 0;
+}

@@ -1,0 +1,125 @@
+/** The budget of a namespace, and how its policies and NetworkSets are counted. See docs/reference/budgets.md. */
+import { hash } from "node:crypto";
+import {
+  type DatastoreKind,
+  type EntityRule,
+  errorAt,
+  type GlobalNetworkPolicySpec,
+  isNumericPort,
+  type Issue,
+  type NetworkSetSpec,
+  type Resource,
+  warningAt,
+} from "@bulrush/model";
+import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+
+export const COUNTS = ["rules", "sets", "addresses", "bytes"] as const;
+export type Count = (typeof COUNTS)[number];
+
+/** The limits of one namespace, or its usage. `addresses` includes ports. */
+export type Budget = Readonly<Record<Count, number>>;
+
+export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 5000, addresses: 150_000, bytes: 8_000_000 };
+
+/** The environment variable that changes the budget. */
+export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
+
+/** The code of the error for an object that does not fit its namespace's budget, or exceeds a limit on one object. */
+export const OVER_BUDGET = "over-budget";
+
+/** The use of one count: an amount, or the IDs of things that count once however many objects use them. */
+export type Use = number | readonly string[];
+
+/** The use of each count by one version of an object. */
+export type Charge = Readonly<Record<Count, Use>>;
+
+const WARNING_SHARE = 0.8;
+const CONDITIONS_PER_SET = 8;
+/** The dataplane matches up to this many CIDRs without a set. */
+const MAX_INLINE_NETS = 4;
+
+const ADVICE: Readonly<Record<Count, string>> = {
+  rules: "Combine or delete rules",
+  sets: "Reuse selectors and port lists",
+  addresses: "Aggregate CIDRs, use port ranges or a GlobalNetworkSet",
+  bytes: "Shorten or delete policies and NetworkSets",
+};
+
+/** Formats an amount, as in "1,200 rules", or "1,200 of 10,000 rules" with a `limit`. */
+export function formatUse(count: Count, amount: number, limit?: number): string {
+  const numbers = [amount, limit ?? []].flat().map((value) => value.toLocaleString("en-US"));
+  return `${numbers.join(" of ")} ${count === "addresses" ? "addresses and ports" : count}`;
+}
+
+/** Returns an error that consists of `cause` and the remedies for `count`. */
+export function overBudgetIssue(count: Count, cause: string): Issue {
+  const message = `${cause}. ${ADVICE[count]}, or ask an administrator to raise "${count}" in ${BUDGET_VARIABLE}`;
+  return { ...errorAt([], message), code: OVER_BUDGET };
+}
+
+/** Returns a warning for each count of which a namespace uses from 80% to 100%. */
+export function nearBudgetIssues(namespace: string, usage: Budget, budget: Budget): Issue[] {
+  return COUNTS.filter((count) => usage[count] >= WARNING_SHARE * budget[count] && usage[count] <= budget[count]).map(
+    (count) => {
+      const percent = Math.floor((100 * usage[count]) / budget[count]);
+      const message = `Namespace ${namespace} uses ${percent}% of its budget: ${formatUse(count, usage[count], budget[count])}`;
+      return { ...warningAt([], message), code: "near-budget" };
+    },
+  );
+}
+
+/** Returns whether a kind counts toward the budget. The others are cluster-scoped, or grow with the number of pods. */
+export function isCharged(kind: DatastoreKind): boolean {
+  return /^(?:NetworkSet|(?:Staged)?(?:Kubernetes)?NetworkPolicy)$/.test(kind);
+}
+
+/** Counts a converted resource of a kind that {@link isCharged}, without its rollback. */
+export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
+  if (kind === "NetworkSet") {
+    const { nets } = (resource.spec ?? {}) as NetworkSetSpec;
+    const bytes = jsonBytes([resource.spec, resource.metadata.labels]);
+    return { rules: 1, sets: [], addresses: nets?.length ?? 0, bytes };
+  }
+  const converted = kind === "StagedKubernetesNetworkPolicy" ? convertKubernetesPolicy(resource) : resource;
+  const spec = (converted.spec ?? {}) as GlobalNetworkPolicySpec;
+  const sets = new Set<string>();
+  const addSet = (definition: unknown[], copies = 1): string => {
+    const id = hash("sha1", JSON.stringify(definition), "base64");
+    for (let i = 0; i < copies; i++) sets.add(i === 0 ? id : id + i);
+    return id;
+  };
+  let [rules, addresses] = [0, 0];
+  for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
+    // Each combination of named source and destination ports can need its own kernel rule.
+    rules += (namesIn(source?.ports).length || 1) * (namesIn(destination?.ports).length || 1);
+    for (const side of [source ?? {}, destination ?? {}]) {
+      const { selector, notSelector, namespaceSelector, serviceAccounts, services } = side;
+      const selectors = [selector, notSelector, namespaceSelector, serviceAccounts?.selector];
+      const peer = [...selectors, serviceAccounts?.names, services];
+      const id = peer.some(Boolean) && addSet(peer, Math.ceil(countConditions(selectors) / CONDITIONS_PER_SET) || 1);
+      for (const nets of [side.nets ?? [], side.notNets ?? []]) {
+        addresses += nets.length;
+        if (nets.length > MAX_INLINE_NETS) addSet(nets);
+      }
+      for (const ports of [side.ports ?? [], side.notPorts ?? []]) {
+        addresses += ports.length;
+        const names = namesIn(ports);
+        for (const name of names) addSet([id, name]);
+        if (ports.length - names.length > 1) addSet(ports);
+      }
+    }
+  }
+  return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec) };
+}
+
+export function jsonBytes(value: unknown): number {
+  return Buffer.byteLength(JSON.stringify(value ?? {}));
+}
+
+function namesIn(ports: EntityRule["ports"]): unknown[] {
+  return [...new Set(ports?.filter((port) => !isNumericPort(port)))];
+}
+
+function countConditions(selectors: readonly (string | undefined)[]): number {
+  return selectors.reduce((sum, text) => sum + (text ? text.split(/&&|\|\|/).length : 0), 0);
+}

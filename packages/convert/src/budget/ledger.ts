@@ -1,0 +1,301 @@
+import { deserialize, serialize } from "node:v8";
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { compareStrings, must } from "@bulrush/base";
+import { type Issue, isObject } from "@bulrush/model";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import type { RollbackResource } from "../rollback/attach.ts";
+import {
+  type Budget,
+  type Charge,
+  chargeOf,
+  type Count,
+  COUNTS,
+  DEFAULT_BUDGET,
+  formatUse,
+  isCharged,
+  nearBudgetIssues,
+  overBudgetIssue,
+  type Use,
+} from "./budget.ts";
+import { placeholderOf } from "./placeholder.ts";
+
+/** Values up to this size, in bytes, are retained without compression. */
+const MAX_PLAIN_BYTES = 2048;
+
+/** One version of an object. A policy with an unconfirmed change has two. */
+interface Version {
+  readonly id: string;
+  readonly isPrevious: boolean;
+  readonly charge: Charge;
+  /** The order of admission: by `isStaged`, by the `rank` in the count, by `share`, and then by ID. */
+  readonly isStaged: boolean;
+  readonly rank: Budget;
+  readonly share: number;
+  /** A count that this version exceeds on its own. It then takes no room from other objects. */
+  readonly exceeds: Count | undefined;
+  /** The count in which this version does not fit, if any. */
+  rejectedBy?: Count | undefined;
+}
+
+interface Entry {
+  /** The item without its value. */
+  readonly item: ConvertedItem;
+  /** The serialized value, from which the item is rebuilt when it starts or stops fitting. */
+  readonly packed: string;
+  readonly versions: readonly Version[];
+  readonly onChange: (item: ConvertedItem) => void;
+}
+
+interface Account {
+  readonly entries: Map<string, Entry>;
+  readonly quotas: readonly Quota[];
+}
+
+/**
+ * Charges policies and NetworkSets to their namespace's budget, and replaces those that do not fit with placeholders.
+ * The smallest objects are admitted first, so the outcome depends only on the current objects, and a large object
+ * cannot displace a smaller one.
+ */
+export class BudgetLedger {
+  readonly budget: Budget;
+  readonly #accounts = new Map<string, Account>();
+
+  constructor(budget: Budget = DEFAULT_BUDGET) {
+    this.budget = budget;
+  }
+
+  /** Returns the total use of a namespace's objects, including the rejected ones. */
+  usageOf(namespace: string): Budget {
+    const { quotas } = this.#accountOf(namespace);
+    return perCount((_, i) => must(quotas[i], "a quota").requested.total);
+  }
+
+  /**
+   * Returns the effect of writing `item`, in place of any stored item with its key, without changing the ledger: an
+   * error for each count that the write increases beyond its limit, and a warning for each that ends at 80% or more.
+   */
+  review(item: ConvertedItem): Issue[] {
+    if (!isCharged(item.kind)) return [];
+    const { entries, quotas } = this.#accountOf(item.namespace);
+    const [stored, written] = [entries.get(idOf(item))?.versions ?? [], this.#versionsOf(item)];
+    const before = this.usageOf(item.namespace);
+    const after = perCount((_, i) => must(quotas[i], "a quota").totalWith(stored, written));
+    // A write that adds nothing is accepted, so that a namespace can shrink, unless the object itself can never fit.
+    const exceeded = COUNTS.filter(
+      (count) => after[count] > Math.max(before[count], this.budget[count]) || written.some((v) => v.exceeds === count),
+    );
+    const errors = exceeded.map((count) => {
+      const use = formatUse(count, after[count], this.budget[count]);
+      return overBudgetIssue(count, `Namespace ${item.namespace} would exceed its budget, with ${use}`);
+    });
+    return [...errors, ...nearBudgetIssues(item.namespace, after, this.budget)];
+  }
+
+  /**
+   * Charges an added or modified item. Returns it, or its placeholder if it does not fit.
+   *
+   * @param onChange Receives the item or its placeholder when a change to another object reverses that outcome.
+   */
+  set(item: ConvertedItem, onChange: Entry["onChange"]): ConvertedItem {
+    if (!isCharged(item.kind)) return item;
+    const versions = this.#versionsOf(item);
+    // An object that can never fit is not retained in full.
+    for (const version of versions) version.rejectedBy = version.exceeds;
+    const packed = pack(this.#outcome(item, versions).value);
+    this.#replace(item, { item: { ...item, value: undefined }, packed, versions, onChange });
+    return this.#outcome(item, versions);
+  }
+
+  delete(key: ItemKey): void {
+    if (isCharged(key.kind)) this.#replace(key, undefined);
+  }
+
+  #accountOf(namespace: string): Account {
+    const create = (): Account => ({ entries: new Map(), quotas: COUNTS.map((c) => new Quota(c, this.budget[c])) });
+    return this.#accounts.get(namespace) ?? create();
+  }
+
+  #versionsOf(item: ConvertedItem): Version[] {
+    const { kind } = item;
+    const value: RollbackResource | undefined = item.value;
+    if (value === undefined) return [];
+    const previous = value.rollback?.previous;
+    // An unconfirmed change ranks after the version that it replaces, so that it cannot displace that version.
+    let rank = perCount(() => 0);
+    return (previous ? [{ ...value, spec: previous }, value] : [value]).map((resource) => {
+      const charge = chargeOf(kind, resource);
+      rank = perCount((count) => rank[count] + amountOf(charge[count]));
+      return {
+        id: idOf(item),
+        isPrevious: resource !== value,
+        charge,
+        isStaged: kind.startsWith("Staged"),
+        rank,
+        share: COUNTS.reduce((sum, count) => sum + rank[count] / this.budget[count], 0),
+        exceeds: COUNTS.find((count) => amountOf(charge[count]) > this.budget[count]),
+      };
+    });
+  }
+
+  #replace(key: ItemKey, entry: Entry | undefined): void {
+    const account = this.#accountOf(key.namespace);
+    const { entries, quotas } = account;
+    const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
+    if (entry) entries.set(idOf(key), entry);
+    else entries.delete(idOf(key));
+    if (entries.size > 0) this.#accounts.set(key.namespace, account);
+    else this.#accounts.delete(key.namespace);
+
+    const changed = new Set<Entry>();
+    for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
+      const rejectedBy = version.exceeds ?? quotas.find((quota) => quota.rejects(version))?.count;
+      if (rejectedBy !== version.rejectedBy) changed.add(must(entries.get(version.id), "a charged object"));
+      version.rejectedBy = rejectedBy;
+    }
+    for (const other of changed)
+      if (other !== entry)
+        other.onChange(this.#outcome({ ...other.item, value: unpack(other.packed) }, other.versions));
+  }
+
+  /** Returns `item` with a placeholder and an error for each of its rejected versions. */
+  #outcome(item: ConvertedItem, versions: readonly Version[]): ConvertedItem {
+    return versions.reduce((result, { rejectedBy: count, isPrevious, charge }): ConvertedItem => {
+      if (count === undefined) return result;
+      const value: RollbackResource = must(result.value, "a charged value");
+      const { rollback } = value;
+      const closed = placeholderOf(item.kind, isPrevious ? { ...value, spec: rollback?.previous } : value);
+      const next = isPrevious
+        ? { ...value, rollback: { ...rollback, previous: closed?.spec } }
+        : { ...closed, ...(rollback && { rollback }) };
+      const subject = isPrevious ? "The previous version's" : "This object's";
+      const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${item.namespace}, which is ${formatUse(count, this.budget[count])} for all its objects`;
+      const issues = [overBudgetIssue(count, cause), ...(result.issues ?? [])];
+      return { ...result, value: next as RollbackResource, issues };
+    }, item);
+  }
+}
+
+/**
+ * One count of one namespace.
+ *
+ * Invariant: `#queue` has the versions that use the count, in the order of admission. Between calls, `#admitted` is the
+ * length of its longest prefix that fits, and `#used` is the use of that prefix.
+ */
+class Quota {
+  readonly count: Count;
+  /** The use of all versions, whether or not they fit. */
+  readonly requested: Tally = new Tally();
+  readonly #limit: number;
+  readonly #queue: Version[] = [];
+  readonly #used = new Tally();
+  #admitted = 0;
+
+  constructor(count: Count, limit: number) {
+    this.count = count;
+    this.#limit = limit;
+  }
+
+  /** Returns the requested total if `added` replaced `removed`. */
+  totalWith(removed: readonly Version[], added: readonly Version[]): number {
+    this.#request(removed, added);
+    const { total } = this.requested;
+    this.#request(added, removed);
+    return total;
+  }
+
+  /** Replaces versions. Returns those that moved into or out of the admitted prefix as a result. */
+  replace(removed: readonly Version[], added: readonly Version[]): Version[] {
+    const queue = this.#queue;
+    this.#request(removed, added);
+    for (const [versions, sign] of [[removed, -1] as const, [added, 1] as const])
+      for (const version of versions.filter((candidate) => this.#isQueued(candidate))) {
+        const position = this.#positionOf(version);
+        if (sign > 0) queue.splice(position, 0, version);
+        else queue.splice(position, 1);
+        if (position < this.#admitted) this.#admit(version, sign);
+      }
+    const before = this.#admitted;
+    while (this.#used.total <= this.#limit && this.#admitted < queue.length) this.#admit(queue[this.#admitted], 1);
+    while (this.#used.total > this.#limit) this.#admit(queue[this.#admitted - 1], -1);
+    return queue.slice(Math.min(before, this.#admitted), Math.max(before, this.#admitted));
+  }
+
+  rejects(version: Version): boolean {
+    return (
+      this.#admitted < this.#queue.length && this.#isQueued(version) && this.#positionOf(version) >= this.#admitted
+    );
+  }
+
+  #request(removed: readonly Version[], added: readonly Version[]): void {
+    for (const { charge } of added) this.requested.add(charge[this.count], 1);
+    for (const { charge } of removed) this.requested.add(charge[this.count], -1);
+  }
+
+  #admit(version: Version | undefined, sign: 1 | -1): void {
+    this.#used.add(must(version, "a queued version").charge[this.count], sign);
+    this.#admitted += sign;
+  }
+
+  #isQueued({ exceeds, charge }: Version): boolean {
+    return exceeds === undefined && amountOf(charge[this.count]) > 0;
+  }
+
+  /** Returns the index of a version in the queue, or its insertion point if it is absent. */
+  #positionOf({ isStaged, rank, share, id }: Version): number {
+    let [low, high] = [0, this.#queue.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const other = this.#queue[middle] as Version;
+      const order =
+        Number(other.isStaged) - Number(isStaged) ||
+        other.rank[this.count] - rank[this.count] ||
+        other.share - share ||
+        compareStrings(other.id, id);
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** A sum of uses in which each ID counts once. */
+class Tally {
+  total = 0;
+  readonly #references = new Map<string, number>();
+
+  add(use: Use, sign: 1 | -1): void {
+    if (typeof use === "number") return void (this.total += sign * use);
+    for (const id of use) {
+      const references = (this.#references.get(id) ?? 0) + sign;
+      if (references === 0) this.#references.delete(id);
+      else this.#references.set(id, references);
+    }
+    this.total = this.#references.size;
+  }
+}
+
+function perCount(valueOf: (count: Count, index: number) => number): Budget {
+  return Object.fromEntries(COUNTS.map((count, index) => [count, valueOf(count, index)])) as Budget;
+}
+
+function amountOf(use: Use): number {
+  return typeof use === "number" ? use : use.length;
+}
+
+function idOf({ kind, name }: ItemKey): string {
+  return [name, kind].join(" ");
+}
+
+/** Serializes the parts of a value that conversion reads. The result is a string because a buffer can pin a larger one. */
+function pack(value: RollbackResource | undefined): string {
+  const { name, namespace, labels } = value?.metadata ?? {};
+  const metadata = { name, namespace, ...(value?.kind === "NetworkSet" && isObject(labels) && { labels }) };
+  const bytes = serialize(value && { ...value, metadata, status: undefined });
+  const isPlain = bytes.length <= MAX_PLAIN_BYTES;
+  return (isPlain ? "p" : "z") + (isPlain ? bytes : deflateRawSync(bytes, { level: 1 })).toString("latin1");
+}
+
+function unpack(packed: string): RollbackResource {
+  const bytes = Buffer.from(packed.slice(1), "latin1");
+  return deserialize(packed.startsWith("p") ? bytes : inflateRawSync(bytes)) as RollbackResource;
+}

@@ -1,0 +1,58 @@
+/** Fixed limits on one namespaced object, far above any ordinary size. See docs/reference/limits.md. */
+import {
+  type DatastoreKind,
+  errorAt,
+  type Issue,
+  MAX_RESOURCE_NESTING,
+  type Resource,
+  validateResource,
+  type WorkloadEndpointSpec,
+} from "@bulrush/model";
+import { isCharged, jsonBytes, OVER_BUDGET } from "./budget.ts";
+
+/** These bound the work of validation. */
+const MAX_VALUES = 200_000;
+const MAX_INVALID_FIELDS = 2500;
+/** These bound the objects that the budget does not count. */
+const MAX_CONVERTED_BYTES = 262_144;
+const MAX_POD_ADDRESSES = 64;
+const MAX_POD_PORTS = 1024;
+
+function check(amount: number, limit: number, unit: string): Issue | undefined {
+  if (amount <= limit) return undefined;
+  const message = `This object has more than ${limit.toLocaleString("en-US")} ${unit}, which is the limit for one object. Make it smaller, or split it`;
+  return { ...errorAt([], message), code: OVER_BUDGET };
+}
+
+/** Validates a resource. If that is too much work, returns an over-budget error as the first issue. */
+export function validateWithinLimits(resource: Resource): readonly Issue[] {
+  const tooLarge = check(countValues(resource, 0), MAX_VALUES, "fields and list entries");
+  if (tooLarge) return [tooLarge];
+  const issues = validateResource(resource, MAX_INVALID_FIELDS);
+  const tooMany = issues[0]?.code === "too-many-issues" && check(Infinity, MAX_INVALID_FIELDS, "invalid fields");
+  return tooMany ? [tooMany, ...issues] : issues;
+}
+
+/** Returns the error for a converted Pod, ServiceAccount, Service or EndpointSlice that is too large, if any. */
+export function checkConverted(kind: DatastoreKind, resource: Resource): Issue | undefined {
+  if (isCharged(kind)) return undefined;
+  const endpoint = (kind === "WorkloadEndpoint" ? resource.spec : undefined) ?? {};
+  const { ipNetworks, ports, ipNATs, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
+  const addresses = [ipNetworks, ipNATs, allowSpoofedSourcePrefixes].reduce(
+    (sum, list) => sum + (list?.length ?? 0),
+    0,
+  );
+  return (
+    check(addresses, MAX_POD_ADDRESSES, "addresses, floating IPs and source prefixes") ??
+    check((ipNetworks?.length || 1) * (ports?.length ?? 0), MAX_POD_PORTS, "pairs of an address and a named port") ??
+    check(jsonBytes(resource), MAX_CONVERTED_BYTES, "bytes of labels, addresses and ports")
+  );
+}
+
+function countValues(value: unknown, depth: number): number {
+  if (typeof value !== "object" || value === null || depth > MAX_RESOURCE_NESTING) return 1;
+  let count = 1;
+  if (Array.isArray(value)) for (const entry of value) count += countValues(entry, depth + 1);
+  else for (const key in value) count += countValues((value as Record<string, unknown>)[key], depth + 1);
+  return count;
+}
