@@ -3,10 +3,10 @@ import leven from "leven";
 /**
  * Returns the candidate closest to a misspelled name, or undefined if none is close. Ignores case, `_`, `-` and `.`.
  */
-export function nearestName(name: string, candidates: Iterable<string>): string | undefined {
+export function nearestName(name: string, candidates: Iterable<string>, maxEdits?: number): string | undefined {
   const folded = fold(name);
   let best: string | undefined;
-  let bestDistance = Math.max(2, Math.floor(folded.length / 4)) + 1;
+  let bestDistance = (maxEdits ?? Math.max(2, Math.floor(folded.length / 4))) + 1;
   for (const candidate of candidates) {
     if (folded.length - candidate.length >= bestDistance) continue;
     const other = fold(candidate);

@@ -108,3 +108,18 @@ function roleOf(syntax: PolicySyntax, path: FieldPath): Role {
   if (syntax.flags?.includes(field)) return "flag";
   return syntax.hints.includes(field) ? "hint" : "unknown";
 }
+
+/** Returns whether a rule, which may be invalid, could be a deny or pass rule as far as its text shows. Never throws. */
+export function mayDeny(rule: unknown): boolean {
+  try {
+    const fields = isObject(rule) ? rule : { action: rule };
+    const action = fields["action"] ?? Object.entries(fields).find(([name]) => isTypoOf(name, "action"))?.[1];
+    return !isTypoOf(action, "allow", "accept", "log");
+  } catch {
+    return true;
+  }
+}
+
+function isTypoOf(word: unknown, ...names: string[]): boolean {
+  return typeof word === "string" && nearestName(word, names, 1) !== undefined;
+}

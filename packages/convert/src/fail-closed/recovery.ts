@@ -1,4 +1,5 @@
-import { applyDefaults, type DatastoreKind, type FieldPath, type Resource } from "@bulrush/model";
+import { applyDefaults, type DatastoreKind, type FieldPath, type JsonObject, type Resource } from "@bulrush/model";
+import { mayDeny } from "./policy.ts";
 import {
   ADMIN_SYNTAX,
   BASELINE_SYNTAX,
@@ -76,12 +77,15 @@ export function dropInvalidFields<T>(kind: DatastoreKind, value: T, findInvalid:
 }
 
 /**
- * Returns a copy of a valid policy that applies to the same endpoints and directions but allows no traffic. Returns
- * undefined if `kind` is not a policy kind.
+ * Returns a small copy of a policy, as stored or as v3, that applies to the same endpoints and directions and allows
+ * nothing. A direction with a deny or pass rule denies everything. Any other direction has no rules, so that it
+ * overrides no policy of its tier. Returns undefined if `kind` is not a policy kind.
  */
 export function withoutRules(kind: DatastoreKind, policy: Resource): Resource | undefined {
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return undefined;
-  const rules = syntax.deny ? [{ action: syntax.deny }] : [];
-  return { ...policy, spec: { ...(applyDefaults(policy).spec as object), ingress: rules, egress: rules } };
+  const spec = (applyDefaults(policy).spec ?? {}) as JsonObject;
+  const closed = (rules: unknown) =>
+    syntax.deny && [rules ?? []].flat().some(mayDeny) ? [{ action: syntax.deny }] : [];
+  return { ...policy, spec: { ...spec, ingress: closed(spec["ingress"]), egress: closed(spec["egress"]) } };
 }
