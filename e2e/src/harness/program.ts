@@ -8,12 +8,17 @@ import { REPOSITORY } from "./paths.ts";
 export type Env = Readonly<Record<string, string>>;
 
 /**
- * Entry points and default settings of Typha and the agent. The defaults keep tests out of the machine's system logs.
+ * Entry points and default settings of Typha and the agent. The defaults keep tests out of the machine's system logs and state.
  */
 const PROGRAMS = {
   "bulrush-typha": {
     entry: "packages/typha/bin/bulrush-typha.ts",
-    defaults: { TYPHA_ADMINAUTHENTICATION: "none", TYPHA_LOGFILEPATH: "none", TYPHA_LOGSEVERITYSYS: "none" },
+    defaults: {
+      TYPHA_ADMINAUTHENTICATION: "none",
+      TYPHA_LOGFILEPATH: "none",
+      TYPHA_LOGSEVERITYSYS: "none",
+      TYPHA_STATEDIR: "none",
+    },
   },
   "bulrush-agent": {
     entry: "packages/agent/bin/bulrush-agent.ts",

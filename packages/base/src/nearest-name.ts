@@ -2,6 +2,8 @@ import leven from "leven";
 
 /**
  * Returns the candidate closest to a misspelled name, or undefined if none is close. Ignores case, `_`, `-` and `.`.
+ *
+ * @param maxEdits The default is 2, or more for a long name.
  */
 export function nearestName(name: string, candidates: Iterable<string>, maxEdits?: number): string | undefined {
   const folded = fold(name);

@@ -3,6 +3,7 @@ export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
+export { keepsLastGood } from "./fail-closed/recovery.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";
 export {
   boundedProblems,

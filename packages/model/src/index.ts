@@ -65,6 +65,7 @@ export {
 export { serviceOfSlice, ServiceReferences, servicesNamedBy } from "./v1/service-references.ts";
 export {
   NAME_LABEL,
+  LAST_TIER,
   OVER_BUDGET_LABEL,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import { type Clock, hasCode, messageOf, sleep, systemClock } from "@bulrush/base";
 import {
   type CleanupReporter,
@@ -30,7 +31,7 @@ import {
 } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
-import { listStateFiles } from "../state/state-files.ts";
+import { listStateFiles, MANIFESTS_DIRECTORY } from "../state/state-files.ts";
 import { StatusKeys } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
@@ -111,7 +112,9 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("status reports in the datastore", deleteStatusReports);
   // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
   if (failures.length === 0)
-    await step(`saved state in ${config.StateDir}`, async () => removePaths(await savedFiles(config.StateDir)));
+    await step(`saved state in ${config.StateDir}`, async () =>
+      removePaths(await savedFiles(config.StateDir), { recursive: true }),
+    );
 
   if (failures.length > 0) {
     output.error(`Cleanup of node ${config.FelixHostname} is incomplete. Not removed: ${failures.join(", ")}`);
@@ -173,6 +176,7 @@ async function savedFiles(directory: string): Promise<string[]> {
   const paths = [
     ...(await listStateFiles(directory)),
     ...lastGoodPaths(directory),
+    join(directory, MANIFESTS_DIRECTORY),
     takeoverRecord(directory),
     enforcementRecord(directory),
   ];

@@ -1,7 +1,9 @@
+import { join } from "node:path";
 import type { Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
+import { MANIFESTS_DIRECTORY } from "../state/state-files.ts";
 import { datastoreOf } from "./datastore-writer.ts";
 import { datastoreSource } from "./datastore-source.ts";
 import type { SourceFactory } from "./source.ts";
@@ -28,7 +30,9 @@ export function chooseSource(options: ChooseSourceOptions): SourceFactory {
       datastoreOf({ ...config, DatastoreType: "kubernetes" }, options.env);
     return typhaSource({ ...options, kubernetesConfig });
   }
-  const datastore = datastoreOf(config, options.env);
+  let datastore = datastoreOf(config, options.env);
+  if (datastore.type === "file" && config.StateDir !== "" && !config.ShadowMode)
+    datastore = { ...datastore, stateDirectory: join(config.StateDir, MANIFESTS_DIRECTORY) };
   return (callbacks, type = "felix") =>
     datastoreSource({ datastore, type, nodeName: config.FelixHostname, clock, logger }, callbacks);
 }

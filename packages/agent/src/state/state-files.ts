@@ -29,6 +29,8 @@ export const STARTING_FILE = "starting";
 export const SCOPE_FILE = "workloads.json";
 /** Name of the file that stores the addresses of the agent's servers as JSON. */
 export const SERVERS_FILE = "servers.json";
+/** Name of the directory in which the file datastore saves the last good version of each manifest. */
+export const MANIFESTS_DIRECTORY = "manifests";
 /** Returns the name under which a JSON file is written before it replaces the previous version. */
 export const temporaryName = (name: string): string => name.replace(/json$/, "tmp");
 const SET_ASIDE_PREFIX = "rejected.";
@@ -255,8 +257,9 @@ function tryDecode(body: Buffer): ReturnType<typeof decodeServerMessage> | undef
   }
 }
 
-function toKV({ path, value, revision, type }: Update): KV {
-  return { path, value, revision, updateType: type };
+/** Saves an invalid value as it was received, so that reading the state rejects it again, unless the agent now accepts it. */
+function toKV({ path, value, rejectedValue, revision, type }: Update): KV {
+  return { path, value: rejectedValue ?? value, revision, updateType: type };
 }
 
 /** Converts a saved key-value pair to an update. Skips a path that this version does not recognize. */

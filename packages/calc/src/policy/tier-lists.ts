@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { type Tier, UNKNOWN_TIER } from "@bulrush/model";
+import { LAST_TIER, type Tier, UNKNOWN_TIER } from "@bulrush/model";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
@@ -55,10 +55,11 @@ export class TierLists {
 
 /**
  * Compares tiers by ascending order, then by name. Unordered tiers sort after ordered tiers, and missing tiers sort
- * last. {@link UNKNOWN_TIER} sorts first.
+ * last. {@link UNKNOWN_TIER} precedes all of them, and {@link LAST_TIER} follows.
  */
 export function compareTiers(a: string, b: string, tiers: ReadonlyMap<string, Tier>): number {
   if (a === UNKNOWN_TIER || b === UNKNOWN_TIER) return Number(b === UNKNOWN_TIER) - Number(a === UNKNOWN_TIER);
+  if (a === LAST_TIER || b === LAST_TIER) return Number(a === LAST_TIER) - Number(b === LAST_TIER);
   const [x, y] = [tiers.get(a), tiers.get(b)];
   if ((x === undefined) !== (y === undefined)) return x === undefined ? 1 : -1;
   return compareOrders(x?.order, y?.order) || compareStrings(a, b);
@@ -85,7 +86,7 @@ function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): 
   const names = [...byTier.keys()].sort((a, b) => compareTiers(a, b, tiers));
   return names.map((name) => ({
     name,
-    defaultAction: tiers.get(name)?.defaultAction ?? "",
+    defaultAction: name === UNKNOWN_TIER ? "Pass" : (tiers.get(name)?.defaultAction ?? ""),
     // Copy the array to release its spare capacity, because these lists live as long as their endpoints.
     policies: (byTier.get(name) ?? []).sort(comparePolicies).slice(),
   }));

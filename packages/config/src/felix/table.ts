@@ -59,7 +59,7 @@ const STARTUP = settings(
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",
-      doc: "Directory for the last good settings, and for the state that the agent starts from when its source is unreachable; `none` disables it.",
+      doc: "Directory for the last good settings and manifests, and for the state that the agent starts from when its source is unreachable; `none` disables it.",
     },
     AdminSocketPath: {
       type: text("path"),

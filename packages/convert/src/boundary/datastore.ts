@@ -6,6 +6,7 @@ import {
   errorAt,
   type FieldPath,
   isBlocking,
+  isObject,
   type Issue,
   type KubernetesNodeResource,
   lookupKind,
@@ -20,7 +21,9 @@ import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
+import { PROFILE_SYNTAX } from "../fail-closed/policy-syntax.ts";
 import { dropInvalidFields, RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
+import { specWithStrayFields } from "../fail-closed/spelling.ts";
 import { failClosedTier } from "../fail-closed/tier.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
@@ -183,35 +186,35 @@ function findInvalid(resource: unknown): FieldPath[] {
     .map(({ path }) => path);
 }
 
-/** Returns whether an invalid field of a policy may be a spec field with the wrong indentation. */
-function isMisplaced([part = "spec", field = "name"]: FieldPath): boolean {
-  if (part === "metadata") return !["name", "namespace", "labels", "annotations"].includes(String(field));
-  return part !== "spec" && part !== "status";
-}
-
 function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Issue[]): Resource | undefined {
   const { name } = resource.metadata;
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, resource.spec ?? {}, findInvalid(resource)) };
   // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
   if (kind === "FelixConfiguration") return isUnscoped(name) ? resource : failClosedConfiguration(name, resource);
-  const syntax = RECOVERY[kind]?.policy;
-  if (syntax === undefined) return dropInvalidFields(kind, resource, findInvalid);
-  const { apiVersion, kind: manifestKind, metadata } = resource;
-  const envelope = { apiVersion, kind: manifestKind, metadata: { name: metadata.name } };
-  const hasMisplacedField = issues.some((issue) => isBlocking(issue) && isMisplaced(issue.path));
-  const findInvalidInSpec = (spec: unknown): FieldPath[] => [
-    ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),
-    ...(hasMisplacedField ? [["(unknown)"]] : []),
-  ];
-  // Apply defaults first, because the default policy types depend on the original rules.
-  return { ...resource, spec: failClosedPolicy(syntax, applyDefaults(resource).spec ?? {}, findInvalidInSpec) };
+  const invalid = issues.filter(isBlocking).map(({ path }) => path);
+  const { policy, repair } = RECOVERY[kind] ?? {};
+  const syntax = resource.kind === "Profile" ? PROFILE_SYNTAX : policy;
+  if (syntax) {
+    const envelope = { apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name } };
+    const findInvalidInSpec = (spec: unknown) => findInvalid({ ...envelope, spec }).map((path) => path.slice(1));
+    // Apply defaults first, because the default policy types depend on the original rules.
+    const written = specWithStrayFields(applyDefaults(resource), invalid);
+    return { ...resource, spec: failClosedPolicy(syntax, written, findInvalidInSpec) };
+  }
+  if (repair === undefined) return dropInvalidFields(kind, resource, findInvalid);
+  const written = specWithStrayFields(resource, invalid);
+  const spec = repair(isObject(written) ? written : {});
+  const drop = (fields: object) => dropInvalidFields(kind, { ...resource, spec: fields }, findInvalid);
+  // A host endpoint that identifies no interface could have protected any of them.
+  return drop(spec) ?? (kind === "HostEndpoint" ? drop({ ...spec, interfaceName: "*" }) : undefined);
 }
 
 /** Returns the v3 fallback for an object that could not be parsed, or undefined if its kind has no fallback. */
 export function unparsableFallback({ kind, name }: ItemKey): Resource | undefined {
   const resource = { apiVersion: CALICO_V3, kind, metadata: { name } };
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, undefined, []) };
-  if (kind === "FelixConfiguration" && isUnscoped(name)) return { ...resource, spec: "unparsable" };
+  if (kind === "FelixConfiguration" || kind === "ClusterInformation")
+    return fallbackOf(kind, { ...resource, spec: "unparsable" }, []);
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return undefined;
   const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };

@@ -1,19 +1,20 @@
-import { V1_SYNTAX } from "../fail-closed/policy-syntax.ts";
+import { V1_PROFILE_SYNTAX, V1_SYNTAX } from "../fail-closed/policy-syntax.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedTier } from "../fail-closed/tier.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import type { FindInvalid } from "../fail-closed/prune.ts";
-import { dropInvalidFields, keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
+import { repairClusterInformation, repairNetworkSet } from "../fail-closed/repair.ts";
+import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
 import {
   type DatastoreKind,
   isObject,
   type Issue,
+  type HostEndpoint,
   type Key,
   namespaceTerm,
   type Policy,
   type PolicyKey,
   type ProfileRules,
-  servicesNamedBy,
   type Update,
   validateV1,
   type Value,
@@ -21,7 +22,7 @@ import {
 import { podSelectorText } from "../kubernetes/label-selector.ts";
 
 /** Called for each invalid update, with a bounded list of validation issues and the recovery action taken. */
-type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "kept-last-good" | "fallback" | "removed") => void;
+type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "fallback" | "removed") => void;
 
 const MAX_REPORTED_ISSUES = 20;
 /** The recursion limit for v1 values. No v1 schema is nested this deeply. */
@@ -29,46 +30,28 @@ const MAX_VALUE_DEPTH = 8;
 
 /**
  * Creates a validator for untrusted v1 updates, which come from Typha or from the agent's saved state. The validator
- * takes a batch and returns valid updates in the same order. An invalid update is dropped, replaced or turned into a
- * deletion, as {@link RECOVERY} specifies. Pass every update of a stream through the same validator. `onValid` is
- * called for each deletion and valid update.
+ * takes a batch and returns valid updates in the same order. An invalid update is replaced or turned into a deletion, as
+ * {@link RECOVERY} specifies, and a replacement has the original in `rejectedValue`. The result does not depend on earlier updates.
+ * `onValid` is called for each deletion and valid update.
  */
 export function createWireValidator(
   onInvalid: OnInvalid,
   onValid?: (update: Update) => void,
 ): (updates: readonly Update[]) => Update[] {
-  // The validity of the last forwarded value, by key path. Only tracks kinds that keep their last good version.
-  const forwarded = new Map<string, Validity>();
-
-  const admit = (update: Update): Update | undefined => {
-    const { key, path, value } = update;
-    if (value === undefined) {
-      forwarded.delete(path);
-      onValid?.(update);
-      return update;
-    }
-    const kind = kindOf(key);
-    const issues = validateV1(key, value).slice(0, MAX_REPORTED_ISSUES);
-    if (issues.length === 0) {
-      // Rules that name a Service cannot serve as the last good version, because Typha withdraws the Service's
-      // EndpointSlices when the version that it serves no longer names it.
-      const hasRules = key.type === "Policy" || key.type === "ProfileRules";
-      const namesService = hasRules && servicesNamedBy(value as ProfileRules).length > 0;
-      if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, namesService ? "unusable" : "valid");
+  const admit = (update: Update): Update => {
+    const { key, value } = update;
+    const issues = value === undefined ? [] : validateV1(key, value).slice(0, MAX_REPORTED_ISSUES);
+    if (value === undefined || issues.length === 0) {
       onValid?.(update);
       return update;
     }
     const fallback = fallbackOf(key, value);
-    if (keepsLastGood(kind, forwarded.get(path) ?? "unusable", fallback ? "fallback" : "unusable")) {
-      onInvalid(update, issues, "kept-last-good");
-      return undefined;
-    }
-    if (fallback && RECOVERY[kind]?.keepLastGood) forwarded.set(path, "fallback");
-    onInvalid(update, issues, fallback ? "fallback" : "removed");
-    return { ...update, value: fallback };
+    onInvalid(update, issues, fallback === undefined ? "removed" : "fallback");
+    return fallback === undefined
+      ? { ...update, value: undefined }
+      : { ...update, value: fallback, rejectedValue: value };
   };
-
-  return (updates) => updates.map((update) => admit(normalize(update))).filter((update) => update !== undefined);
+  return (updates) => updates.map((update) => admit(normalize(update)));
 }
 
 /**
@@ -105,7 +88,16 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   }
   if (key.type === "Tier") return failClosedTier(key.name, value, findInvalid(value));
   if (key.type === "Resource" && key.kind === "FelixConfiguration") return failClosedConfiguration(key.name, value);
-  return dropInvalidFields(kindOf(key), value, findInvalid);
+  if (key.type === "ProfileRules") return failClosedPolicy(V1_PROFILE_SYNTAX, value, findInvalid) as ProfileRules;
+  if (key.type === "ReadyFlag") return repairClusterInformation({ datastoreReady: value })["datastoreReady"] as boolean;
+  // Leave a setting to the configuration loader. Without the key, the agent would silently use the default.
+  if (kindOf(key) === "FelixConfiguration" && typeof value !== "string") return JSON.stringify(value);
+  const repaired = key.type === "NetworkSet" && isObject(value) ? repairNetworkSet(value) : value;
+  const usable = dropInvalidFields(kindOf(key), repaired as Value, findInvalid);
+  if (key.type !== "HostEndpoint") return usable;
+  // A host endpoint that identifies no interface could have protected any of them.
+  const { name, expected_ipv4_addrs: ipv4, expected_ipv6_addrs: ipv6 } = (usable ?? {}) as Partial<HostEndpoint>;
+  return name || ipv4?.length || ipv6?.length ? usable : ({ ...(usable as object), name: "*" } as HostEndpoint);
 }
 
 /** Returns a selector that matches every endpoint to which a policy with the given key could apply. */

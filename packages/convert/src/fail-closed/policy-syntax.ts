@@ -1,15 +1,28 @@
-import { type FieldPath, UNKNOWN_TIER } from "@bulrush/model";
+import {
+  calicoPolicyTypes,
+  type FieldPath,
+  type JsonObject,
+  kubernetesPolicyTypes,
+  LAST_TIER,
+  UNKNOWN_TIER,
+} from "@bulrush/model";
 
 /** Describes the field names of a policy format, so that one fail-closed algorithm can handle every format. */
 export interface PolicySyntax {
   readonly rules: readonly [ingress: string, egress: string];
   /** Dotted paths of the fields that select endpoints, most specific first. `*` stands for any field. */
   readonly selectors: readonly string[];
-  /** The tier that replaces an invalid `tier` field. Absent if the format has no tiers. */
-  readonly firstTier?: string;
+  /** Fields that make a policy select no endpoint. Absent if every rule of the format has a condition. */
+  readonly selectNothing?: JsonObject;
+  /** The tiers to which a fallback can move, and whether a tier of this format can deny by default. */
+  readonly tiers?: { readonly first: string; readonly last: string; readonly mayDeny: boolean };
   readonly order?: string;
-  /** The name of the policy types field, and its values for ingress and egress. */
-  readonly types?: { readonly field: string; readonly values: readonly [ingress: string, egress: string] };
+  /** The name of the policy types field, its values for ingress and egress, and its default if that depends on the rules. */
+  readonly types?: {
+    readonly field: string;
+    readonly values: readonly [ingress: string, egress: string];
+    readonly defaults?: (spec: JsonObject) => JsonObject;
+  };
   /** The boolean policy fields that determine the netfilter hook. */
   readonly flags?: readonly [applyOnForward: string, ...others: string[]];
   /** Policy fields that do not affect whether traffic is allowed or denied. */
@@ -20,6 +33,7 @@ export interface PolicySyntax {
   readonly conditionsOf: (path: FieldPath) => FieldPath[];
 }
 
+const FALLBACK_TIERS = { first: UNKNOWN_TIER, last: LAST_TIER, mayDeny: true };
 const POD_CONDITIONS = ["selector", "notSelector", "serviceAccounts"];
 const PEER_CONDITIONS = new Set<unknown>([...POD_CONDITIONS, "nets", "notNets", "ports", "notPorts", "services"]);
 
@@ -27,9 +41,10 @@ const PEER_CONDITIONS = new Set<unknown>([...POD_CONDITIONS, "nets", "notNets", 
 export const CALICO_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
   selectors: ["selector", "namespaceSelector", "serviceAccountSelector"],
-  firstTier: UNKNOWN_TIER,
+  selectNothing: { selector: "!all()" },
+  tiers: FALLBACK_TIERS,
   order: "order",
-  types: { field: "types", values: ["Ingress", "Egress"] },
+  types: { field: "types", values: ["Ingress", "Egress"], defaults: calicoPolicyTypes },
   flags: ["applyOnForward", "doNotTrack", "preDNAT"],
   hints: ["performanceHints", "stagedAction"],
   deny: "Deny",
@@ -50,7 +65,11 @@ export const CALICO_SYNTAX: PolicySyntax = {
 export const KUBERNETES_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
   selectors: ["podSelector"],
-  types: { field: "policyTypes", values: ["Ingress", "Egress"] },
+  selectNothing: {
+    podSelector: { matchExpressions: ["Exists", "DoesNotExist"].map((operator) => ({ key: "any", operator })) },
+  },
+  tiers: FALLBACK_TIERS,
+  types: { field: "policyTypes", values: ["Ingress", "Egress"], defaults: kubernetesPolicyTypes },
   hints: ["stagedAction"],
   conditionsOf: () => [],
 };
@@ -59,7 +78,7 @@ export const KUBERNETES_SYNTAX: PolicySyntax = {
 export const CLUSTER_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
   selectors: ["subject.pods.*", "subject.*", "subject"],
-  firstTier: "Admin",
+  tiers: { first: "Admin", last: "Baseline", mayDeny: false },
   order: "priority",
   hints: [],
   deny: "Deny",
@@ -79,11 +98,21 @@ export const BASELINE_SYNTAX: PolicySyntax = {
 /** The spec of a Kubernetes AdminNetworkPolicy. */
 export const ADMIN_SYNTAX: PolicySyntax = { ...BASELINE_SYNTAX, order: "priority" };
 
+/** The spec of a Calico Profile. Its labels decide which policies select its endpoints. */
+export const PROFILE_SYNTAX: PolicySyntax = {
+  rules: CALICO_SYNTAX.rules,
+  selectors: ["labelsToApply.*", "labelsToApply"],
+  hints: [],
+  deny: "Deny",
+  conditionsOf: CALICO_SYNTAX.conditionsOf,
+};
+
 /** A v1 policy value. */
 export const V1_SYNTAX: PolicySyntax = {
   rules: ["inbound_rules", "outbound_rules"],
   selectors: ["selector"],
-  firstTier: UNKNOWN_TIER,
+  selectNothing: { selector: "!all()" },
+  tiers: FALLBACK_TIERS,
   order: "order",
   types: { field: "types", values: ["ingress", "egress"] },
   flags: ["apply_on_forward", "untracked", "pre_dnat"],
@@ -91,4 +120,13 @@ export const V1_SYNTAX: PolicySyntax = {
   deny: "deny",
   // When removing a Service's namespace from a rule, remove the Service's name too. The name alone would match nothing.
   conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],
+};
+
+/** The v1 rules of a profile. */
+export const V1_PROFILE_SYNTAX: PolicySyntax = {
+  rules: V1_SYNTAX.rules,
+  selectors: [],
+  hints: [],
+  deny: "deny",
+  conditionsOf: V1_SYNTAX.conditionsOf,
 };

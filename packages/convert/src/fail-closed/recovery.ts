@@ -1,4 +1,13 @@
-import { applyDefaults, type DatastoreKind, type FieldPath, type JsonObject, type Resource } from "@bulrush/model";
+import {
+  applyDefaults,
+  type DatastoreKind,
+  type FieldPath,
+  isBlocking,
+  type JsonObject,
+  type Resource,
+} from "@bulrush/model";
+import { isOverBudget } from "../budget/budgets.ts";
+import type { ConvertedItem } from "../item/item.ts";
 import { mayDeny } from "./policy.ts";
 import {
   ADMIN_SYNTAX,
@@ -9,42 +18,36 @@ import {
   type PolicySyntax,
 } from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
+import { type Repair, repairClusterInformation, repairHostEndpoint, repairIPPool, repairNetworkSet } from "./repair.ts";
 
 interface Recovery {
-  /**
-   * If true, an invalid update leaves the object's last good version in effect. Set for kinds where a missing or
-   * partial object could fail open or restart agents.
-   */
-  readonly keepLastGood?: true;
   /** For policy kinds, the syntax used to build the fail-closed fallback. */
   readonly policy?: PolicySyntax;
   /** The fields that may be dropped if they are invalid. An object with any other invalid field has no fallback. */
   readonly droppable?: "any" | readonly string[];
+  /** Runs before invalid fields are dropped. */
+  readonly repair?: Repair;
 }
 
 /**
- * How to recover from an invalid object received from the datastore or from Typha, by kind. An invalid object of an
- * unlisted kind is treated as absent.
+ * How to recover from an invalid object received from the datastore or from Typha, by kind. The result depends only on
+ * the object. Tiers, profiles and FelixConfigurations have their own fallbacks, and other kinds are treated as absent.
  */
 export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
-  NetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
-  GlobalNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
-  StagedNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
-  StagedGlobalNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
-  KubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
-  StagedKubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
-  KubernetesClusterNetworkPolicy: { keepLastGood: true, policy: CLUSTER_SYNTAX },
-  KubernetesAdminNetworkPolicy: { keepLastGood: true, policy: ADMIN_SYNTAX },
-  KubernetesBaselineAdminNetworkPolicy: { keepLastGood: true, policy: BASELINE_SYNTAX },
-  Tier: { keepLastGood: true },
-  NetworkSet: { keepLastGood: true, droppable: "any" },
-  GlobalNetworkSet: { keepLastGood: true, droppable: "any" },
-  HostEndpoint: { keepLastGood: true, droppable: "any" },
-  ClusterInformation: { keepLastGood: true, droppable: "any" },
-  IPPool: { keepLastGood: true, droppable: ["blockSize", "nodeSelector", "namespaceSelector"] },
-  FelixConfiguration: { keepLastGood: true },
-  // A missing profile denies everything.
-  Profile: { keepLastGood: true },
+  NetworkPolicy: { policy: CALICO_SYNTAX },
+  GlobalNetworkPolicy: { policy: CALICO_SYNTAX },
+  StagedNetworkPolicy: { policy: CALICO_SYNTAX },
+  StagedGlobalNetworkPolicy: { policy: CALICO_SYNTAX },
+  KubernetesNetworkPolicy: { policy: KUBERNETES_SYNTAX },
+  StagedKubernetesNetworkPolicy: { policy: KUBERNETES_SYNTAX },
+  KubernetesClusterNetworkPolicy: { policy: CLUSTER_SYNTAX },
+  KubernetesAdminNetworkPolicy: { policy: ADMIN_SYNTAX },
+  KubernetesBaselineAdminNetworkPolicy: { policy: BASELINE_SYNTAX },
+  NetworkSet: { droppable: "any", repair: repairNetworkSet },
+  GlobalNetworkSet: { droppable: "any", repair: repairNetworkSet },
+  HostEndpoint: { droppable: "any", repair: repairHostEndpoint },
+  ClusterInformation: { droppable: "any", repair: repairClusterInformation },
+  IPPool: { droppable: "any", repair: repairIPPool },
   Node: { droppable: "any" },
   // A stale endpoint could keep an address that was reassigned to another pod, whereas a missing endpoint fails closed.
   WorkloadEndpoint: { droppable: ["containers", "initContainers", "mac", "qosControls"] },
@@ -53,14 +56,14 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
 /** The result of validating one version of an object: usable as written, replaced by a fallback, or neither. */
 export type Validity = "valid" | "fallback" | "unusable";
 
-const RANK: Readonly<Record<Validity, number>> = { unusable: 0, fallback: 1, valid: 2 };
-
 /**
- * Returns whether the `current` version of an object stays in effect instead of the `next`. Does not apply to
- * deletions.
+ * Returns whether an item is invalid, and a datastore that has its last good version should use that instead. This is
+ * not so for the kinds that claim addresses, which may have been reassigned, or for an item that is only over budget.
  */
-export function keepsLastGood(kind: DatastoreKind, current: Validity, next: Validity): boolean {
-  return RANK[next] < RANK[current] && RECOVERY[kind]?.keepLastGood === true;
+export function keepsLastGood(item: ConvertedItem | undefined): boolean {
+  if (item === undefined || item.kind === "Node" || item.kind === "WorkloadEndpoint") return false;
+  const isKept = item.kind in RECOVERY || ["Tier", "Profile", "FelixConfiguration"].includes(item.kind);
+  return isKept && (item.issues ?? []).some((issue) => isBlocking(issue) && !isOverBudget(issue));
 }
 
 /** Returns `value` without its invalid fields and list entries, or undefined if any of them may not be dropped. */

@@ -30,6 +30,8 @@ export interface ConvertedItem extends ItemKey {
    */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
+  /** Set if `value` is an earlier, valid version from the same file. `issues` are those of the current version. */
+  readonly isLastGood?: true;
   /** The cost charged to the namespace's budget. Absent for cluster-scoped objects and for objects of ordinary size. */
   readonly charge?: Charge;
   /** The source resource to name in problem reports. Defaults to the item's own key. */

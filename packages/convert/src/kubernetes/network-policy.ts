@@ -18,7 +18,7 @@ import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-
 
 /** Converts a validated Kubernetes NetworkPolicy, staged or not, to a v3 policy with order 1000 in the default tier. */
 export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource {
-  const spec = (policy.spec ?? {}) as KubernetesNetworkPolicySpec & StagedFields;
+  const spec = (policy.spec ?? {}) as KubernetesNetworkPolicySpec & StagedFields & { readonly tier?: string };
   const types = kubernetesPolicyTypes({ ...spec }).policyTypes ?? spec.policyTypes ?? [];
   const { name, namespace = "" } = policy.metadata;
   return {
@@ -26,7 +26,8 @@ export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource
     kind: "NetworkPolicy",
     metadata: { ...derivedMetadata(policy, name), namespace },
     spec: {
-      tier: "default",
+      // Only a fail-closed fallback has a tier.
+      tier: spec.tier ?? "default",
       order: 1000,
       selector: podSelectorText(spec.podSelector),
       types: (["Ingress", "Egress"] as const).filter((type) => types.includes(type)),

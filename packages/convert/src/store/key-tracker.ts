@@ -14,7 +14,7 @@ import { checkSendable } from "../boundary/sendable.ts";
 import { isOverBudget } from "../budget/budgets.ts";
 import { NamespaceLedger } from "../budget/namespace-ledger.ts";
 import { Quarantine } from "../budget/quarantine.ts";
-import { keepsLastGood, RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
+import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
@@ -61,8 +61,8 @@ const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "Block
 const CLAIMING_KINDS: ReadonlySet<ItemKey["kind"]> = new Set(["WorkloadEndpoint", "Node", "IPAMBlock"]);
 
 /**
- * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions, keeps the
- * last good version of an invalid item, and deletes keys that an item no longer produces. It also enforces each
+ * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions and deletes
+ * keys that an item no longer produces, so that the output depends only on the current items. It also enforces each
  * namespace's cost budget. It stores values only for items that count against a budget, and for shared keys, which
  * several items can produce.
  *
@@ -101,13 +101,8 @@ export class KeyTracker {
   set(item: ConvertedItem, revision: string): TrackedChange {
     const id = idOf(item);
     const conversion = this.#pairsOf(item);
-    const { validity, issues } = conversion;
     const current = this.#entries.get(id);
-    if (current !== undefined) {
-      current.generation = this.#generation;
-      if (keepsLastGood(item.kind, current.validity, validity) && !issues.some(isOverBudget))
-        return { updates: [], issues, effect: "keeping the last good version" };
-    }
+    if (current !== undefined) current.generation = this.#generation;
     const decisions = this.#ledger.update(id, item);
     const placeholder = decisions.get(id);
     const next = placeholder ? this.#pairsOf(placeholder) : conversion;
@@ -139,13 +134,20 @@ export class KeyTracker {
     return updates;
   }
 
-  #describe(item: ItemKey, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
+  #describe(
+    item: ConvertedItem,
+    id: string,
+    { pairs, validity, issues }: Conversion,
+    updates: Update[],
+  ): TrackedChange {
     for (const { key } of pairs) {
       const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
       if (owner !== id)
         issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
     if (validity === "valid") return { updates, issues };
+    if (item.isLastGood && !issues.some(isOverBudget))
+      return { updates, issues, effect: "keeping the last good version" };
     if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
     return {
       updates,
@@ -261,5 +263,5 @@ function idOf({ namespace, name }: ItemKey): string {
 }
 
 function failsClosed({ kind }: ItemKey): boolean {
-  return kind === "Tier" || RECOVERY[kind]?.policy !== undefined;
+  return kind === "Tier" || kind === "Profile" || RECOVERY[kind]?.policy !== undefined;
 }

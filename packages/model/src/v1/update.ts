@@ -22,6 +22,8 @@ export interface Update {
    */
   readonly createdAtMs?: number;
   readonly isTerminating?: boolean;
+  /** The invalid value that an agent received, if `value` is its fallback. */
+  readonly rejectedValue?: Value;
 }
 
 /** The sync status of a syncer. It can regress, for example from "in-sync" to "resync". */

@@ -97,5 +97,10 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
  * JSON. The calculation graph allows nothing in a tier with this order.
  */
 export const UNKNOWN_ORDER: number = -Number.MAX_VALUE;
-/** The tier of a policy whose own tier is invalid. It has no Tier resource, sorts first and allows nothing. */
+/** The tier of an invalid policy that must deny first. It has no Tier resource, allows nothing and passes by default. */
 export const UNKNOWN_TIER = "_invalid";
+/**
+ * The tier of an invalid policy that must override no other policy. It has no Tier resource, sorts last and denies by
+ * default.
+ */
+export const LAST_TIER = "_last";

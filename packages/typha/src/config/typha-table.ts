@@ -29,6 +29,11 @@ export const TYPHA_TABLE = {
     default: "auto",
     doc: "Whether to create a missing ClusterInformation and the default tiers at startup. `auto` tries once, tolerates missing permissions and skips the file datastore. `always` retries until it succeeds. `never` does not write.",
   },
+  StateDir: {
+    type: text("path"),
+    default: "auto",
+    doc: "Directory for the last good version of each manifest of a file datastore; `none` disables it. `auto` is `/var/lib/bulrush-typha` if Typha can write there, and otherwise `bulrush-typha` in `$XDG_STATE_HOME` or `~/.local/state`.",
+  },
 
   LogSeveritySys: { type: severity, default: "INFO", doc: "", noEffect: "there is no syslog output" },
   EarlyLogSeverityScreen: {

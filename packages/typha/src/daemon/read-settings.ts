@@ -1,3 +1,5 @@
+import { accessSync, constants, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import {
   type DatastoreConfig,
   datastoreConfigFromEnvironment,
@@ -56,11 +58,24 @@ export function datastoreConfig(
     throw new DatastoreError("etcd needs EtcdEndpoints, or both EtcdAddr and EtcdScheme", {
       code: "DATASTORE_BAD_CONFIG",
     });
-  return datastoreConfigFromEnvironment(
+  const datastore = datastoreConfigFromEnvironment(
     {
       ...mergedEnv,
       ...(DatastoreType !== "" && { TYPHA_DATASTORETYPE: DatastoreType }),
     },
     "TYPHA_",
   );
+  if (datastore.type !== "file" || config.StateDir === "") return datastore;
+  return { ...datastore, stateDirectory: config.StateDir === "auto" ? defaultStateDir(env) : config.StateDir };
+}
+
+function defaultStateDir(env: Readonly<Record<string, string | undefined>>): string {
+  const system = "/var/lib/bulrush-typha";
+  try {
+    accessSync(existsSync(system) ? system : dirname(system), constants.W_OK);
+    return system;
+  } catch {
+    const base = env["XDG_STATE_HOME"] || (env["HOME"] && join(env["HOME"], ".local/state"));
+    return base ? join(base, "bulrush-typha") : system;
+  }
 }

@@ -3,7 +3,6 @@ import type { Family } from "@bulrush/ip";
 import type {
   DataplaneHostEndpoint,
   DataplaneProfile,
-  DataplaneRule,
   Encapsulation,
   HostMetadataUpdate,
   IPAMPoolUpdate,
@@ -17,10 +16,8 @@ import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { layered } from "../policy/render/layer.ts";
 import { type Direction, policyChain, profileChain } from "../policy/render/names.ts";
+import { DENY_ALL, failedRules } from "../policy/render/policy-chains.ts";
 import type { FlowInputs } from "./flow-evaluator.ts";
-
-/** The rules of a policy or profile that fails closed. */
-export const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
 
 type PolicyHost = Pick<Host, "config" | "endpoints" | "interfaces"> & {
   readonly kernel: Pick<Host["kernel"], "routes">;
@@ -99,14 +96,18 @@ export class EnforcedPolicy {
     const { ipSets, tables } = this.#ruleset;
     const table = tables.get(family);
     const hasFailures = [...(table?.failures ?? [])].length > 0;
-    const programmed = (rules: DataplaneProfile | undefined, chainOf: (direction: Direction) => string) => {
+    const programmed = (
+      rules: DataplaneProfile | undefined,
+      chainOf: (direction: Direction) => string,
+      failed = failedRules,
+    ) => {
       if (rules === undefined) return { inbound_rules: DENY_ALL, outbound_rules: DENY_ALL };
       if (!hasFailures) return rules;
       const hasFailed = (direction: Direction): boolean =>
         (["raw", "mangle", "filter"] as const).some((layer) => table?.hasFailed(layered(layer, chainOf(direction))));
       return {
-        inbound_rules: hasFailed("ingress") ? DENY_ALL : rules.inbound_rules,
-        outbound_rules: hasFailed("egress") ? DENY_ALL : rules.outbound_rules,
+        inbound_rules: hasFailed("ingress") ? failed(rules.inbound_rules) : rules.inbound_rules,
+        outbound_rules: hasFailed("egress") ? failed(rules.outbound_rules) : rules.outbound_rules,
       };
     };
     const members = new Map<string, IpSetLookup | undefined>();
@@ -118,7 +119,14 @@ export class EnforcedPolicy {
           return { policy: programmed(found?.policy, (direction) => (found ? policyChain(direction, found.id) : "")) };
         },
       },
-      profiles: { get: (name) => programmed(this.#profiles.get(name), (direction) => profileChain(direction, name)) },
+      profiles: {
+        get: (name) =>
+          programmed(
+            this.#profiles.get(name),
+            (direction) => profileChain(direction, name),
+            () => DENY_ALL,
+          ),
+      },
       ipSets: { get: (id) => members.get(id) ?? members.set(id, ipSets.members(id)).get(id) },
     };
   }

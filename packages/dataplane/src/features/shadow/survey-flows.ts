@@ -11,9 +11,9 @@ import { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { readTunnelDevices } from "../../kernel/tunnel-devices.ts";
 import { type LearnedAddress, readLearnedAddresses } from "../domain-names/learned-addresses.ts";
-import { DENY_ALL } from "../flow-recheck/enforced-policy.ts";
 import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
 import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
+import { failedRules } from "../policy/render/policy-chains.ts";
 import { domainSet } from "../policy/render/rule/domain-match.ts";
 
 /** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */
@@ -106,7 +106,11 @@ function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: Survey
     if (found)
       policies.set(policyIdText(id), {
         id,
-        policy: { ...found.policy, inbound_rules: DENY_ALL, outbound_rules: DENY_ALL },
+        policy: {
+          ...found.policy,
+          inbound_rules: failedRules(found.policy.inbound_rules),
+          outbound_rules: failedRules(found.policy.outbound_rules),
+        },
       });
   }
   const { encapsulation, hostMetadata, ipamPools } = state;

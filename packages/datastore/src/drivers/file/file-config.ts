@@ -4,6 +4,8 @@ import type { Budgets } from "@bulrush/convert";
 export interface FileDatastoreConfig {
   readonly type: "file";
   readonly directory: string;
+  /** The directory in which the driver saves the last good version of each file. By default, it writes nothing. */
+  readonly stateDirectory?: string;
   /** Interval between periodic full scans. Defaults to 5,000 ms. */
   readonly rescanIntervalMs?: number;
   /** Delay between the last file event and the scan that it triggers. Defaults to 20 ms. */

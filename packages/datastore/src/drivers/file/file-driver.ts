@@ -4,28 +4,38 @@ import {
   boundedProblems,
   type ConvertedItem,
   formatProblem,
+  identityOf,
+  keepsLastGood,
   type ManifestResource,
   mergeManifests,
   type Problem,
   storeItems,
   toItem,
 } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import { isBlocking, type Resource } from "@bulrush/model";
 import pMap from "p-map";
 import type { FileDatastoreConfig } from "./file-config.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import type { DatastoreDriver, ListPage, ListRequest, WatchRequest, WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
-import { FILE_CONCURRENCY, type DirectoryListing, listManifestFiles } from "../../manifest/list-files.ts";
+import {
+  FILE_CONCURRENCY,
+  type DirectoryListing,
+  listManifestFiles,
+  type ManifestFile,
+} from "../../manifest/list-files.ts";
+import type { ParsedManifest } from "../../manifest/parse.ts";
 import { refreshListing } from "../../manifest/refresh-listing.ts";
-import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES } from "../../manifest/read-file.ts";
+import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES, failedManifest } from "../../manifest/read-file.ts";
+import type { DatastoreLogger } from "../../api/logger.ts";
 import { DirectoryWatcher } from "./directory-watcher.ts";
 import { FileStore } from "./file-store.ts";
 import { FileWatch } from "./file-watch.ts";
 import { Hints } from "./hints.ts";
-import { ManifestFiles } from "./manifest-files.ts";
+import { isUnder, ManifestFiles } from "./manifest-files.ts";
 import { ManifestReader } from "./manifest-reader.ts";
 import { problemLog } from "./problem-log.ts";
+import { SavedManifests } from "./saved-manifests.ts";
 import { ScanSchedule } from "./scan-schedule.ts";
 
 const DEFAULT_RESCAN_INTERVAL_MS = 5000;
@@ -42,8 +52,8 @@ const MAX_PROBLEMS = 1000;
  * A scan lists the files, reads changed files once they have settled, merges their resources and updates the store that
  * serves lists and watches. Scans run after `fs.watch` events, when a pending file is ready, and periodically.
  *
- * If a directory cannot be listed or a file cannot be read, its last valid state is kept and `problems` reports the
- * error.
+ * If a directory cannot be listed, a file cannot be read or a resource is invalid, its last good version stays in
+ * effect, and the error is reported.
  */
 export class FileDriver implements DatastoreDriver {
   readonly type = "file";
@@ -54,6 +64,8 @@ export class FileDriver implements DatastoreDriver {
   readonly #onProblems: ((problems: readonly Problem[]) => void) | undefined;
   readonly #store = new FileStore();
   readonly #files: ManifestFiles;
+  readonly #saved: SavedManifests;
+  readonly #logger: DatastoreLogger | undefined;
   readonly #reader: ManifestReader;
   readonly #watcher: DirectoryWatcher;
   readonly #schedule: ScanSchedule;
@@ -79,6 +91,9 @@ export class FileDriver implements DatastoreDriver {
     this.#files = new ManifestFiles({ settleMs: debounceMs, removalMs: debounceMs * REMOVAL_FACTOR });
     this.#schedule = new ScanSchedule(this.#clock, { debounceMs, rescanIntervalMs }, () => this.#scan());
     this.#rescanIntervalMs = rescanIntervalMs;
+    const { directory, stateDirectory } = config;
+    this.#saved = new SavedManifests({ directory, stateDirectory, onProblems: () => this.#schedule.hint() });
+    this.#logger = context.logger;
     this.#watcher = new DirectoryWatcher((path) => {
       if (this.#hints.add(path)) this.#schedule.hint();
     });
@@ -123,6 +138,7 @@ export class FileDriver implements DatastoreDriver {
     this.#watcher.close();
     this.#reader.close();
     await this.#schedule.stop();
+    await this.#saved.flush();
   }
 
   /**
@@ -141,6 +157,7 @@ export class FileDriver implements DatastoreDriver {
     this.#scanError = undefined;
     this.#watcher.setDirectories(listing.directories);
     const { read, recheckMs } = this.#files.update(listing.files, this.#clock.monotonicMs(), listing.inaccessible);
+    if (!this.#hasScanned) await this.#loadSaved(listing);
     this.#reader.retain(new Set(listing.files.map(({ path }) => path)));
     await pMap(
       read.toSorted((a, b) => a.bytes - b.bytes),
@@ -148,18 +165,53 @@ export class FileDriver implements DatastoreDriver {
         // The initial scan waits until large manifests are parsed, so that the first list includes every resource.
         const parsed = await this.#reader.read(file, !this.#hasScanned);
         if (parsed === undefined) this.#files.postpone(file);
-        else
-          this.#files.setContents(file, {
-            ...parsed,
-            resources: parsed.resources.map((entry) => this.#convert(entry)),
-          });
+        else this.#setContents(file, parsed);
       },
       { concurrency: FILE_CONCURRENCY },
     );
     const problems = this.#update();
+    void this.#saved.flush();
     this.#hasScanned = true;
-    this.#setProblems(boundedProblems([...listing.problems, ...problems], MAX_PROBLEMS));
+    this.#setProblems(boundedProblems([...listing.problems, ...problems, ...this.#saved.problems()], MAX_PROBLEMS));
     return recheckMs;
+  }
+
+  /** Loads the saved versions, and applies those of the files that the listing could not reach. */
+  async #loadSaved({ inaccessible }: DirectoryListing): Promise<void> {
+    for (const error of await this.#saved.load()) this.#logger?.warn("Ignoring a damaged saved manifest", { error });
+    for (const path of this.#saved.paths())
+      if (isUnder(path, inaccessible))
+        this.#setContents({ path, stamp: "", bytes: 0 }, failedManifest(path, "Cannot access the file"));
+  }
+
+  /**
+   * Applies a file's new contents and saves the result. An invalid resource keeps its last good version. If the file has
+   * an error, its readable resources take effect, but no resource is deleted.
+   */
+  #setContents(file: Omit<ManifestFile, "absolute">, parsed: ParsedManifest): void {
+    const isInvalid = ({ resource }: ManifestResource): boolean => keepsLastGood(this.#itemOf(resource));
+    const hasErrors = parsed.problems.some(({ severity }) => severity === "error");
+    const saved = hasErrors || parsed.resources.some(isInvalid) ? this.#saved.get(file.path) : [];
+    // Of two definitions, the first is in effect.
+    const missing = new Map(saved.toReversed().map((entry) => [identityOf(entry.resource), entry]));
+    const versions = parsed.resources.map((written) => {
+      const earlier = missing.get(identityOf(written.resource));
+      missing.delete(identityOf(written.resource));
+      return { written, used: earlier && isInvalid(written) && !isInvalid(earlier) ? earlier : written };
+    });
+    const kept = hasErrors ? [...missing.values()].reverse() : [];
+    for (const entry of kept) versions.push({ written: entry, used: entry });
+    this.#saved.set(
+      file.path,
+      versions.map(({ used }) => used),
+    );
+    const effect = "keeping the last valid contents of the file";
+    this.#files.setContents(file, {
+      resources: versions.map(({ written, used }) => this.#convert(written, used.resource)),
+      problems: parsed.problems.map((problem) =>
+        problem.severity === "error" && saved.length > 0 ? { ...problem, effect } : problem,
+      ),
+    });
   }
 
   /** Lists the manifest files. Checks only the changed paths if they are known and no periodic full scan is due. */
@@ -180,6 +232,7 @@ export class FileDriver implements DatastoreDriver {
   #update(): readonly Problem[] {
     const { version } = this.#files;
     if (this.#stored?.version === version) return this.#stored.problems;
+    for (const path of this.#saved.paths()) if (!this.#files.has(path)) this.#saved.set(path, []);
     const merged = mergeManifests(this.#files.contents());
     const { items, problems } = storeItems(merged.resources, (resource) => this.#itemOf(resource));
     this.#store.replaceAll(items);
@@ -204,12 +257,16 @@ export class FileDriver implements DatastoreDriver {
   /**
    * Converts a manifest resource to a datastore item and caches the item. Returns a stub with only the resource's type,
    * name and namespace, so that the full parsed resource can be garbage collected.
+   *
+   * @param used The resource itself, or its last good version.
    */
-  #convert({ resource, source }: ManifestResource): ManifestResource {
+  #convert({ resource, source }: ManifestResource, used: Resource): ManifestResource {
     const { apiVersion, kind } = resource;
     const { name, namespace } = resource.metadata;
     const identity = { apiVersion, kind, metadata: { name, ...(namespace !== undefined && { namespace }) } };
-    this.#items.set(identity, this.#itemOf(resource));
+    const item = this.#itemOf(used);
+    const issues = [...(this.#itemOf(resource)?.issues ?? []), ...(item?.issues?.filter(isBlocking) ?? [])];
+    this.#items.set(identity, item && used !== resource ? { ...item, issues, isLastGood: true } : item);
     return { resource: identity, source };
   }
 

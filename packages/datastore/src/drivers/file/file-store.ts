@@ -133,7 +133,7 @@ export class FileStore {
   #digestOf(item: ConvertedItem): Digest {
     const cached = this.#digests.get(item);
     if (cached !== undefined) return cached;
-    const text = JSON.stringify([item.value ?? null, item.issues]);
+    const text = JSON.stringify([item.value ?? null, item.issues, item.isLastGood]);
     const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
     this.#digests.set(item, digest);
     return digest;

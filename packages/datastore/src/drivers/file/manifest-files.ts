@@ -1,4 +1,4 @@
-import { identityOf, type ManifestResource, type Problem } from "@bulrush/convert";
+import type { ManifestResource, Problem } from "@bulrush/convert";
 import { compareBytes } from "../../manifest/compare-bytes.ts";
 import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
@@ -9,16 +9,10 @@ import type { ParsedManifest } from "../../manifest/parse.ts";
  */
 const RENAME_FACTOR = 300;
 
-interface FileState {
+interface FileState extends ParsedManifest {
   /** The stat fingerprint of the file when it was last read. */
-  stamp: string;
-  bytes: number;
-  /**
-   * The resources in the manifest file. While the file has an error, resources that can no longer be read from it are
-   * kept from its earlier versions.
-   */
-  resources: readonly ManifestResource[];
-  problems: readonly Problem[];
+  readonly stamp: string;
+  readonly bytes: number;
 }
 
 interface PendingChange {
@@ -44,10 +38,7 @@ export interface FilesToRead {
   readonly recheckMs: number | undefined;
 }
 
-/**
- * Tracks the state of each manifest file by path. Decides which files need reading, and keeps the last valid contents
- * of a file that becomes invalid.
- */
+/** Tracks the state of each manifest file by path, and decides which files need reading. */
 export class ManifestFiles {
   readonly #times: SettleTimes;
   readonly #states = new Map<string, FileState>();
@@ -105,7 +96,7 @@ export class ManifestFiles {
     // A renamed file stays in effect until it has been read under its new name, which may take several scans.
     const newSizes = new Set(found.filter(({ path }) => !this.#states.has(path)).map(({ bytes }) => bytes));
     for (const [path, { bytes }] of this.#states) {
-      if (paths.has(path) || inaccessible.some((prefix) => path === prefix || path.startsWith(`${prefix}/`))) continue;
+      if (paths.has(path) || isUnder(path, inaccessible)) continue;
       if (isSettled(path, "", this.#times.removalMs * (newSizes.has(bytes) ? RENAME_FACTOR : 1))) this.#remove(path);
       else recheckMs = Math.min(recheckMs ?? Infinity, this.#times.removalMs);
     }
@@ -121,28 +112,15 @@ export class ManifestFiles {
     this.#waiting.set(file.path, { stamp: file.stamp, sinceMs: -Infinity });
   }
 
-  /**
-   * Records a manifest file's parsed contents. If the file has an error, its readable resources take effect, but no
-   * resource of the previous version is deleted.
-   */
-  setContents(file: ManifestFile, parsed: ParsedManifest): void {
-    const state = this.#states.get(file.path);
-    const hasErrors = parsed.problems.some((problem) => problem.severity === "error");
+  /** Records the resources of a manifest file that take effect, and its problems. */
+  setContents({ path, stamp, bytes }: Omit<ManifestFile, "absolute">, parsed: ParsedManifest): void {
     this.#version++;
-    if (state === undefined) this.#sortedPaths = undefined;
-    if (!hasErrors || state === undefined) {
-      this.#states.set(file.path, { stamp: file.stamp, bytes: file.bytes, ...parsed });
-      return;
-    }
-    const present = new Set(parsed.resources.map(({ resource }) => identityOf(resource)));
-    state.resources = parsed.resources.concat(
-      state.resources.filter(({ resource }) => !present.has(identityOf(resource))),
-    );
-    state.stamp = file.stamp;
-    state.bytes = file.bytes;
-    state.problems = parsed.problems.map((problem) =>
-      problem.severity === "error" ? { ...problem, effect: "keeping the last valid contents of the file" } : problem,
-    );
+    if (!this.#states.has(path)) this.#sortedPaths = undefined;
+    this.#states.set(path, { stamp, bytes, ...parsed });
+  }
+
+  has(path: string): boolean {
+    return this.#states.has(path);
   }
 
   /** Returns the resources of each file, in byte order of path. */
@@ -164,4 +142,9 @@ export class ManifestFiles {
     this.#sortedPaths ??= [...this.#states.keys()].sort(compareBytes);
     return this.#sortedPaths.map((path) => this.#states.get(path) as FileState);
   }
+}
+
+/** Returns whether `path` is one of `prefixes`, or is in one of those directories. */
+export function isUnder(path: string, prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => path === prefix || path.startsWith(`${prefix}/`));
 }

@@ -3,7 +3,13 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
 import { ownerOfChain, shortPolicyId } from "../render/names.ts";
-import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
+import {
+  failedRules,
+  type PolicyChain,
+  policyChains,
+  profileChains,
+  renderPolicyChain,
+} from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure } from "./render-guard.ts";
@@ -119,7 +125,8 @@ export class PolicyManager implements Manager {
             this.#budget.check(object);
             return renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family));
           },
-          guard,
+          // A failed policy allows nothing, and denies only if its own rules could have.
+          owner?.kind === "policy" && failedRules(chain.rules).length === 0 ? { ...guard, fallback: [] } : guard,
         );
   }
 }

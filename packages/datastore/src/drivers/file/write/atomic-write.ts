@@ -27,11 +27,11 @@ export function isInternalFile(name: string): boolean {
  */
 export async function writeAtomically(
   path: string,
-  text: string | undefined,
-  beforeCommit: () => Promise<void>,
+  text: string | Uint8Array | undefined,
+  beforeCommit?: () => Promise<void>,
 ): Promise<void> {
   if (text === undefined) {
-    await beforeCommit();
+    await beforeCommit?.();
     await fs.rm(path);
     return syncDirectory(dirname(path));
   }
@@ -46,7 +46,7 @@ export async function writeAtomically(
       await fs.chmod(temporary, existing.mode & 0o7777);
       await fs.chown(temporary, existing.uid, existing.gid).catch(() => {});
     }
-    await beforeCommit();
+    await beforeCommit?.();
     await fs.rename(temporary, target);
   } catch (error) {
     await fs.rm(temporary, { force: true }).catch(() => {});
