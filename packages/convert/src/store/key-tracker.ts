@@ -14,7 +14,7 @@ import { checkSendable } from "../boundary/sendable.ts";
 import { OVER_BUDGET } from "../budget/budget.ts";
 import type { BudgetLedger } from "../budget/ledger.ts";
 import { quarantineOf } from "../budget/placeholder.ts";
-import { keepsLastGood, RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
+import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
@@ -62,9 +62,9 @@ const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "Block
 const CLAIMING_KINDS: ReadonlySet<ItemKey["kind"]> = new Set(["WorkloadEndpoint", "Node", "IPAMBlock"]);
 
 /**
- * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions, keeps the
- * last good version of an invalid item, and deletes keys that an item no longer produces. It stores values only
- * for shared keys, which several items can produce.
+ * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions and deletes
+ * keys that an item no longer produces, so that the output depends only on the current items. It stores values only for
+ * shared keys, which several items can produce.
  *
  * Invariant: the receiver of the updates holds exactly the keys in `#entries`. A shared key has the value of its first
  * entry in `#claims`. Claims are sorted by age and item name, so that every replica picks the same value.
@@ -101,13 +101,8 @@ export class KeyTracker {
   set(item: ConvertedItem, revision: string): TrackedChange {
     const id = idOf(item);
     const conversion = this.#pairsOf(item);
-    const { validity, issues } = conversion;
     const current = this.#entries.get(id);
-    if (current !== undefined) {
-      current.generation = this.#generation;
-      if (keepsLastGood(item.kind, current.validity, validity) && !issues.some(({ code }) => code === OVER_BUDGET))
-        return { updates: [], issues, effect: "keeping the last good version" };
-    }
+    if (current !== undefined) current.generation = this.#generation;
     this.#kind = item.kind;
     const admitted = this.#budget?.ledger.set(item, this.#onBudgetChange) ?? item;
     const next = admitted === item ? conversion : this.#pairsOf(admitted);
@@ -131,13 +126,15 @@ export class KeyTracker {
     this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
   };
 
-  #describe(item: ItemKey, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
+  #describe(item: ConvertedItem, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
     for (const { key } of pairs) {
       const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
       if (owner !== id)
         issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
     if (validity === "valid") return { updates, issues };
+    if (item.isLastGood && !issues.some(isOverBudget))
+      return { updates, issues, effect: "keeping the last good version" };
     if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
     return {
       updates,
@@ -255,5 +252,5 @@ function idOf({ namespace, name }: ItemKey): string {
 }
 
 function failsClosed({ kind }: ItemKey): boolean {
-  return kind === "Tier" || RECOVERY[kind]?.policy !== undefined;
+  return kind === "Tier" || kind === "Profile" || RECOVERY[kind]?.policy !== undefined;
 }
