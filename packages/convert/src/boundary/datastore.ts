@@ -16,7 +16,7 @@ import {
   validateResource,
   warningAt,
 } from "@bulrush/model";
-import { OVER_BUDGET } from "../budget/budget.ts";
+import { isOverBudget } from "../budget/budget.ts";
 import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
@@ -109,9 +109,9 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     if (mapping.name) name = mapping.name(resource);
     if (name === undefined) return undefined;
     let found = info.namespaced ? validateWithinLimits(resource) : validateResource(resource);
-    const input = found[0]?.code === OVER_BUDGET ? placeholderOf(kind, resource) : resource;
+    const input = found.some(isOverBudget) ? placeholderOf(kind, resource) : resource;
     if (input && input !== resource) found = [...found, ...validateResource(input)];
-    const isInvalid = found.some((issue) => isBlocking(issue) && issue.code !== OVER_BUDGET);
+    const isInvalid = found.some((issue) => isBlocking(issue) && !isOverBudget(issue));
     const usable = input && isInvalid ? fallbackOf(kind, input, found) : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
     let value = converted.resource;

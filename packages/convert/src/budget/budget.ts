@@ -27,6 +27,10 @@ export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
 /** The code of the error for an object that does not fit its namespace's budget, or exceeds a limit on one object. */
 export const OVER_BUDGET = "over-budget";
 
+export function isOverBudget({ code }: Issue): boolean {
+  return code === OVER_BUDGET;
+}
+
 /** The use of one count: an amount, or the IDs of things that count once however many objects use them. */
 export type Use = number | readonly string[];
 
@@ -80,8 +84,9 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     const bytes = jsonBytes([resource.spec, resource.metadata.labels]);
     return { rules: 1, sets: [], addresses: nets?.length ?? 0, bytes };
   }
-  const converted = kind === "StagedKubernetesNetworkPolicy" ? convertKubernetesPolicy(resource) : resource;
-  const spec = (converted.spec ?? {}) as GlobalNetworkPolicySpec;
+  const spec = (
+    kind === "StagedKubernetesNetworkPolicy" ? stagedSpec(resource) : (resource.spec ?? {})
+  ) as GlobalNetworkPolicySpec;
   const sets = new Set<string>();
   const addSet = (definition: unknown[], copies = 1): string => {
     const id = hash("sha1", JSON.stringify(definition), "base64");
@@ -110,6 +115,15 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     }
   }
   return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec) };
+}
+
+function stagedSpec(policy: Resource): unknown {
+  try {
+    return convertKubernetesPolicy(policy).spec;
+  } catch {
+    // Conversion to v1 fails in the same way, reports the error and drops the rules.
+    return {};
+  }
 }
 
 export function jsonBytes(value: unknown): number {

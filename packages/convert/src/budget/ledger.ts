@@ -1,7 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { compareStrings, must } from "@bulrush/base";
-import { type Issue, isObject } from "@bulrush/model";
+import type { Issue } from "@bulrush/model";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { RollbackResource } from "../rollback/attach.ts";
 import {
@@ -288,9 +288,10 @@ function idOf({ kind, name }: ItemKey): string {
 
 /** Serializes the parts of a value that conversion reads. The result is a string because a buffer can pin a larger one. */
 function pack(value: RollbackResource | undefined): string {
+  const { apiVersion, kind, spec, rollback } = value ?? {};
   const { name, namespace, labels } = value?.metadata ?? {};
-  const metadata = { name, namespace, ...(value?.kind === "NetworkSet" && isObject(labels) && { labels }) };
-  const bytes = serialize(value && { ...value, metadata, status: undefined });
+  const metadata = { name, namespace, ...(kind === "NetworkSet" && { labels }) };
+  const bytes = serialize({ apiVersion, kind, metadata, spec, rollback });
   const isPlain = bytes.length <= MAX_PLAIN_BYTES;
   return (isPlain ? "p" : "z") + (isPlain ? bytes : deflateRawSync(bytes, { level: 1 })).toString("latin1");
 }

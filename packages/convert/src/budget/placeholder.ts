@@ -19,7 +19,7 @@ import { RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
 import type { ConvertedItem } from "../item/item.ts";
 import { convertServiceAccount, parseProfileName } from "../kubernetes/profile.ts";
 import type { KeyValue } from "../v1/converter.ts";
-import { OVER_BUDGET } from "./budget.ts";
+import { isOverBudget } from "./budget.ts";
 
 /** Maximum JSON length of a policy's selector in its placeholder. A longer one is invalid, and is dropped. */
 const MAX_SELECTOR_LENGTH = 131_072;
@@ -112,7 +112,7 @@ function closedRules(kind: DatastoreKind, policy: Resource): JsonObject {
  * item. Their placeholders can lack the labels, ports or addresses that a deny rule depends on.
  */
 export function quarantineOf({ kind, name, subject, issues }: ConvertedItem): KeyValue[] {
-  const isOversized = subject !== undefined && issues?.some(({ code }) => code === OVER_BUDGET);
+  const isOversized = subject !== undefined && issues?.some(isOverBudget);
   if (!isOversized || (kind !== "WorkloadEndpoint" && kind !== "Profile")) return [];
   const { namespace } = subject;
   const label = (kind === "Profile" ? SERVICE_ACCOUNT_LABEL_PREFIX : "") + OVER_BUDGET_LABEL;

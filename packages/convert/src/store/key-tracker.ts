@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
 import { checkSendable } from "../boundary/sendable.ts";
-import { OVER_BUDGET } from "../budget/budget.ts";
+import { isOverBudget } from "../budget/budget.ts";
 import type { BudgetLedger } from "../budget/ledger.ts";
 import { quarantineOf } from "../budget/placeholder.ts";
 import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
@@ -100,12 +100,11 @@ export class KeyTracker {
   /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
   set(item: ConvertedItem, revision: string): TrackedChange {
     const id = idOf(item);
-    const conversion = this.#pairsOf(item);
     const current = this.#entries.get(id);
     if (current !== undefined) current.generation = this.#generation;
     this.#kind = item.kind;
     const admitted = this.#budget?.ledger.set(item, this.#onBudgetChange) ?? item;
-    const next = admitted === item ? conversion : this.#pairsOf(admitted);
+    const next = this.#pairsOf(admitted);
     const isUnchanged = current?.revision === revision && current.validity === next.validity;
     const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
     return this.#describe(item, id, next, updates);
@@ -126,7 +125,12 @@ export class KeyTracker {
     this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
   };
 
-  #describe(item: ConvertedItem, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
+  #describe(
+    item: ConvertedItem,
+    id: string,
+    { pairs, validity, issues }: Conversion,
+    updates: Update[],
+  ): TrackedChange {
     for (const { key } of pairs) {
       const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
       if (owner !== id)
@@ -139,12 +143,17 @@ export class KeyTracker {
     return {
       updates,
       issues,
-      effect: failsClosed(item) || issues.some(({ code }) => code === OVER_BUDGET) ? "failing closed" : "field ignored",
+      effect: failsClosed(item) || issues.some(isOverBudget) ? "failing closed" : "field ignored",
     };
   }
 
   delete(item: ItemKey, revision: string): Update[] {
     return this.#delete(idOf(item), revision);
+  }
+
+  /** Returns the v1 keys that an item has produced. */
+  keysOf(item: ItemKey): readonly Key[] {
+    return this.#entries.get(idOf(item))?.keys ?? [];
   }
 
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
