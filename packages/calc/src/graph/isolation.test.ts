@@ -253,7 +253,7 @@ test("lists one shed allow-only policy, and nothing after a shed policy that den
     );
     const update = harness.messages
       .filter((message) => message.msg === "WorkloadEndpointUpdate")
-      .find(({ id }) => id.workload_id.includes("small"));
+      .find(({ id }) => id.workload.includes("small"));
     assert.equal(update?.endpoint.tiers[0]?.ingress_policies.map(({ name }) => name).join(), expected);
     assert.deepEqual([rejected.length, rules("p3").length, rules("small").length], [6, Number(last === "deny"), 1]);
   }

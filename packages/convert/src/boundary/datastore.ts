@@ -16,7 +16,6 @@ import {
   validateResource,
   warningAt,
 } from "@bulrush/model";
-import { isOverBudget } from "../budget/budget.ts";
 import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
@@ -25,7 +24,7 @@ import { PROFILE_SYNTAX } from "../fail-closed/policy-syntax.ts";
 import { dropInvalidFields, RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
 import { specWithStrayFields } from "../fail-closed/spelling.ts";
 import { failClosedTier } from "../fail-closed/tier.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts";
 import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";

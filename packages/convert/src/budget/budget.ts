@@ -11,6 +11,7 @@ import {
   type Resource,
   warningAt,
 } from "@bulrush/model";
+import { OVER_BUDGET } from "../item/item.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 
 export const COUNTS = ["rules", "sets", "addresses", "bytes"] as const;
@@ -23,13 +24,6 @@ export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 5000, addresses: 15
 
 /** The environment variable that changes the budget. */
 export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
-
-/** The code of the error for an object that does not fit its namespace's budget, or exceeds a limit on one object. */
-export const OVER_BUDGET = "over-budget";
-
-export function isOverBudget({ code }: Issue): boolean {
-  return code === OVER_BUDGET;
-}
 
 /** The use of one count: an amount, or the IDs of things that count once however many objects use them. */
 export type Use = number | readonly string[];
@@ -88,7 +82,7 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
     kind === "StagedKubernetesNetworkPolicy" ? stagedSpec(resource) : (resource.spec ?? {})
   ) as GlobalNetworkPolicySpec;
   const sets = new Set<string>();
-  const addSet = (definition: unknown[], copies = 1): string => {
+  const addSet = (definition: readonly unknown[], copies = 1): string => {
     const id = hash("sha1", JSON.stringify(definition), "base64");
     for (let i = 0; i < copies; i++) sets.add(i === 0 ? id : id + i);
     return id;

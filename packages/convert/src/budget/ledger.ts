@@ -21,6 +21,11 @@ import { placeholderOf } from "./placeholder.ts";
 
 /** Values up to this size, in bytes, are retained without compression. */
 const MAX_PLAIN_BYTES = 2048;
+/**
+ * A namespace's objects are retained up to this many times its budget of bytes. The others must be read again before
+ * they can return, which takes the deletion of nearly that amount, and so cannot happen often.
+ */
+const RETAINED_BUDGETS = 8;
 
 /** One version of an object. A policy with an unconfirmed change has two. */
 interface Version {
@@ -35,20 +40,31 @@ interface Version {
   readonly exceeds: Count | undefined;
   /** The count in which this version does not fit, if any. */
   rejectedBy?: Count | undefined;
+  /** Whether only the placeholder of this version is retained. */
+  isDiscarded?: true;
 }
 
 interface Entry {
   /** The item without its value. */
   readonly item: ConvertedItem;
   /** The serialized value, from which the item is rebuilt when it starts or stops fitting. */
-  readonly packed: string;
+  packed: string;
   readonly versions: readonly Version[];
-  readonly onChange: (item: ConvertedItem) => void;
+  readonly owner: Owner;
+}
+
+/** The receiver of the effects that a change to another object has on an item. */
+export interface Owner {
+  /** Receives the item or its placeholder when the item starts or stops fitting. */
+  onChange(item: ConvertedItem): void;
+  /** Called when the item fits again but was not retained, so that it must be set again. */
+  onMissing(): void;
 }
 
 interface Account {
   readonly entries: Map<string, Entry>;
   readonly quotas: readonly Quota[];
+  readonly retention: Quota;
 }
 
 /**
@@ -91,18 +107,14 @@ export class BudgetLedger {
     return [...errors, ...nearBudgetIssues(item.namespace, after, this.budget)];
   }
 
-  /**
-   * Charges an added or modified item. Returns it, or its placeholder if it does not fit.
-   *
-   * @param onChange Receives the item or its placeholder when a change to another object reverses that outcome.
-   */
-  set(item: ConvertedItem, onChange: Entry["onChange"]): ConvertedItem {
+  /** Charges an added or modified item. Returns it, or its placeholder if it does not fit. */
+  set(item: ConvertedItem, owner: Owner): ConvertedItem {
     if (!isCharged(item.kind)) return item;
     const versions = this.#versionsOf(item);
     // An object that can never fit is not retained in full.
     for (const version of versions) version.rejectedBy = version.exceeds;
     const packed = pack(this.#outcome(item, versions).value);
-    this.#replace(item, { item: { ...item, value: undefined }, packed, versions, onChange });
+    this.#replace(item, { item: { ...item, value: undefined }, packed, versions, owner });
     return this.#outcome(item, versions);
   }
 
@@ -111,8 +123,13 @@ export class BudgetLedger {
   }
 
   #accountOf(namespace: string): Account {
-    const create = (): Account => ({ entries: new Map(), quotas: COUNTS.map((c) => new Quota(c, this.budget[c])) });
-    return this.#accounts.get(namespace) ?? create();
+    return (
+      this.#accounts.get(namespace) ?? {
+        entries: new Map(),
+        quotas: COUNTS.map((count) => new Quota(count, this.budget[count])),
+        retention: new Quota("bytes", RETAINED_BUDGETS * this.budget.bytes),
+      }
+    );
   }
 
   #versionsOf(item: ConvertedItem): Version[] {
@@ -139,7 +156,8 @@ export class BudgetLedger {
 
   #replace(key: ItemKey, entry: Entry | undefined): void {
     const account = this.#accountOf(key.namespace);
-    const { entries, quotas } = account;
+    const { entries, quotas, retention } = account;
+    const entryOf = ({ id }: Version): Entry => must(entries.get(id), "a charged object");
     const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
     if (entry) entries.set(idOf(key), entry);
     else entries.delete(idOf(key));
@@ -149,12 +167,18 @@ export class BudgetLedger {
     const changed = new Set<Entry>();
     for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
       const rejectedBy = version.exceeds ?? quotas.find((quota) => quota.rejects(version))?.count;
-      if (rejectedBy !== version.rejectedBy) changed.add(must(entries.get(version.id), "a charged object"));
-      version.rejectedBy = rejectedBy;
+      if (rejectedBy === undefined && version.isDiscarded) entryOf(version).owner.onMissing();
+      else if (rejectedBy !== version.rejectedBy) {
+        version.rejectedBy = rejectedBy;
+        changed.add(entryOf(version));
+      }
     }
-    for (const other of changed)
-      if (other !== entry)
-        other.onChange(this.#outcome({ ...other.item, value: unpack(other.packed) }, other.versions));
+    for (const version of [...added, ...retention.replace(removed, added)])
+      if (!version.isDiscarded && retention.rejects(version)) {
+        version.isDiscarded = true;
+        entryOf(version).packed = pack(this.#outcome(unpack(entryOf(version)), [version]).value);
+      }
+    for (const other of changed) if (other !== entry) other.owner.onChange(this.#outcome(unpack(other), other.versions));
   }
 
   /** Returns `item` with a placeholder and an error for each of its rejected versions. */
@@ -296,7 +320,7 @@ function pack(value: RollbackResource | undefined): string {
   return (isPlain ? "p" : "z") + (isPlain ? bytes : deflateRawSync(bytes, { level: 1 })).toString("latin1");
 }
 
-function unpack(packed: string): RollbackResource {
+function unpack({ item, packed }: Entry): ConvertedItem {
   const bytes = Buffer.from(packed.slice(1), "latin1");
-  return deserialize(packed.startsWith("p") ? bytes : inflateRawSync(bytes)) as RollbackResource;
+  return { ...item, value: deserialize(packed.startsWith("p") ? bytes : inflateRawSync(bytes)) as RollbackResource };
 }

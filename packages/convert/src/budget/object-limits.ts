@@ -8,7 +8,8 @@ import {
   validateResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
-import { isCharged, jsonBytes, OVER_BUDGET } from "./budget.ts";
+import { OVER_BUDGET } from "../item/item.ts";
+import { isCharged, jsonBytes } from "./budget.ts";
 
 /** These bound the work of validation. */
 const MAX_VALUES = 200_000;

@@ -16,10 +16,9 @@ import {
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
 import { RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
-import type { ConvertedItem } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget } from "../item/item.ts";
 import { convertServiceAccount, parseProfileName } from "../kubernetes/profile.ts";
 import type { KeyValue } from "../v1/converter.ts";
-import { isOverBudget } from "./budget.ts";
 
 /** Maximum JSON length of a policy's selector in its placeholder. A longer one is invalid, and is dropped. */
 const MAX_SELECTOR_LENGTH = 131_072;
@@ -48,9 +47,11 @@ const MAX_LABELS = 32;
  */
 export function placeholderOf(kind: DatastoreKind, resource: Resource): Resource | undefined {
   const { name, namespace = "", labels: written } = resource.metadata;
-  const names = Object.keys(written ?? {});
+  const names = Object.keys(written ?? {}).filter((key) => key !== OVER_BUDGET_LABEL);
   const kept = pick(written, [...IDENTITY_LABELS, ...names.slice(0, MAX_LABELS).filter((key) => fits(key))]);
-  const labels = { ...kept, [OVER_BUDGET_LABEL]: Object.keys(kept).length < names.length ? "labels" : "contents" };
+  // The placeholder of a placeholder is the same.
+  const lacksLabels = Object.keys(kept).length < names.length || written?.[OVER_BUDGET_LABEL] === "labels";
+  const labels = { ...kept, [OVER_BUDGET_LABEL]: lacksLabels ? "labels" : "contents" };
   const metadata = { ...pick(resource.metadata, ["creationTimestamp", "deletionTimestamp"]), name, namespace, labels };
   const empty = { apiVersion: resource.apiVersion, kind: resource.kind, metadata };
 

@@ -6,8 +6,7 @@ import {
   type JsonObject,
   type Resource,
 } from "@bulrush/model";
-import { isOverBudget } from "../budget/budgets.ts";
-import type { ConvertedItem } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget } from "../item/item.ts";
 import { mayDeny } from "./policy.ts";
 import {
   ADMIN_SYNTAX,

@@ -27,3 +27,10 @@ export interface ConvertedItem extends ItemKey {
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }
+
+/** The code of the error for an object that does not fit its namespace's budget, or exceeds a limit on one object. */
+export const OVER_BUDGET = "over-budget";
+
+export function isOverBudget({ code }: Issue): boolean {
+  return code === OVER_BUDGET;
+}

@@ -11,11 +11,10 @@ import {
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
 import { checkSendable } from "../boundary/sendable.ts";
-import { isOverBudget } from "../budget/budget.ts";
-import type { BudgetLedger } from "../budget/ledger.ts";
+import type { BudgetLedger, Owner } from "../budget/ledger.ts";
 import { quarantineOf } from "../budget/placeholder.ts";
 import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
 /** The version of a datastore item that is in effect. */
@@ -46,6 +45,8 @@ interface BudgetLink {
   readonly ledger: BudgetLedger;
   /** Called when an item starts or stops fitting because another object, possibly of another kind, changed. */
   readonly onChange: (item: ConvertedItem, change: TrackedChange) => void;
+  /** Called when an item fits again but must first be read again. This happens only after deletions or updates. */
+  readonly onMissing?: () => void;
 }
 
 interface Conversion {
@@ -103,7 +104,7 @@ export class KeyTracker {
     const current = this.#entries.get(id);
     if (current !== undefined) current.generation = this.#generation;
     this.#kind = item.kind;
-    const admitted = this.#budget?.ledger.set(item, this.#onBudgetChange) ?? item;
+    const admitted = this.#budget?.ledger.set(item, this.#owner) ?? item;
     const next = this.#pairsOf(admitted);
     const isUnchanged = current?.revision === revision && current.validity === next.validity;
     const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
@@ -118,11 +119,14 @@ export class KeyTracker {
     return updates;
   }
 
-  readonly #onBudgetChange = (item: ConvertedItem): void => {
-    const id = idOf(item);
-    const conversion = this.#pairsOf(item);
-    const updates = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
-    this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
+  readonly #owner: Owner = {
+    onChange: (item) => {
+      const id = idOf(item);
+      const conversion = this.#pairsOf(item);
+      const updates = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
+      this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
+    },
+    onMissing: () => this.#budget?.onMissing?.(),
   };
 
   #describe(

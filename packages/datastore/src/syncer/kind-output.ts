@@ -9,6 +9,10 @@ import { ItemProblems } from "./item-problems.ts";
 interface KindOutputOptions {
   readonly convert: Converter;
   readonly ledger: BudgetLedger;
+  /** Counts the bytes that all outputs of the ledger emit, so that an event also pays for the objects that it displaces. */
+  readonly emitted: { bytes: number };
+  /** Requests a list, to read an object that fits its budget again. */
+  readonly relist: () => void;
   readonly clock: Clock;
   /** The index of the kind in the syncer. It identifies the kind's statuses in the queue that all kinds share. */
   readonly index: number;
@@ -47,6 +51,7 @@ export class KindOutput {
     this.problems = new ItemProblems(options.clock, options.logger, options.onProblems);
     this.#tracker = new KeyTracker(options.convert, {
       ledger: options.ledger,
+      onMissing: options.relist,
       onChange: (item, change) => {
         this.problems.set(item, change);
         this.#add(change.updates);
@@ -66,16 +71,17 @@ export class KindOutput {
 
   /** Applies an item, and returns the estimated encoded size of the resulting updates. */
   set(item: Item): number {
+    const before = this.#options.emitted.bytes;
     const change = this.#tracker.set(item, item.revision);
     this.problems.set(item, change);
-    return this.#add(change.updates);
+    return this.#add(change.updates) - before;
   }
 
   /** Deletes an item, and returns a size as `set` does. */
   delete(item: ItemKey, revision: string): number {
-    const bytes = this.#add(this.#tracker.delete(item, revision));
+    const before = this.#options.emitted.bytes;
     this.problems.delete(item);
-    return bytes;
+    return this.#add(this.#tracker.delete(item, revision)) - before;
   }
 
   /** Returns the paths of the v1 keys that an item has produced. */
@@ -117,11 +123,12 @@ export class KindOutput {
     await this.#drain({ type: "end" });
   }
 
+  /** Returns the running count of emitted bytes. */
   #add(updates: readonly Update[]): number {
     for (const update of updates) this.#batch.push(update);
     const bytes = this.#tracker.takeEmittedBytes();
     this.#unqueuedBytes += bytes;
-    return bytes;
+    return (this.#options.emitted.bytes += bytes);
   }
 
   async #drain(first: Result): Promise<void> {

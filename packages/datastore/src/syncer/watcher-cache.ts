@@ -113,6 +113,7 @@ export class WatcherCache {
   #state: State = RELIST;
   /** Set when the datastore may have been restored or rebuilt. Cleared by the next complete list. */
   #isUnverified = false;
+  #isRelistDue = false;
   /** The open watch and the revision that it has reached. */
   #watching: { readonly stream: WatchStream; revision: string } | undefined;
   /** Ends the current delay between requests. */
@@ -173,6 +174,12 @@ export class WatcherCache {
   /** Continues to read from the datastore. Call when an output stops being blocked. */
   resume(): void {
     this.#wake?.();
+  }
+
+  /** Lists again and emits every item, without leaving the in-sync status. */
+  relist(): void {
+    this.#isRelistDue = true;
+    this.#watching?.stream.close();
   }
 
   async #run(): Promise<void> {
@@ -296,6 +303,8 @@ export class WatcherCache {
     }
     try {
       if (signal.aborted) return state;
+      this.#isUnverified ||= this.#isRelistDue;
+      this.#isRelistDue = false;
       if (this.#isUnverified) return VERIFY;
       this.#watching = { stream, revision: state.revision };
       const next = await this.#readStream(state, stream);

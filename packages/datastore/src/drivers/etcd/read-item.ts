@@ -39,7 +39,6 @@ export function readItem(kind: DatastoreKind, entry: KeyValue): Item | undefined
     revision: String(entry.mod_revision),
     value: item?.value,
     subject: { kind, ...id },
-    ...(item?.charge && { charge: item.charge }),
     ...(issues.length > 0 && { issues }),
   };
 }
