@@ -25,6 +25,7 @@ import type { EffectiveSettings, SettingsChange } from "./config/effective-setti
 import { AgentError } from "./errors.ts";
 import { CalcDriver, type CalcDriverEvents, type GraphSetup } from "./pipeline/calc-driver.ts";
 import { type HostExplanation, LiveDataplane, type StartDataplane } from "./pipeline/live-dataplane.ts";
+import { firstDeadlineMs } from "./pipeline/rollback-timer.ts";
 import { SnapshotBuffer } from "./pipeline/snapshot-buffer.ts";
 import { AgentHealth } from "./report/agent-health.ts";
 import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.ts";
@@ -45,6 +46,8 @@ export const EXIT_RESTART = 129;
  * during the wait.
  */
 const SAVED_STATE_GRACE_MS = { warm: 10_000, cold: 2000 };
+/** Time allowed for starting the dataplane and reverting an unconfirmed change. */
+const REVERT_MARGIN_MS = 5000;
 /**
  * Time that the agent has to program the kernel at startup. If it takes longer and is then stopped, its startup counts
  * as failed.
@@ -238,7 +241,9 @@ export class Agent {
       clock,
       random,
       signal: this.#stopping.signal,
-      canResume: async () => (await state.canResume()) && this.#readiness().ready && this.#source.report().connected,
+      // Resuming discards the graph and the connection. An unconfirmed change may block a new connection.
+      canResume: async () =>
+        (await state.canResume()) && this.syncProblem() === undefined && !this.#driver.hasUnconfirmedChanges,
       resume: () => {
         // The agent has no in-memory copy of the datastore, so it must fetch everything again to save its state.
         logger.info("Requesting a full snapshot to resume saving state");
@@ -277,7 +282,10 @@ export class Agent {
     // On a cold start, the kernel has no rules, so host endpoints are unprotected. If this node has any, apply the
     // saved state immediately instead of waiting for Typha or the datastore.
     const isUrgent = isCold && updates.some(({ key }) => key.type === "HostEndpoint" && key.hostname === FelixHostname);
-    const graceMs = isUrgent ? 0 : SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"];
+    // An unconfirmed change may be the reason why the source is unreachable, so the wait must end before its deadline.
+    // The previous run has already reverted the changes that expired well before it last saved.
+    const untilRevertMs = firstDeadlineMs(updates, saved.atMs - REVERT_MARGIN_MS) - REVERT_MARGIN_MS - clock.nowMs();
+    const graceMs = isUrgent ? 0 : Math.max(0, Math.min(untilRevertMs, SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"]));
     const cancelGrace = clock.after(graceMs, () => void this.#useSavedState().catch(this.#onStartFailed));
     this.#restored = { savedAt, cancelGrace };
     return { updates, atMs: saved.atMs };
@@ -490,6 +498,10 @@ export class Agent {
       onFlushed: (messages) => {
         this.#metrics.onFlushed(messages);
         if (this.rejected.update("graph", this.#driver.rejections())) this.#reportNode();
+      },
+      onReverted: (updates) => {
+        for (const { path } of updates)
+          logger.warn("Reverted a policy change that was not confirmed in time", { path });
       },
       onStatus: (status) => {
         this.#metrics.onStatus(status);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Update } from "@bulrush/model";
+import type { Policy, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { EXIT_RESTART } from "./agent.ts";
@@ -271,5 +271,54 @@ test("waits without exiting while a rebuilt datastore has no ready flag", async 
   await rig.source.onUpdates([readyFlag()]);
   await waitFor(() => isCalculated(rig));
   assert.deepEqual([workloads(rig.dataplane.sent), rig.requests], [["+shop/b"], []]);
+  await rig.agent.stop();
+});
+
+const DEADLINE_MS = 8000;
+
+/** Returns a policy that denies until the deadline, and then allows or does not exist. A deadline of 0 confirms it. */
+function unconfirmed(name: string, isCreation: boolean, deadlineMs = DEADLINE_MS): Update {
+  const previous = { tier: "default", selector: "all()", inbound_rules: [{ action: "allow" }], outbound_rules: [] };
+  const rollback = { deadlineMs, ...(!isCreation && { previous }) };
+  const value = { ...previous, inbound_rules: [{ action: "deny" }], ...(deadlineMs && { rollback }) };
+  return update({ type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name }, value as Policy);
+}
+const POD_AND_TIER = [pod("a"), update({ type: "Tier", name: "default" }, { defaultAction: "Deny" })];
+
+/** Returns the first ingress action of each policy that the dataplane has. */
+function actions({ dataplane }: AgentRig): Record<string, unknown> {
+  const policies = new Map<string, unknown>();
+  for (const message of dataplane.sent) {
+    if (message.msg === "ActivePolicyUpdate") policies.set(message.id.name, message.policy.inbound_rules[0]?.action);
+    else if (message.msg === "ActivePolicyRemove") policies.delete(message.id.name);
+  }
+  return Object.fromEntries(policies);
+}
+
+test("reverts unconfirmed changes at their deadline without a connection, and keeps a confirmed one", async () => {
+  const rig = agentRig();
+  await rig.sync([readyFlag(), ...POD_AND_TIER, unconfirmed("edited", false), unconfirmed("created", true)]);
+  await rig.source.onUpdates([unconfirmed("confirmed", false), unconfirmed("deleted", false)]);
+  await rig.source.onUpdates([unconfirmed("confirmed", false, 0), deletionOf(unconfirmed("deleted", false))]);
+  rig.report = { connected: false, detail: "not connected to Typha, retrying" };
+  await rig.clock.advance(DEADLINE_MS - 1 - rig.clock.nowMs());
+  assert.deepEqual(actions(rig), { edited: "deny", created: "deny", confirmed: "deny" });
+  await rig.clock.advance(1);
+  await waitFor(() => assert.deepEqual(actions(rig), { edited: "allow", confirmed: "deny" }));
+  // A new snapshot repeats the expired changes.
+  await rig.sync([unconfirmed("edited", false), unconfirmed("created", true)]);
+  await rig.clock.advance(100);
+  assert.deepEqual(actions(rig), { edited: "allow", confirmed: "deny" });
+  await rig.agent.stop();
+});
+
+test("reverts an unconfirmed change on time after a restart, although the wait for Typha would be longer", async () => {
+  const directory = newDirectory();
+  await saveState(directory, ...POD_AND_TIER, unconfirmed("edited", false), unconfirmed("created", true));
+  const rig = await startOn(directory, true);
+  await rig.clock.advance(DEADLINE_MS - 1 - rig.clock.nowMs());
+  await waitFor(() => assert.deepEqual(actions(rig), { edited: "deny", created: "deny" }));
+  await rig.clock.advance(100);
+  await waitFor(() => assert.deepEqual(actions(rig), { edited: "allow" }));
   await rig.agent.stop();
 });

@@ -1,5 +1,5 @@
 export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
-export { applyResource, isWriteConflict, needsUpdate } from "./api/apply.ts";
+export { applyResource, isEquivalent, isWriteConflict, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredResource } from "./api/writer.ts";

@@ -296,3 +296,17 @@ test("assessFleet() bounds and escapes the problems of 5,000 hostile agents with
   assert.deepEqual([problems.length, omittedProblems, problems[0]?.kind], [500, 4501, "AgentMissing"]);
   assert.ok(problems.every(({ message }) => !message.includes("\u001b")));
 });
+
+test("assessFleet() warns about a pending change, and is unhealthy once the change has expired", () => {
+  const policy = "GlobalNetworkPolicy deny";
+  const replicas = [replica({ clients: [agent("a")], unconfirmed: [{ policy, deadlineMs: 5000, hasPrevious: true }] })];
+  const at = (nowMs: number, scope?: HealthScope) =>
+    assess(replicas, { nowMs }, scope).problems.flatMap(({ severity, kind, subject }) =>
+      subject === policy ? `${severity} ${kind}` : [],
+    );
+  const waitingFor = (name: string) => ({ manifests: { objects: new Set<string>(), policies: new Set([name]) } });
+  assert.deepEqual(at(4999), ["warning ChangePending"]);
+  assert.deepEqual(at(5000), ["error ChangeExpired"]);
+  assert.deepEqual(at(5000, waitingFor(policy)), ["error ChangeExpired"]);
+  assert.deepEqual(at(5000, waitingFor("GlobalNetworkPolicy other")), ["warning ChangeExpired"]);
+});

@@ -1,5 +1,6 @@
 /** The one definition of a healthy fleet, for Typha's API, the console, `status`, `wait` and `helm test`. */
 import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
+import { describeRollback } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { NODE_REPORT_LIMITS } from "../sync/reports.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } from "./fleet-schemas.ts";
@@ -101,7 +102,9 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...processes.flatMap(agentProblems),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
-    ...[...processes.flatMap(noticeProblems), ...objects].map((problem) => withinScope(problem, scope)),
+    ...[...processes.flatMap(noticeProblems), ...objects, ...unconfirmedChanges(states, nowMs)].map((problem) =>
+      withinScope(problem, scope),
+    ),
     ...(scope.manifests === undefined
       ? []
       : [
@@ -384,7 +387,7 @@ function clusterProblems(
 /** Turns the problem of an object outside the scope into a warning. Otherwise one tenant could block every pipeline. */
 function withinScope(problem: FleetProblem, { manifests, isInstallation }: HealthScope): FleetProblem {
   if (manifests === undefined && !isInstallation) return problem;
-  const own = problem.kind === "PolicyFailedClosed" ? manifests?.policies : manifests?.objects;
+  const own = ["PolicyFailedClosed", "ChangeExpired"].includes(problem.kind) ? manifests?.policies : manifests?.objects;
   return own?.has(problem.subject) ? problem : { ...problem, severity: "warning" };
 }
 
@@ -436,6 +439,21 @@ function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
       ? error(kind, subject, `Node ${hostname}: ${message}`, remedy)
       : warning(kind, hostname, `Node ${hostname}: ${message}`, remedy),
   );
+}
+
+function unconfirmedChanges(states: readonly PeerState[], nowMs: number): FleetProblem[] {
+  const changes = new Map(states.flatMap(({ unconfirmed = [] }) => unconfirmed).map((each) => [each.policy, each]));
+  return [...changes.values()].map(({ policy, deadlineMs, hasPrevious }) => {
+    const message = `${policy} ${describeRollback(deadlineMs, hasPrevious, nowMs)}`;
+    return nowMs < deadlineMs
+      ? warning("ChangePending", policy, message, "Check that the change works, then run bulrushctl confirm")
+      : error(
+          "ChangeExpired",
+          policy,
+          message,
+          "Apply the version that you want with bulrushctl apply, or delete the policy",
+        );
+  });
 }
 
 function objectProblems(states: readonly PeerState[], agents: readonly ClientView[]): FleetProblem[] {

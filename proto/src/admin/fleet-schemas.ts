@@ -121,6 +121,12 @@ export const peerState = v.object({
     v.array(v.object({ subject: v.string(), message: v.string(), isRejected: v.boolean() })),
     "The first problem of each stored object that has one.",
   ),
+  unconfirmed: v.exactOptional(
+    doc(
+      v.array(v.object({ policy: v.string(), deadlineMs: count, hasPrevious: v.boolean() })),
+      "The 1,000 unconfirmed policy changes with the earliest deadlines, in Unix milliseconds.",
+    ),
+  ),
   staleMs: doc(v.nullable(count), "Time since the last datastore response, if it exceeds StaleAfterSecs."),
 });
 export type PeerState = Infer<typeof peerState>;

@@ -14,6 +14,7 @@ import type { ConfigUpdate, Encapsulation, Sandbox, ToDataplane } from "@bulrush
 import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
+import { RollbackTimer } from "./rollback-timer.ts";
 import { SnapshotBuffer } from "./snapshot-buffer.ts";
 
 /** After a burst, the graph is flushed once per interval, so that updates coalesce under load. */
@@ -52,6 +53,8 @@ export interface CalcDriverEvents {
   onProcessed?(updates: readonly Update[], durationMs: number): void;
   /** Called with the messages of each graph flush, before they are sent to the dataplane. */
   onFlushed?(messages: readonly ToDataplane[]): void;
+  /** Called with the updates that revert unconfirmed changes at their deadline. */
+  onReverted?(updates: readonly Update[]): void;
   onStatus?(status: SyncStatus): void;
   /** Called when the graph has the full datastore contents, just before its first flush. */
   onRunning?(): void;
@@ -124,6 +127,7 @@ export class CalcDriver implements SourceCallbacks {
   readonly #options: CalcDriverOptions;
   readonly #queue = new SerialQueue();
   readonly #out: ToDataplane[] = [];
+  readonly #rollbacks: RollbackTimer;
   #state: Collecting | Running | { readonly phase: "stopped" };
   /** The newest fully loaded calculation graph. It keeps answering queries while a new graph is being built. */
   #graph: DrivenGraph | undefined;
@@ -140,6 +144,7 @@ export class CalcDriver implements SourceCallbacks {
 
   constructor(options: CalcDriverOptions) {
     this.#options = options;
+    this.#rollbacks = new RollbackTimer(options.clock, () => void this.#queue.run(async () => this.#revertDue()));
     this.#state = { phase: "collecting", buffer: new SnapshotBuffer(), isSaved: false, isComplete: false };
   }
 
@@ -155,6 +160,11 @@ export class CalcDriver implements SourceCallbacks {
   /** Cluster-wide resource counts, or undefined until the graph is running. */
   get stats(): CalcGraph["stats"] | undefined {
     return this.#graph?.stats;
+  }
+
+  /** True while the graph enforces a change that it must revert at a deadline. */
+  get hasUnconfirmedChanges(): boolean {
+    return this.#rollbacks.hasPending;
   }
 
   rejections(): readonly Rejection[] {
@@ -286,6 +296,18 @@ export class CalcDriver implements SourceCallbacks {
   stop(): void {
     this.#state = { phase: "stopped" };
     this.#cancelTick?.();
+    this.#rollbacks.clear();
+  }
+
+  #revertDue(): void {
+    const state = this.#state;
+    if (state.phase !== "running") return;
+    const due = this.#rollbacks.takeDue();
+    if (due.length === 0) return;
+    this.#options.events.onReverted?.(due);
+    state.graph.onUpdates(due);
+    state.isDirty = true;
+    this.#maybeFlush();
   }
 
   async #begin(): Promise<void> {
@@ -301,6 +323,7 @@ export class CalcDriver implements SourceCallbacks {
       sink: (message) => this.#onMessage(message),
     });
     const base = state.isSaved ? undefined : store?.begin();
+    this.#rollbacks.clear();
     graph.onStatusUpdated("resync");
     for (const slice of state.buffer.drain(FEED_BATCH_SIZE)) {
       const accepted = this.#feed(graph, setup, slice);
@@ -323,13 +346,13 @@ export class CalcDriver implements SourceCallbacks {
 
   /**
    * Passes updates to the calculation graph, after replacing any that this node's settings forbid. Returns the updates
-   * that the graph received.
+   * to save, which keep both versions of a policy with an unconfirmed change.
    */
   #feed(graph: DrivenGraph, { filter }: GraphSetup, updates: readonly Update[]): readonly Update[] {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();
     const accepted = updates.map(filter);
-    graph.onUpdates(accepted);
+    graph.onUpdates(this.#rollbacks.resolve(accepted));
     events.onProcessed?.(updates, clock.monotonicMs() - startMs);
     return accepted;
   }

@@ -8,7 +8,7 @@ import {
   parseFlow,
   Services,
 } from "@bulrush/verdict";
-import { readKV, type Update, type Value } from "@bulrush/model";
+import { readKV, stateInEffect, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import { ConnectivityMap } from "./connectivity-map.ts";
 import type { MapQuery, MapView } from "./map-view.ts";
@@ -20,7 +20,7 @@ import { listPolicies } from "./policy-list.ts";
 export class LoadedGraph {
   readonly #explainer = new Explainer();
   readonly #map = new ConnectivityMap(this.#explainer);
-  readonly #updates: Update[] = [];
+  #updates: Update[] = [];
   #endpoints: KnownEnds | undefined;
   #unknownKeys = 0;
   #sequence = 0;
@@ -39,6 +39,7 @@ export class LoadedGraph {
 
   /** Computes the graph after the last message and returns a summary that includes `epoch` and `atMs` (Unix ms). */
   finish(epoch: string, atMs: number): LoadedSnapshot {
+    this.#updates = stateInEffect(this.#updates, atMs);
     this.#explainer.update(this.#updates);
     const { state } = this.#explainer;
     this.#endpoints = knownEnds(state, this.#updates);

@@ -7,6 +7,8 @@ import {
   isObject,
   type Issue,
   type JsonObject,
+  MAX_RESOURCE_NESTING,
+  plainDataIssue,
   policyKeyOf,
   type Resource,
   ROLLBACK_ANNOTATIONS,
@@ -31,8 +33,8 @@ export function canRollBack(resource: Resource): boolean {
 }
 
 /**
- * Returns the rollback that a policy's annotations describe, or undefined if it has no deadline. A malformed deadline
- * counts as expired, so that the change never takes effect. `issues` names the malformed annotations.
+ * Returns the rollback that a policy's annotations describe, or undefined if it has no deadline or its spec equals the
+ * previous one. A malformed deadline counts as expired, so that the change never takes effect. `issues` names the malformed annotations.
  */
 export function readRollback(resource: Resource): (SpecRollback & { readonly issues: readonly Issue[] }) | undefined {
   const { [ROLLBACK_ANNOTATIONS.deadline]: deadline, [ROLLBACK_ANNOTATIONS.previous]: text } =
@@ -41,16 +43,22 @@ export function readRollback(resource: Resource): (SpecRollback & { readonly iss
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const deadlineMs = RFC_3339.test(deadline) ? Date.parse(deadline) : Number.NaN;
   const previous = text === undefined ? undefined : parseObject(text);
+  // kubectl and GitOps controllers keep these annotations when they put the previous spec back.
+  if (previous && sameValue(specOf(resource), specOf({ ...resource, spec: previous }))) return undefined;
   const issues = [];
   if (!(deadlineMs > 0)) issues.push(errorAt(DEADLINE_PATH, "Expected a time such as 2030-01-02T15:04:05Z"));
   if (text !== undefined && previous === undefined) issues.push(errorAt(PREVIOUS_PATH, "Expected a spec as JSON"));
   return { deadlineMs: deadlineMs > 0 ? deadlineMs : 0, ...(previous && { previous }), issues };
 }
 
+function specOf(version: Resource | undefined): unknown {
+  return version && (applyDefaults(version).spec ?? {});
+}
+
 function parseObject(text: string): JsonObject | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : undefined;
+    return isObject(value) && !plainDataIssue(value, MAX_RESOURCE_NESTING) ? value : undefined;
   } catch {
     return undefined;
   }
@@ -87,7 +95,6 @@ export function resourceInEffect(resource: Resource, nowMs: number): Resource | 
  */
 export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
   const [before, after] = [stored && readRollback(stored), readRollback(written)];
-  const specOf = (version: Resource | undefined): unknown => version && (applyDefaults(version).spec ?? {});
   const isSameSpec = sameValue(specOf(stored), specOf(written));
   if (after === undefined)
     return before && before.deadlineMs <= nowMs && isSameSpec

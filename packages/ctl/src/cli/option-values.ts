@@ -36,11 +36,15 @@ export function timeoutOption(purpose: string, defaultSeconds: number): OptionSp
   return { name: "timeout", value: "DURATION", doc };
 }
 
-/** Returns `--timeout` in milliseconds. Throws CTL_USAGE unless it is a duration or a number of seconds, up to a day. */
+/** Returns `--timeout` in milliseconds. Throws like {@link parseDurationOption}. */
 export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
-  const text = args.get("timeout") ?? String(defaultSeconds);
+  return parseDurationOption("timeout", args.get("timeout") ?? String(defaultSeconds));
+}
+
+/** Parses an option's value to milliseconds. Throws CTL_USAGE unless it is a duration or a number of seconds, up to a day. */
+export function parseDurationOption(name: string, text: string): number {
   const ms = (parseDurationNs(/^[\d.]+$/.test(text) ? `${text}s` : text) ?? -1) / 1e6;
   if (ms < 0 || ms > MAX_TIMEOUT_MS)
-    throw usageError(`--timeout ${text} is not a number of seconds or a duration, such as 5m, between 0 and 24h`);
+    throw usageError(`--${name} ${text} is not a number of seconds or a duration, such as 5m, between 0 and 24h`);
   return ms;
 }

@@ -1,19 +1,17 @@
 import { pushAll } from "@bulrush/base";
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
-import { type ResourceId, resourceIdOf } from "@bulrush/convert";
+import type { ResourceId } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isCalicoKind, isObject } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
-import { selectedNamespace } from "../cluster/connection.ts";
-import { inputError, usageError } from "../errors.ts";
-import { FILE_OPTION, readDeletions, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { inputError } from "../errors.ts";
+import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { withOutputFormat } from "../output/format.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
-import { kindAndNames, parseTypes } from "../store/resource-types.ts";
+import { readNamedResources } from "../store/named-resources.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.ts";
+import { WRITE_CONCURRENCY } from "../store/write-order.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
 
 export const deleteCommand: Command = withOutputFormat({
@@ -38,7 +36,7 @@ export const deleteCommand: Command = withOutputFormat({
     { description: "Delete all resources defined in a directory", command: "bulrushctl delete -f policies/" },
   ],
   async run(args, io, format) {
-    const groups = await readDeletionGroups(args, io);
+    const groups = (await readNamedResources(args, io, "delete")).toReversed();
     const results = await withWriter(io, async (writer, signal) => {
       const completed: WriteResult[] = [];
       for (const group of groups) {
@@ -51,25 +49,6 @@ export const deleteCommand: Command = withOutputFormat({
     return printWriteResults(results, format, "", io);
   },
 });
-
-/** Returns the IDs of the resources to delete, in groups that must be deleted in order. */
-async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<readonly (readonly ResourceId[])[]> {
-  if (args.has("all-namespaces")) throw usageError("delete does not accept -A: name the namespace with -n");
-  const [text, ...names] = kindAndNames(args.positionals);
-  if (args.has("file")) {
-    if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const resources = await readDeletions(args, io);
-    const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
-    return groups.toReversed().map((group) => group.map(resourceIdOf));
-  }
-  if (text === undefined || names.length === 0)
-    throw usageError("Specify a kind and names, or -f: bulrushctl delete networkpolicy web -n shop");
-  const types = parseTypes(text);
-  const [type] = types;
-  if (type === undefined || types.length > 1) throw usageError("Resource names can be used with only one kind");
-  const namespace = type.namespaced ? await selectedNamespace(args, io) : "";
-  return [names.map((name) => ({ apiVersion: type.apiVersion, kind: type.kind, namespace, name }))];
-}
 
 async function deleteResource(
   writer: DatastoreWriter,

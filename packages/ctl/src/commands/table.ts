@@ -84,6 +84,11 @@ const MAIN: Groups = {
       load: async () => (await import("./apply.ts")).apply,
     },
     {
+      name: "confirm",
+      summary: "Make the changes of apply --confirm-within permanent",
+      load: async () => (await import("./confirm.ts")).confirm,
+    },
+    {
       name: "delete",
       summary: "Delete resources from the datastore",
       load: async () => (await import("./delete.ts")).deleteCommand,

@@ -1,12 +1,18 @@
 import { assumeCluster, ignoreRulesOfChange, planAddresses, type Repository } from "@bulrush/analysis/repository";
 import type { Problem } from "@bulrush/convert";
-import { objectName } from "@bulrush/model";
+import { objectName, type Policy, rollbackOf, sameValue, stateInEffect } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
-import { convertRepository, readRepositoryPaths, reportNotes, requireContent } from "../input/repository.ts";
+import {
+  convertRepository,
+  readRepositoryPaths,
+  reportNotes,
+  requireContent,
+  rollbackNotes,
+} from "../input/repository.ts";
 import { omissions } from "./omissions.ts";
 import { movedToHostNetwork, withRunningPods } from "./running-pods.ts";
 import { applyChange, missingFrom } from "./state-change.ts";
@@ -76,14 +82,29 @@ export async function readStates(
   const after: ClusterState = prune
     ? applied
     : {
-        updates: applyChange(before.updates, { apply: applied.resources, remove: removed.resources }),
+        updates: stateInEffect(
+          applyChange(before.updates, { apply: applied.resources, remove: removed.resources }),
+          Date.now(),
+        ),
         resources: [...before.resources, ...applied.resources],
         problems,
       };
   const policies = (prune ? inputs[1].skipped : [...inputs[0].skipped, ...inputs[1].skipped]).filter(
     ({ reason }) => reason === "policy",
   );
-  return { before, after, incomplete, unevaluated: [...new Set(policies.map(({ id }) => id))] };
+  const unevaluated = [...new Set(policies.map(({ id }) => id))];
+  return { before, after, incomplete: [...incomplete, ...unseenRollbacks(before, after)], unevaluated };
+}
+
+/** Describes the policies that will revert to something other than the baseline, which the comparison does not cover. */
+function unseenRollbacks(before: ClusterState, after: ClusterState): string[] {
+  const baseline = new Map(before.updates.map(({ path, value }) => [path, value as Policy]));
+  const unseen = after.updates.filter((update) => {
+    const [rollback, old] = [rollbackOf(update), baseline.get(update.path)];
+    if (rollback === undefined || sameValue(rollback.previous, old && { ...old, rollback: undefined })) return false;
+    return !old?.rollback || !sameValue(rollback.previous, old.rollback.previous);
+  });
+  return rollbackNotes(unseen, Date.now()).map((note) => `${note}, and the baseline does not have that state`);
 }
 
 function checkUsage(args: Arguments): void {

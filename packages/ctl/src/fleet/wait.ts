@@ -21,7 +21,12 @@ const MAX_REQUEST_CHARACTERS = 4_000_000;
 const DEFAULT_TIMEOUT_SECS = 300;
 const MAX_SHOWN_PER_KIND = 20;
 /** The warnings that qualify a successful rollout. `status` shows the others. */
-const SHOWN_WARNINGS: ReadonlySet<string> = new Set(["AgentInShadowMode", "ConnectionsKept", "PoliciesUnlisted"]);
+const SHOWN_WARNINGS: ReadonlySet<string> = new Set([
+  "AgentInShadowMode",
+  "ChangePending",
+  "ConnectionsKept",
+  "PoliciesUnlisted",
+]);
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */
 const STORED_RESOURCES = "/calico/resources/";
 /** Matches the key paths of the default namespace's profile. */

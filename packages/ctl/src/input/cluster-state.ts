@@ -3,13 +3,13 @@ import { datastoreConfigFromEnvironment, createSyncer, openDatastore } from "@bu
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { type Problem, profileName } from "@bulrush/convert";
-import type { Update } from "@bulrush/model";
+import { stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
 import { inputError, usageError } from "../errors.ts";
 import { affectsEnforcement, reportProblems } from "./manifests.ts";
-import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints } from "./repository.ts";
+import { readAnalysisState, reportNotes, REPOSITORY_OPTIONS, requireEndpoints, rollbackNotes } from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
 export interface ClusterState {
@@ -98,7 +98,9 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
     syncer.start();
     await withProgress(io.err, clock, describe, inSync.promise);
     await reportProblems(syncer.problems().filter(affectsEnforcement), io);
-    return { updates: [...updatesByPath.values()], resources: [], problems: [] };
+    const [updates, nowMs] = [[...updatesByPath.values()], clock.nowMs()];
+    await reportNotes(rollbackNotes(updates, nowMs), io);
+    return { updates: stateInEffect(updates, nowMs), resources: [], problems: [] };
   } finally {
     cancel();
     await syncer.stop();

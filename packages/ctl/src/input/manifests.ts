@@ -16,7 +16,7 @@ import {
   type Problem,
   withOwnedAddresses,
 } from "@bulrush/convert";
-import type { Update } from "@bulrush/model";
+import { stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
@@ -78,7 +78,7 @@ export function convertManifests(
 }
 
 /** The verb for a command's use of its input, as in "Nothing to apply". */
-type Purpose = "apply" | "delete" | "wait for" | "check";
+type Purpose = "apply" | "confirm" | "delete" | "wait for" | "check";
 
 /**
  * Loads a path, or the output of Kustomize if the path is a kustomization file. With a default `namespace`, the
@@ -153,9 +153,13 @@ export async function readManifests(
   return input;
 }
 
-/** Like {@link readManifests}, but a spec may be invalid, because deletion uses only kinds and names. */
-export async function readDeletions(args: Arguments, io: CommandIo): Promise<readonly ManifestResource[]> {
-  const { resources, problems } = await loadForCluster(args, "delete", io);
+/** Like {@link readManifests}, but a spec may be invalid, because the command uses only kinds and names. */
+export async function readIdentities(
+  args: Arguments,
+  io: CommandIo,
+  purpose: Purpose,
+): Promise<readonly ManifestResource[]> {
+  const { resources, problems } = await loadForCluster(args, purpose, io);
   await requireUsable(problems, io);
   return resources;
 }
@@ -174,7 +178,7 @@ export function asDatastore(input: ManifestInput): ManifestInput {
 export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
   const input = asDatastore(convertManifests(await loadPaths(paths, "check", io), io));
   await failUnlessUsable(input.problems, io);
-  return input;
+  return { ...input, updates: stateInEffect(input.updates, Date.now()) };
 }
 
 /**

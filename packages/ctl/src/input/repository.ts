@@ -7,7 +7,17 @@ import {
   type Repository,
   type RepositoryOptions,
 } from "@bulrush/analysis/repository";
-import { isPendingEndpoint, policyKeyOf, type Update } from "@bulrush/model";
+import { resourceInEffect } from "@bulrush/convert";
+import {
+  describeRollback,
+  isPendingEndpoint,
+  objectName,
+  type PolicyKey,
+  policyKeyOf,
+  rollbackOf,
+  stateInEffect,
+  type Update,
+} from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -47,7 +57,7 @@ function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
   return { stdin, env, namespace: args.get("namespace"), exclude: args.all("exclude") };
 }
 
-/** Converts the result of `assumeCluster`. Problems of a stand-in Pod are reported for its workload. */
+/** Converts the result of `assumeCluster` to the versions in effect now. Problems of a stand-in Pod are reported for its workload. */
 export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
   const { updates, problems } = asDatastore(convertManifests({ resources: repository.resources, problems: [] }, io));
   const workloads = new Map(
@@ -57,7 +67,28 @@ export function convertRepository(repository: Repository, io: CommandIo): Conver
     const workload = problem.source && workloads.get(problem.source);
     return workload ? asWorkloadProblem(problem, workload) : problem;
   });
-  return { ...repository, updates, problems: [...repository.problems, ...attributed] };
+  const nowMs = Date.now();
+  return {
+    ...repository,
+    // A policy whose creation was reverted stays among the resources, because applying it removes the stored policy.
+    resources: repository.resources.map((entry) => {
+      const resource = resourceInEffect(entry.resource, nowMs) ?? entry.resource;
+      return resource === entry.resource ? entry : { ...entry, resource };
+    }),
+    updates: stateInEffect(updates, nowMs),
+    notes: [...repository.notes, ...rollbackNotes(updates, nowMs)],
+    problems: [...repository.problems, ...attributed],
+  };
+}
+
+/** Describes each unconfirmed change in a state, as of Unix time `nowMs`. */
+export function rollbackNotes(updates: readonly Update[], nowMs: number): string[] {
+  return updates.flatMap((update) => {
+    const rollback = rollbackOf(update);
+    if (rollback === undefined) return [];
+    const change = describeRollback(rollback.deadlineMs, rollback.previous !== undefined, nowMs);
+    return `${objectName(update.key as PolicyKey)} ${change}`;
+  });
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { CalcGraph, CalcMessage } from "@bulrush/calc";
-import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
+import { type SyncerCallbacks, type SyncStatus, type Update, updateInEffect } from "@bulrush/model";
 import { createSyncedGraph } from "./graph.ts";
 import { agentConfigFor } from "./graph-config.ts";
 
@@ -19,7 +19,8 @@ export class StreamedHost implements SyncerCallbacks {
     this.#hostname = hostname;
   }
 
-  onUpdates(updates: readonly Update[]): void {
+  onUpdates(received: readonly Update[]): void {
+    const updates = received.map((update) => updateInEffect(update, Date.now()));
     if (this.#graph !== undefined) {
       this.#graph.onUpdates(updates);
       return;

@@ -8,7 +8,7 @@ import { typeName } from "./resource-types.ts";
 /** The outcome of applying or deleting one resource. */
 export interface WriteResult {
   readonly id: ResourceId;
-  readonly action: "created" | "configured" | "unchanged" | "deleted" | "absent" | "failed";
+  readonly action: "created" | "configured" | "confirmed" | "unchanged" | "deleted" | "absent" | "failed";
   /** Datastore error code. Set only if the write failed. */
   readonly code?: string;
   readonly message?: string;

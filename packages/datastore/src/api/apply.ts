@@ -18,6 +18,7 @@ const MAX_ATTEMPTS = 10;
  * against the latest revision unless `metadata.resourceVersion` is set. As in kubectl, a missing resource is created
  * even if it has a resourceVersion.
  *
+ * @param prepare Returns the resource to write in place of the stored one. It runs again after each conflict.
  * @throws DatastoreError with a code listed in {@link DatastoreWriter}. DATASTORE_CONFLICT means that
  * `metadata.resourceVersion` is stale or that ten attempts conflicted.
  */
@@ -25,16 +26,18 @@ export async function applyResource(
   writer: DatastoreWriter,
   resource: Resource,
   signal: AbortSignal,
+  prepare: (existing: StoredResource | undefined) => Resource = () => resource,
 ): Promise<ApplyResult> {
   const { resourceVersion = "" } = resource.metadata;
   const id = resourceIdOf(resource);
   for (let attempt = 1; ; attempt++) {
     try {
       const existing = await writer.get(id, signal);
-      if (existing === undefined) return { action: "created", stored: await writer.create(resource, signal) };
-      if (!needsUpdate(existing, resource)) return { action: "unchanged", stored: existing };
+      const desired = prepare(existing);
+      if (existing === undefined) return { action: "created", stored: await writer.create(desired, signal) };
+      if (!needsUpdate(existing, desired)) return { action: "unchanged", stored: existing };
       const revision = resourceVersion || existing.revision;
-      return { action: "configured", stored: await writer.update(resource, revision, signal) };
+      return { action: "configured", stored: await writer.update(desired, revision, signal) };
     } catch (error) {
       if (resourceVersion !== "" || attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
     }

@@ -1,4 +1,4 @@
-import { plainValue, type Value } from "@bulrush/model";
+import { isObject, parseKey, plainValue, type Policy, type Value } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -7,15 +7,26 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
  * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
  *
  * @param valueAt Returns Typha's value of a key. Defaults to the value in the cache.
+ * @param nowMs The Unix time that decides whether an unconfirmed change still applies.
  */
 export function compareWith(
   cache: SnapshotCache,
   { kvs }: CompareRequest,
   valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value,
+  nowMs = Infinity,
 ): CompareResponse {
-  const differing = kvs.filter((kv) => !matches(kv, valueAt(kv.path))).map(({ path }) => path);
+  const differing = kvs
+    .filter((kv) => !formsOf(kv.path, valueAt(kv.path), nowMs).some((value) => matches(kv, value)))
+    .map(({ path }) => path);
   const { sequence, status } = cache.head;
   return { epoch: cache.epoch, sequence, status, differing };
+}
+
+/** Returns the values that count as stored. A pending change also matches the manifest that it was applied from. */
+function formsOf(path: string, value: unknown, nowMs: number): unknown[] {
+  if (!isObject(value) || value["rollback"] === undefined || parseKey(path)?.type !== "Policy") return [value];
+  const { rollback, ...written } = value as Policy;
+  return nowMs < (rollback?.deadlineMs ?? 0) ? [value, written] : [value];
 }
 
 function matches(kv: ComparedKV, cached: unknown): boolean {

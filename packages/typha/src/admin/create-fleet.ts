@@ -1,6 +1,6 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
-import { objectName } from "@bulrush/model";
+import { objectName, type PolicyKey, rollbackOf, type Update } from "@bulrush/model";
 import type { PeerFlows, PeerState } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
@@ -51,6 +51,7 @@ export function createFleet(components: FleetComponents) {
           ...components.datastore.manifestProblems,
           ...pipelines.flatMap((each) => each.problems()),
         ]),
+        unconfirmed: unconfirmedViews(pipelines.flatMap((each) => [...each.unconfirmed.values()])),
         staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
       };
     },
@@ -93,6 +94,18 @@ async function listReplicas(
   const hasService = isInCluster === true || config.ConnectionRebalancingMode === "kubernetes";
   if (config.Peers.length === 0 && hasService) return service.list(signal);
   return [...new Set(config.Peers)].map((address) => ({ id: address, addresses: [address], state: "ready" }));
+}
+
+const MAX_UNCONFIRMED = 1000;
+
+function unconfirmedViews(policies: readonly Update[]): NonNullable<PeerState["unconfirmed"]> {
+  return policies
+    .map((update) => {
+      const { deadlineMs, previous } = must(rollbackOf(update), "a rollback");
+      return { policy: objectName(update.key as PolicyKey), deadlineMs, hasPrevious: previous !== undefined };
+    })
+    .sort((a, b) => a.deadlineMs - b.deadlineMs)
+    .slice(0, MAX_UNCONFIRMED);
 }
 
 /** Returns one entry per object or file: its first blocking error, or else its first problem. */

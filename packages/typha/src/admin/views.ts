@@ -41,7 +41,7 @@ export function adminViews(components: Components): AdminViews {
     }),
     compare(request) {
       const pipeline = findPipeline(request.syncer);
-      return pipeline && compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path));
+      return pipeline && compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path), clock.nowMs());
     },
     snapshot(syncer) {
       const pipeline = findPipeline(syncer);

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
-import { formatKey, type SyncStatus } from "@bulrush/model";
+import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import type { KV, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
@@ -49,6 +49,8 @@ export class Pipeline {
   readonly stream: ServedStream;
   /** Describes the syncer to create for `start`. */
   readonly consumer: SyncerConsumer;
+  /** The policies with a pending or expired change, by key path. */
+  readonly unconfirmed: Map<string, Update> = new Map();
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #slices = new SliceFilter((update) => this.cache.canSend(update));
@@ -88,7 +90,13 @@ export class Pipeline {
       type,
       logger,
       callbacks: {
-        onUpdates: (updates) => this.#feeder.onUpdates(this.#slices.filter(updates)),
+        onUpdates: (updates) => {
+          for (const update of updates) {
+            if (rollbackOf(update)) this.unconfirmed.set(update.path, update);
+            else if (update.key.type === "Policy") this.unconfirmed.delete(update.path);
+          }
+          return this.#feeder.onUpdates(this.#slices.filter(updates));
+        },
         onStatusUpdated: (status) => this.#feeder.onStatusUpdated(status),
       },
       observe: (driver) => this.#revisions.observe(driver),

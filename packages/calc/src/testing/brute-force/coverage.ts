@@ -119,7 +119,8 @@ const HOST_ENDPOINT: Fields<HostEndpoint> = {
   qosControls: true,
 };
 
-const POLICY: Fields<Policy> = {
+/** The graph receives only the version in effect, and ignores `rollback`. */
+const POLICY: Fields<Omit<Policy, "rollback">> = {
   namespace: true,
   tier: true,
   order: true,

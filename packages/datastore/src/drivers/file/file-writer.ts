@@ -31,7 +31,8 @@ export interface FileWriterOptions {
 
 /**
  * Reads and writes resources in a directory of manifests, one file per resource. A resource that shares a file with
- * other objects cannot be updated or deleted (DATASTORE_NOT_SUPPORTED), except that a Node can be updated.
+ * other objects cannot be updated or deleted (DATASTORE_NOT_SUPPORTED), except that a Node, or a policy that has or gets
+ * a confirmation deadline, can be updated.
  *
  * Queued operations run in order, in sessions. A session takes the lock if it needs to write, and scans the directory
  * only once, so that many writes do not take quadratic time.

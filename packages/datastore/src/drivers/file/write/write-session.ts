@@ -2,7 +2,14 @@ import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { assert, ignoreMissing } from "@bulrush/base";
 import { formatYaml } from "@bulrush/kube/yaml";
-import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
+import {
+  builtInResources,
+  formatProblem,
+  readRollback,
+  type ResourceId,
+  resourceIdOf,
+  type ResourceType,
+} from "@bulrush/convert";
 import { objectName, type Resource } from "@bulrush/model";
 import { compareStored, type StoredListRequest, type StoredResource } from "../../../api/writer.ts";
 import { stampOf } from "../../../manifest/list-files.ts";
@@ -83,8 +90,9 @@ export class WriteSession {
     if (existing.source === undefined) return this.create(resource);
     const { file } = existing.source;
     const before = await this.#read(file);
-    // Agents record tunnel addresses and WireGuard keys in their Node, wherever the user has defined it.
-    const mayReplace = id.kind === "Node" || hasOneObject(before);
+    // Agents record tunnel addresses and WireGuard keys in their Node, wherever the user has defined it. A change
+    // with a deadline has no safe alternative in an editor.
+    const mayReplace = id.kind === "Node" || [resource, existing.resource].some(readRollback) || hasOneObject(before);
     const text = mayReplace ? withDocumentReplaced(before, prepareForWrite(resource, existing.resource)) : undefined;
     if (text === undefined) throw sharedFileError(id, file);
     return this.#put(id, file, text);

@@ -1,0 +1,93 @@
+import { formatList } from "@bulrush/base";
+import { readRollback, type ResourceId, resourceIdOf, withRollback } from "@bulrush/convert";
+import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
+import { formatDeadline, objectName } from "@bulrush/model";
+import pMap from "p-map";
+import type { Arguments, Command } from "../cli/command.ts";
+import { inputError } from "../errors.ts";
+import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { withOutputFormat } from "../output/format.ts";
+import { DATASTORE_HELP } from "../store/datastore-help.ts";
+import { readNamedResources } from "../store/named-resources.ts";
+import { listStoredPolicies } from "../store/stored-policies.ts";
+import { withWriter } from "../store/with-writer.ts";
+import { WRITE_CONCURRENCY } from "../store/write-order.ts";
+import { attemptWrite, printWriteResults } from "../store/write-result.ts";
+
+export const confirm: Command = withOutputFormat({
+  usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
+  description: [
+    "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If changes with different deadlines are pending, name the policies.",
+    "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing or has expired, nothing is confirmed and the exit code is 1.",
+    DATASTORE_HELP,
+  ],
+  options: [
+    { ...FILE_OPTION, doc: "Manifests of the policies to confirm: a file, a directory, or - for standard input." },
+    RESOURCE_NAMESPACE_OPTION,
+  ],
+  formats: ["text", "json", "ndjson", "yaml"],
+  examples: [
+    { description: "Confirm the pending change", command: "bulrushctl confirm" },
+    { description: "Confirm the policies of a directory", command: "bulrushctl confirm -f policies/" },
+  ],
+  async run(args, io, format) {
+    const isNamed = args.has("file") || args.positionals.length > 0;
+    const ids = isNamed ? (await readNamedResources(args, io, "confirm")).flat() : undefined;
+    const results = await withWriter(io, async (writer, signal) => {
+      const selected = ids ? await getAll(writer, ids, signal) : await findPendingChange(writer, args, signal);
+      const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());
+      if (expired.length > 0)
+        throw inputError(`Too late to confirm ${describe(expired)}: the change was reverted. Apply it again`);
+      // The revision ensures that a concurrent change is not confirmed unseen.
+      const confirmOne = async (stored: StoredResource) => {
+        if (deadlineOf(stored) === Infinity) return "unchanged";
+        await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
+        return "confirmed";
+      };
+      return pMap(selected, (stored) => attemptWrite(resourceIdOf(stored.resource), () => confirmOne(stored)), {
+        concurrency: WRITE_CONCURRENCY,
+      });
+    });
+    return printWriteResults(results, format, "", io);
+  },
+});
+
+function deadlineOf({ resource }: StoredResource): number {
+  return readRollback(resource)?.deadlineMs ?? Infinity;
+}
+
+function describe(policies: readonly StoredResource[]): string {
+  return formatList(
+    policies.map((stored) => `${objectName(resourceIdOf(stored.resource))} (${formatDeadline(deadlineOf(stored))})`),
+  );
+}
+
+function getAll(writer: DatastoreWriter, ids: readonly ResourceId[], signal: AbortSignal): Promise<StoredResource[]> {
+  const get = async (id: ResourceId): Promise<StoredResource> => {
+    const stored = await writer.get(id, signal);
+    if (stored === undefined) throw inputError(`${objectName(id)} does not exist: nothing was confirmed`);
+    return stored;
+  };
+  return pMap(ids, get, { concurrency: WRITE_CONCURRENCY });
+}
+
+/** Returns the policies of the pending change, or the expired policies if there is none. */
+async function findPendingChange(
+  writer: DatastoreWriter,
+  args: Arguments,
+  signal: AbortSignal,
+): Promise<readonly StoredResource[]> {
+  const policies = await listStoredPolicies(
+    writer,
+    signal,
+    (kind) => !kind.startsWith("Staged"),
+    args.get("namespace"),
+  );
+  const unconfirmed = policies.filter((stored) => deadlineOf(stored) < Infinity);
+  if (unconfirmed.length === 0) throw inputError("No change is waiting for confirmation");
+  const pending = unconfirmed.filter((stored) => deadlineOf(stored) > Date.now());
+  // Another deadline means another apply, possibly another person's.
+  if (new Set(pending.map(deadlineOf)).size > 1)
+    throw inputError(`Several changes are pending: ${describe(pending)}. Name the policies to confirm, or use -f`);
+  return pending.length > 0 ? pending : unconfirmed;
+}
