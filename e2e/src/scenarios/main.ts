@@ -16,7 +16,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30)
-  --network X  Run real-cluster, no-harm, hostile-node or conformance on one pod network: ${NETWORKS.join(", ")}
+  --network X  Run real-cluster, no-harm, hostile-node, mistakes or conformance on one pod network: ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 

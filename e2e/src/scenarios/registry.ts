@@ -15,6 +15,7 @@ import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
 import { migration } from "./migration/scenario.ts";
+import { mistakes } from "./mistakes/scenario.ts";
 import { noHarm } from "./no-harm/scenario.ts";
 import { operations } from "./operations.ts";
 import { oracleKernel } from "./oracle-kernel.ts";
@@ -67,6 +68,7 @@ export const SCENARIOS: readonly Scenario[] = [
   realCluster,
   noHarm,
   hostileNode,
+  mistakes,
   fleet,
   conformance,
   migration,

@@ -1,0 +1,99 @@
+/** An unconfirmed global deny-all that also blocks Typha's port. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { must } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
+import { progress } from "../../harness/real-cluster/cache.ts";
+import type { Cluster } from "../../harness/real-cluster/cluster.ts";
+import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
+import { bulrushctl, crd, describe, GLOBAL_POLICY } from "./clients.ts";
+import type { Outage } from "./outage-prober.ts";
+
+const KUBELET_PORT = 10_250;
+const TYPHA_PORT = 5473;
+/** Long enough for the kubelet to restart an agent. */
+const CONFIRM_WITHIN = "25s";
+
+interface Pod {
+  readonly spec: { nodeName: string };
+  readonly status: { containerStatuses: [{ containerID: string }] };
+}
+
+const allDirections = (order: number, action: string): object => ({
+  order,
+  selector: "all()",
+  ingress: [{ action }],
+  egress: [{ action }],
+});
+
+/** Puts the nodes under policy, with only the API server as a failsafe port, and lets policy end open connections. */
+async function protectNodes(cluster: Cluster): Promise<void> {
+  const apiServer = [{ protocol: "TCP", port: 6443 }];
+  const settings = { failsafeInboundHostPorts: [], failsafeOutboundHostPorts: apiServer };
+  const allow = [crd("GlobalNetworkPolicy", "allow-all", allDirections(100, "Allow"))];
+  const endpoints = cluster.nodes.map(({ name }) => crd("HostEndpoint", name, { node: name, interfaceName: "*" }));
+  await cluster.kubectl(
+    "patch",
+    "felixconfigurations.crd.projectcalico.org/default",
+    "--type=merge",
+    "-p",
+    JSON.stringify({ spec: { ...settings, terminateDeniedConnections: true } }),
+  );
+  for (const items of [allow, endpoints]) {
+    await cluster.apply(...items);
+    await bulrushctl(cluster, "wait -f -", { apiVersion: "v1", kind: "List", items });
+  }
+}
+
+/**
+ * Applies the deny-all, kills an agent that cannot reconnect, and lets the deadline pass. Returns the longest time from
+ * the deadline until a node accepted connections again, in milliseconds.
+ */
+export async function revertLockout(cluster: Cluster): Promise<number> {
+  await protectNodes(cluster);
+  const podsOf = async (app: string): Promise<Pod[]> =>
+    (await cluster.get<{ items: Pod[] }>("pods", "--namespace=kube-system", `--selector=k8s-app=${app}`)).items;
+  const typhaNodes = (await podsOf("calico-typha")).map(({ spec }) => spec.nodeName);
+  const agent = must(
+    (await podsOf("bulrush-agent")).find(({ spec }) => !typhaNodes.includes(spec.nodeName)),
+    "a node without Typha",
+  );
+  const targets = [
+    ...cluster.nodes.map(({ addresses }) => ({ host: addresses[0], port: KUBELET_PORT })),
+    ...typhaNodes.map((name) => ({ host: cluster.node(name).addresses[0], port: TYPHA_PORT })),
+  ];
+
+  progress(`Applying a global deny-all with --confirm-within ${CONFIRM_WITHIN}`);
+  const denyAll = crd("GlobalNetworkPolicy", "deny-all", allDirections(1, "Deny"));
+  const { stderr } = await bulrushctl(cluster, `apply -f - --confirm-within ${CONFIRM_WITHIN}`, denyAll);
+  const deadlineMs = Date.parse(must(/before (\S+Z)/.exec(stderr)?.[1], `a deadline in: ${stderr}`));
+  const probe = (until: "blocked" | "open"): Promise<string> =>
+    cluster.controlPlane.run([
+      process.execPath,
+      join(import.meta.dirname, "outage-prober.ts"),
+      until,
+      JSON.stringify(targets),
+    ]);
+  await probe("blocked");
+  const container = agent.status.containerStatuses[0].containerID.replace("containerd://", "");
+  progress(`Every node and Typha's port are blocked. Killing the agent of ${agent.spec.nodeName}`);
+  await cluster
+    .node(agent.spec.nodeName)
+    .sandbox.shell(`kill -9 "$(cat /run/containerd/*/k8s.io/${container}/init.pid)"`);
+  const delays = (JSON.parse(await probe("open")) as Outage[]).map(({ endedAtMs }) => endedAtMs - deadlineMs);
+  progress(`Connections succeeded ${delays.join(", ")} ms after the deadline`);
+  assert.ok(Math.min(...delays) >= 0, "A node reverted the change before its deadline");
+
+  const isReported = async (): Promise<void> => {
+    assert.match(await describe(cluster, `${GLOBAL_POLICY}/deny-all`), /not confirmed/);
+    assert.match(
+      (await bulrushctl(cluster, "status", undefined, 1)).stdout,
+      /ChangeExpired: GlobalNetworkPolicy deny-all/,
+    );
+  };
+  await waitFor("the expired change to be reported", isReported, CLUSTER_WAIT);
+  await bulrushctl(cluster, "confirm", undefined, 1);
+  await cluster.kubectl("delete", `${GLOBAL_POLICY}/deny-all`);
+  await bulrushctl(cluster, "status --wait");
+  return Math.max(...delays);
+}
