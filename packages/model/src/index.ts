@@ -61,7 +61,6 @@ export {
   type ValueOf,
   type Wireguard,
   type WorkloadEndpoint,
-  type Rollback,
 } from "./v1/value.ts";
 export {
   describeRollback,

@@ -37,7 +37,7 @@ function setUp(t: TestContext) {
     explain,
     tryOut: (manifest: string, within = "5m") => run(`apply -f - --confirm-within ${within}`, manifest),
     /** Returns the verdict on which the files and the datastore agree. */
-    async verdict() {
+    verdict: async () => {
       const [live, files] = [await explain("--live"), await explain(`-f ${directory}`)].map(
         ({ out }) => out.split(" ")[0],
       );

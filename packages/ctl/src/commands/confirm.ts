@@ -1,5 +1,5 @@
 import { formatList } from "@bulrush/base";
-import { readRollback, type ResourceId, resourceIdOf, withRollback } from "@bulrush/convert";
+import { canRollBack, readRollback, type ResourceId, resourceIdOf, withRollback } from "@bulrush/convert";
 import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
 import { formatDeadline, objectName } from "@bulrush/model";
 import pMap from "p-map";
@@ -32,7 +32,9 @@ export const confirm: Command = withOutputFormat({
   ],
   async run(args, io, format) {
     const isNamed = args.has("file") || args.positionals.length > 0;
-    const ids = isNamed ? (await readNamedResources(args, io, "confirm")).flat() : undefined;
+    const named = isNamed ? (await readNamedResources(args, io, "confirm")).flat() : undefined;
+    const ids = named?.filter(({ apiVersion, kind, name }) => canRollBack({ apiVersion, kind, metadata: { name } }));
+    if (ids?.length === 0) throw inputError("Nothing to confirm: only policies can have a deadline");
     const results = await withWriter(io, async (writer, signal) => {
       const selected = ids ? await getAll(writer, ids, signal) : await findPendingChange(writer, args, signal);
       const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());

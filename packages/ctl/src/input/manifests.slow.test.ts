@@ -41,6 +41,7 @@ const TAKES_FILES: Readonly<Record<string, { readonly args?: readonly string[]; 
   connectivity: {},
   rules: {},
   apply: {},
+  confirm: {},
   delete: {},
   wait: { args: ["--admin", "http://127.0.0.1:1", "--timeout", "0"] },
   preflight: {},
@@ -66,11 +67,12 @@ for (const [name, { args = [], code = 1 }] of Object.entries(TAKES_FILES))
     const run = (paths: readonly string[]) =>
       runCli([name, ...args, ...paths.flatMap((path) => ["-f", path])], "", env);
     const stored = (): string[] => readdirSync(store, { recursive: true, encoding: "utf8" }).sort();
-    if (name === "delete") assert.equal((await runCli(["apply", "-f", valid], "", env)).code, 0);
+    const needsOnlyNames = name === "delete" || name === "confirm";
+    if (needsOnlyNames) assert.equal((await runCli(["apply", "-f", valid], "", env)).code, 0);
     const before = stored();
     for (const [input, [paths, message]] of Object.entries(UNUSABLE)) {
       // Deleting an invalid policy by its manifest is a remedy, and needs only the name.
-      if (name === "delete" && input === "an invalid resource") continue;
+      if (needsOnlyNames && input === "an invalid resource") continue;
       const result = await run(paths);
       assert.equal(result.code, name === "wait" && input.includes("empty") ? 2 : code, `${input}: ${result.err}`);
       assert.match(result.err + result.out, message, input);
