@@ -4,7 +4,7 @@ export {
   datastoreConfigFromEnvironment,
   removedSettingWarnings,
 } from "./config.ts";
-export { applyResource, isWriteConflict, needsUpdate } from "./api/apply.ts";
+export { applyResource, isEquivalent, isWriteConflict, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredResource } from "./api/writer.ts";

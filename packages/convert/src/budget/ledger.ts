@@ -178,7 +178,8 @@ export class BudgetLedger {
         version.isDiscarded = true;
         entryOf(version).packed = pack(this.#outcome(unpack(entryOf(version)), [version]).value);
       }
-    for (const other of changed) if (other !== entry) other.owner.onChange(this.#outcome(unpack(other), other.versions));
+    for (const other of changed)
+      if (other !== entry) other.owner.onChange(this.#outcome(unpack(other), other.versions));
   }
 
   /** Returns `item` with a placeholder and an error for each of its rejected versions. */
