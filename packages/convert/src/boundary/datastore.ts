@@ -6,6 +6,7 @@ import {
   errorAt,
   type FieldPath,
   isBlocking,
+  isObject,
   type Issue,
   type KubernetesNodeResource,
   lookupKind,
@@ -15,14 +16,15 @@ import {
   validateResource,
   warningAt,
 } from "@bulrush/model";
-import { type Budgets, DEFAULT_BUDGETS, FREE_COST, isOverBudget, overBudgetIssue } from "../budget/budgets.ts";
-import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
+import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
+import { PROFILE_SYNTAX } from "../fail-closed/policy-syntax.ts";
 import { dropInvalidFields, RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
+import { specWithStrayFields } from "../fail-closed/spelling.ts";
 import { failClosedTier } from "../fail-closed/tier.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts";
 import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
@@ -30,13 +32,12 @@ import { convertKubernetesNode } from "../kubernetes/node.ts";
 import { convertPod, isVisiblePod, type PodConversionOptions, podEndpointName } from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
 import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
+import { attachRollback } from "../rollback/attach.ts";
 import { isUnscoped } from "../v1/config.ts";
 
 export interface ConversionOptions extends PodConversionOptions {
   /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
   readonly usePodCIDR?: boolean;
-  /** Limits on the cost of namespaced objects. Defaults to {@link DEFAULT_BUDGETS}. */
-  readonly budgets?: Budgets | undefined;
 }
 
 /** Describes how one kind of Kubernetes resource is converted to a datastore item. */
@@ -79,7 +80,7 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
 
 /**
  * The datastore trust boundary. Validates a Calico or Kubernetes resource, replaces an invalid one as {@link RECOVERY}
- * specifies, and converts the result to v3. A namespaced resource that is too costly to validate or to enforce is
+ * specifies, and converts the result to v3. A namespaced resource that exceeds a limit on one object is
  * replaced by a placeholder. Never throws.
  *
  * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
@@ -106,62 +107,22 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
   try {
     if (mapping.name) name = mapping.name(resource);
     if (name === undefined) return undefined;
-    const { budgets = DEFAULT_BUDGETS } = options;
-    const { input, found } = info.namespaced
-      ? validateWithinBudget(kind, resource, budgets.object)
-      : { input: resource, found: validateResource(resource) };
-    const usable =
-      input && found.some((issue) => isBlocking(issue) && !isOverBudget(issue))
-        ? fallbackOf(kind, input, found)
-        : input;
+    let found = info.namespaced ? validateWithinLimits(resource) : validateResource(resource);
+    const input = found.some(isOverBudget) ? placeholderOf(kind, resource) : resource;
+    if (input && input !== resource) found = [...found, ...validateResource(input)];
+    const isInvalid = found.some((issue) => isBlocking(issue) && !isOverBudget(issue));
+    const usable = input && isInvalid ? fallbackOf(kind, input, found) : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
+    let value = converted.resource;
+    const tooLarge = value && info.namespaced ? checkConverted(kind, value) : undefined;
+    if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
-    const item = { kind, namespace, name, subject, value: converted.resource, issues };
-    return info.namespaced ? withinBudget(item, subject.namespace, budgets) : item;
+    const item = { kind, namespace, name, subject, value, issues };
+    return attachRollback(item, resource, (previous) => toItem(previous, options));
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];
     return { kind, namespace, name: name ?? subject.name, subject, value: undefined, issues };
   }
-}
-
-/**
- * Validates a resource. If the cost of validating it would exceed `budget`, a placeholder replaces the resource.
- * Returns the resource or placeholder, with the validation issues.
- */
-function validateWithinBudget(
-  kind: DatastoreKind,
-  resource: Resource,
-  budget: number,
-): { input: Resource | undefined; found: readonly Issue[] } {
-  let cost = validationCost(kind, resource);
-  let found: readonly Issue[] = [];
-  if (cost <= budget) {
-    const maxIssues = Math.ceil(budget / ISSUE_COST);
-    found = validateResource(resource, maxIssues);
-    if (found[0]?.code !== "too-many-issues") return { input: resource, found };
-    cost += maxIssues * ISSUE_COST;
-  }
-  const input = placeholderOf(kind, resource, "object");
-  return {
-    input,
-    found: [overBudgetIssue("object", cost, budget), ...found, ...(input ? validateResource(input) : [])],
-  };
-}
-
-/**
- * Replaces a converted resource with a placeholder if its processing cost exceeds the per-object budget. Also records
- * how much the resource counts against its namespace's budget.
- */
-function withinBudget(item: ConvertedItem, namespace: string, budgets: Budgets): ConvertedItem {
-  let { value, issues = [] } = item;
-  let cost = value ? enforcementCost(item.kind, value) : 0;
-  if (value && cost > budgets.object) {
-    issues = [overBudgetIssue("object", cost, budgets.object), ...issues];
-    value = placeholderOf(item.kind, value, "object");
-    cost = value ? enforcementCost(item.kind, value) : 0;
-  } else if (cost <= FREE_COST) return item;
-  const charge = { namespace, amount: cost - FREE_COST, limit: budgets.namespace };
-  return { ...item, value, issues, ...(charge.amount > 0 && { charge }) };
 }
 
 /**
@@ -183,35 +144,35 @@ function findInvalid(resource: unknown): FieldPath[] {
     .map(({ path }) => path);
 }
 
-/** Returns whether an invalid field of a policy may be a spec field with the wrong indentation. */
-function isMisplaced([part = "spec", field = "name"]: FieldPath): boolean {
-  if (part === "metadata") return !["name", "namespace", "labels", "annotations"].includes(String(field));
-  return part !== "spec" && part !== "status";
-}
-
 function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Issue[]): Resource | undefined {
   const { name } = resource.metadata;
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, resource.spec ?? {}, findInvalid(resource)) };
   // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
   if (kind === "FelixConfiguration") return isUnscoped(name) ? resource : failClosedConfiguration(name, resource);
-  const syntax = RECOVERY[kind]?.policy;
-  if (syntax === undefined) return dropInvalidFields(kind, resource, findInvalid);
-  const { apiVersion, kind: manifestKind, metadata } = resource;
-  const envelope = { apiVersion, kind: manifestKind, metadata: { name: metadata.name } };
-  const hasMisplacedField = issues.some((issue) => isBlocking(issue) && isMisplaced(issue.path));
-  const findInvalidInSpec = (spec: unknown): FieldPath[] => [
-    ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),
-    ...(hasMisplacedField ? [["(unknown)"]] : []),
-  ];
-  // Apply defaults first, because the default policy types depend on the original rules.
-  return { ...resource, spec: failClosedPolicy(syntax, applyDefaults(resource).spec ?? {}, findInvalidInSpec) };
+  const invalid = issues.filter(isBlocking).map(({ path }) => path);
+  const { policy, repair } = RECOVERY[kind] ?? {};
+  const syntax = resource.kind === "Profile" ? PROFILE_SYNTAX : policy;
+  if (syntax) {
+    const envelope = { apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name } };
+    const findInvalidInSpec = (spec: unknown) => findInvalid({ ...envelope, spec }).map((path) => path.slice(1));
+    // Apply defaults first, because the default policy types depend on the original rules.
+    const written = specWithStrayFields(applyDefaults(resource), invalid);
+    return { ...resource, spec: failClosedPolicy(syntax, written, findInvalidInSpec) };
+  }
+  if (repair === undefined) return dropInvalidFields(kind, resource, findInvalid);
+  const written = specWithStrayFields(resource, invalid);
+  const spec = repair(isObject(written) ? written : {});
+  const drop = (fields: object) => dropInvalidFields(kind, { ...resource, spec: fields }, findInvalid);
+  // A host endpoint that identifies no interface could have protected any of them.
+  return drop(spec) ?? (kind === "HostEndpoint" ? drop({ ...spec, interfaceName: "*" }) : undefined);
 }
 
 /** Returns the v3 fallback for an object that could not be parsed, or undefined if its kind has no fallback. */
 export function unparsableFallback({ kind, name }: ItemKey): Resource | undefined {
   const resource = { apiVersion: CALICO_V3, kind, metadata: { name } };
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, undefined, []) };
-  if (kind === "FelixConfiguration" && isUnscoped(name)) return { ...resource, spec: "unparsable" };
+  if (kind === "FelixConfiguration" || kind === "ClusterInformation")
+    return fallbackOf(kind, { ...resource, spec: "unparsable" }, []);
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return undefined;
   const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };

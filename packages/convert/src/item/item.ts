@@ -14,14 +14,6 @@ export interface ItemSubject {
   readonly name: string;
 }
 
-/** The estimated processing cost of one resource, which counts against its namespace's cost budget. */
-export interface Charge {
-  readonly namespace: string;
-  readonly amount: number;
-  /** The maximum total cost of the objects in the namespace. */
-  readonly limit: number;
-}
-
 /** A stored resource after validation, in its v3 form. */
 export interface ConvertedItem extends ItemKey {
   /**
@@ -30,8 +22,15 @@ export interface ConvertedItem extends ItemKey {
    */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
-  /** The cost charged to the namespace's budget. Absent for cluster-scoped objects and for objects of ordinary size. */
-  readonly charge?: Charge;
+  /** Set if `value` is an earlier, valid version from the same file. `issues` are those of the current version. */
+  readonly isLastGood?: true;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
+}
+
+/** The code of the error for an object that does not fit its namespace's budget, or exceeds a limit on one object. */
+export const OVER_BUDGET = "over-budget";
+
+export function isOverBudget({ code }: Issue): boolean {
+  return code === OVER_BUDGET;
 }

@@ -6,17 +6,17 @@ import { basename, dirname, resolve } from "node:path";
 import { Readable } from "node:stream";
 import { buildKustomization, KUSTOMIZATION_NAMES } from "@bulrush/analysis/repository";
 import { pluralize } from "@bulrush/base";
-import { budgetsFromEnvironment } from "@bulrush/datastore";
+import { budgetFromEnvironment } from "@bulrush/datastore";
 import { type LoadedManifests, loadAppliedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import {
-  type ConversionOptions,
+  type BudgetLedger,
   convertResources,
   formatProblem,
   type ManifestResource,
   type Problem,
   withOwnedAddresses,
 } from "@bulrush/convert";
-import type { Update } from "@bulrush/model";
+import { stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
@@ -56,12 +56,6 @@ export interface ManifestInput {
   readonly problems: readonly Problem[];
 }
 
-/** Returns the conversion options that Typha would use with the same environment variables. */
-function conversionOptions({ env }: CommandIo): ConversionOptions {
-  const interfacePrefix = env["FELIX_INTERFACEPREFIX"] ?? "";
-  return { budgets: budgetsFromEnvironment(env), ...(interfacePrefix !== "" && { interfacePrefix }) };
-}
-
 /** Returns every -f path. Throws CTL_USAGE if there is none. */
 export function requiredPaths(args: Arguments): readonly string[] {
   args.required("file");
@@ -72,13 +66,15 @@ export function requiredPaths(args: Arguments): readonly string[] {
 export function convertManifests(
   { resources, problems }: Omit<ManifestInput, "updates">,
   io: CommandIo,
-): ManifestInput {
-  const converted = convertResources(resources, conversionOptions(io));
-  return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
+): ManifestInput & { readonly ledger: BudgetLedger } {
+  const interfacePrefix = io.env["FELIX_INTERFACEPREFIX"] ?? "";
+  const options = { budget: budgetFromEnvironment(io.env), ...(interfacePrefix !== "" && { interfacePrefix }) };
+  const converted = convertResources(resources, options);
+  return { ...converted, resources, problems: [...problems, ...converted.problems] };
 }
 
 /** The verb for a command's use of its input, as in "Nothing to apply". */
-type Purpose = "apply" | "delete" | "wait for" | "check";
+type Purpose = "apply" | "confirm" | "delete" | "wait for" | "check";
 
 /**
  * Loads a path, or the output of Kustomize if the path is a kustomization file. With a default `namespace`, the
@@ -153,9 +149,13 @@ export async function readManifests(
   return input;
 }
 
-/** Like {@link readManifests}, but a spec may be invalid, because deletion uses only kinds and names. */
-export async function readDeletions(args: Arguments, io: CommandIo): Promise<readonly ManifestResource[]> {
-  const { resources, problems } = await loadForCluster(args, "delete", io);
+/** Like {@link readManifests}, but a spec may be invalid, because the command uses only kinds and names. */
+export async function readIdentities(
+  args: Arguments,
+  io: CommandIo,
+  purpose: Purpose,
+): Promise<readonly ManifestResource[]> {
+  const { resources, problems } = await loadForCluster(args, purpose, io);
   await requireUsable(problems, io);
   return resources;
 }
@@ -174,7 +174,7 @@ export function asDatastore(input: ManifestInput): ManifestInput {
 export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
   const input = asDatastore(convertManifests(await loadPaths(paths, "check", io), io));
   await failUnlessUsable(input.problems, io);
-  return input;
+  return { ...input, updates: stateInEffect(input.updates, Date.now()) };
 }
 
 /**

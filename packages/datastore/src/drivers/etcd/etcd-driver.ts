@@ -164,7 +164,7 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   #itemOf(kind: DatastoreKind, entry: KeyValue): Item | undefined {
-    const item = readItem(kind, entry, this.#config.budgets);
+    const item = readItem(kind, entry);
     if (item === undefined) this.#skip(kind, entry);
     return item;
   }
