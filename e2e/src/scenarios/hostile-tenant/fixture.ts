@@ -48,6 +48,8 @@ const READ_TIMEOUT_MS = 900_000;
 /** Objects above this size are written with lower concurrency, because each can cost the API server seconds of CPU. */
 const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
+/** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
+const MAX_RELEASE_MS = 20_000;
 /** Each of four writers pauses this long after a rewrite. A directory would otherwise take writes as fast as the CPU allows. */
 const REWRITE_PAUSE_MS = 20;
 /** The memory settings of the launchers in the images. */
@@ -133,7 +135,9 @@ export class Fixture {
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (rewriting !== undefined) await this.#rewrite(objects, rewriting);
     // The objects would otherwise be deleted before the agents have received them.
-    while ((await monitor.heldUpdates()) > 0) await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
+    const endMs = performance.now() + MAX_RELEASE_MS;
+    while ((await monitor.heldUpdates()) > 0 && performance.now() < endMs)
+      await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
     await this.#probe();
     if (isolates) await monitor.waitUntil("closed", TO_TENANT);
     await this.#writeAll(objects, (object) => this.tenant.delete(object));

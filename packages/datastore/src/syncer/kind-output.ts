@@ -84,6 +84,11 @@ export class KindOutput {
     return this.#add(this.#tracker.delete(item, revision)) - before;
   }
 
+  /** Returns the number of IP sets that the policies of a namespace use. */
+  setsIn(namespace: string): number {
+    return this.#options.ledger.usageOf(namespace).sets;
+  }
+
   /** Returns the paths of the v1 keys that an item has produced. */
   pathsOf(item: ItemKey): string[] {
     return this.#tracker.keysOf(item).map(formatKey);

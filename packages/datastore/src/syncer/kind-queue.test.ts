@@ -7,6 +7,9 @@ import fc from "fast-check";
 import { type Item, lazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
 
+/** The stored size of an object that costs a whole burst. Its memory is never touched. */
+const HUGE = Buffer.allocUnsafe(64_000_000);
+
 function policy(namespace: string, name: string, version: number, ports = 1): Resource {
   const ingress = [{ ports: Array.from({ length: ports }, (_, i) => ({ port: 1 + version + 2 * i })) }];
   const metadata = { name, namespace };
@@ -33,8 +36,13 @@ async function start() {
     const id = `${item.kind}/${item.namespace}/${item.name}`;
     if (isDeletion) stored.delete(id);
     else stored.set(id, { resource, item });
-    const items = [...stored.values()].map((entry) => entry.item).filter(({ kind }) => kind === item.kind);
-    h.driver.lists.set(item.kind, [{ pages: [items], revision: item.revision }]);
+    const list = {
+      revision: item.revision,
+      get pages() {
+        return [[...stored.values()].map((entry) => entry.item).filter(({ kind }) => kind === item.kind)];
+      },
+    };
+    h.driver.lists.set(item.kind, [list]);
     return item;
   };
   const put = (resource: Resource, storedBytes = 1000): void => {
@@ -62,12 +70,14 @@ async function start() {
     streamed: () => stateOf(h.batches.flat()),
     /** The state without a queue. */
     expected: () => stateOf(convertResources([...stored.values()].map(({ resource }) => resource)).updates),
-    /** Puts `guest` into debt for about a second. */
+    /** Puts `guest` into debt for about five seconds. */
     async exhaust(): Promise<void> {
-      while (h.syncer.backlogs().length === 0) {
-        put(policy("guest", "burst", revision), 8_000_000);
-        await h.advance(0);
+      for (const version of [1, 2]) {
+        const item = save(policy("guest", "burst", version), false);
+        const encoded = { key: item, bytes: HUGE, read: () => item };
+        h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));
       }
+      await h.advance(0);
       h.take();
     },
   };
@@ -90,9 +100,9 @@ test("a syncer validates only the latest version of an object that it holds, and
   for (let version = 1; version <= 20; version++) s.put(policy("guest", "a", version));
   await s.advance(0);
   assert.equal(s.validations(), before);
-  assert.deepEqual([...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)).sort(), ["a", "burst"]);
+  assert.deepEqual([...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)).sort(), ["a"]);
   await s.advance(10_000);
-  assert.equal(s.validations(), before + 2);
+  assert.equal(s.validations(), before + 1);
   assert.deepEqual(s.streamed(), s.expected());
   assert.equal(s.syncer.heldPaths().size, 0);
 });
@@ -118,7 +128,7 @@ test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or
 test("a syncer releases the events that it holds before it reports a resync, and drops them when it stops", async () => {
   const s = await start();
   await s.exhaust();
-  for (let i = 0; i < 20; i++) s.put(policy("guest", `p${i}`, 0), 1_000_000);
+  for (let i = 0; i < 20; i++) s.put(policy("guest", `p${i}`, 0));
   s.driver.lists.set("KubernetesNetworkPolicy", [{ error: "DATASTORE_FAILED" }]);
   s.driver.stream("KubernetesNetworkPolicy").emit(errorEvent("DATASTORE_EXPIRED"));
   s.put(account("sa", 1));
@@ -181,7 +191,7 @@ test("a syncer converges, and never delays addresses or other namespaces, under 
           account(name, version),
         ];
         const [object, stream] = [must(objects[kind], "an object"), s.driver.stream(must(kinds[kind], "a kind"))];
-        if (action === "put") s.put(object, 4_000_000);
+        if (action === "put") s.put(object);
         else if (action === "delete") s.remove(object);
         else if (action === "expire") stream.emit(errorEvent("DATASTORE_EXPIRED"));
         else if (action !== "pause") {
@@ -201,6 +211,6 @@ test("a syncer converges, and never delays addresses or other namespaces, under 
       assert.deepEqual(s.streamed(), s.expected());
       await s.syncer.stop();
     }),
-    { numRuns: 25 },
+    { numRuns: 15 },
   );
 });

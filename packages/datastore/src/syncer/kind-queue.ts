@@ -1,17 +1,8 @@
 import { type ItemKey, parseProfileName } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
+import { eventCost } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
-
-/** The estimated cost of an event, in the units of {@link FairQueue}. */
-const COST = {
-  event: 100,
-  /** Per byte of the stored object, for validating it. */
-  storedByte: 1 / 32,
-  /** Per byte that is sent to the agents. A policy costs more, because its rules are programmed into the kernel. */
-  sentByte: 1 / 4,
-  sentPolicyByte: 1,
-} as const;
 
 /** The receiver of a kind's events. */
 interface Target {
@@ -19,6 +10,8 @@ interface Target {
   set(item: Item): number;
   /** Deletes an item, and returns the size of the updates to other items that this caused. */
   delete(key: ItemKey, revision: string): number;
+  /** Returns the number of IP sets that the policies of a namespace use. */
+  setsIn(namespace: string): number;
   /** Passes on the updates of an event that was held. */
   flush(): void;
 }
@@ -52,14 +45,14 @@ export class KindQueue {
     }
     this.#queue.submit(
       namespace,
-      () => this.#costOf(this.#target.set(event.item), encoded?.bytes.length),
+      () => this.#apply(event.item, encoded?.bytes.length),
       () => (encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision)),
     );
   }
 
   delete(key: ItemKey, revision: string): void {
     const namespace = namespaceOf(key);
-    const apply = (): number => this.#costOf(this.#target.delete(key, revision));
+    const apply = (): number => eventCost({ kind: this.#kind, sentBytes: this.#target.delete(key, revision) });
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
       this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
       return;
@@ -94,13 +87,13 @@ export class KindQueue {
 
   /** Holds an item that its driver retains anyway. */
   #heldItem(item: Item, revision: string): HeldEvent {
-    return this.#held(item, revision, 0, () => this.#costOf(this.#target.set(item)));
+    return this.#held(item, revision, 0, () => this.#apply(item));
   }
 
   /** Holds only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
   #heldEncoded({ key, bytes, read }: EncodedItem, revision: string): HeldEvent {
     const copy = Buffer.from(new Uint8Array(bytes).buffer);
-    return this.#held(key, revision, copy.length, () => this.#costOf(this.#target.set(read(copy)), copy.length));
+    return this.#held(key, revision, copy.length, () => this.#apply(read(copy), copy.length));
   }
 
   #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
@@ -112,9 +105,10 @@ export class KindQueue {
     return { key, revision, isDeletion: false, bytes, release };
   }
 
-  #costOf(sentBytes: number, storedBytes = 0): number {
-    const perByte = this.#kind.endsWith("NetworkPolicy") ? COST.sentPolicyByte : COST.sentByte;
-    return COST.event + storedBytes * COST.storedByte + sentBytes * perByte;
+  /** Passes an item to the target, and returns the cost. */
+  #apply(item: Item, storedBytes = 0): number {
+    const sentBytes = this.#target.set(item);
+    return eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets: this.#target.setsIn(namespaceOf(item)) });
   }
 }
 

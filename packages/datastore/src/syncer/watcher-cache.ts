@@ -133,10 +133,11 @@ export class WatcherCache {
     this.freshness = new Freshness(clock, (signal) => this.#probe(signal));
     this.#options = options;
     const sumOf = (apply: (output: KindOutput) => number): number =>
-      this.#outputs.values().reduce((bytes, output) => bytes + apply(output), 0);
+      this.#outputs.values().reduce((sum, output) => sum + apply(output), 0);
     this.#queue = new KindQueue(kind, options.queue, {
       set: (item) => sumOf((output) => output.set(item)),
       delete: (key, revision) => sumOf((output) => output.delete(key, revision)),
+      setsIn: (namespace) => sumOf((output) => output.setsIn(namespace)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
   }
