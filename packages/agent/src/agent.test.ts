@@ -81,18 +81,18 @@ test("sends an update to the dataplane and acknowledges it to the source", async
   assert.deepEqual(rig.acks, [5]);
 });
 
-test("logs an invalid update, keeps the last good value and lists the policy as rejected", async () => {
+test("logs an invalid update, enforces its fallback and lists the policy as rejected", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);
   await rig.clock.advance(100);
   rig.dataplane.sent.length = 0;
   await rig.source.onUpdates([policy("app == ")]);
   await rig.clock.advance(100);
-  assert.deepEqual(rig.dataplane.sent, []);
+  assert.ok(rig.dataplane.sent.some(({ msg }) => msg === "ActivePolicyUpdate"));
   const warning = rig.logger.records.find(({ message }) => message === "Invalid update");
   assert.deepEqual(
     [warning?.fields["path"], warning?.fields["outcome"]],
-    ["/calico/v1/policy/GlobalNetworkPolicy//p", "kept-last-good"],
+    ["/calico/v1/policy/GlobalNetworkPolicy//p", "fallback"],
   );
   assert.match(await rig.metrics.text(), /^bulrush_agent_invalid_updates 1$/m);
   assert.partialDeepStrictEqual(rig.agent.rejected.list(), [{ kind: "GlobalNetworkPolicy", name: "p" }]);

@@ -115,6 +115,24 @@ test("waits ten seconds for the source before using the saved state when the ker
   await connected.agent.stop();
 });
 
+test("still reports an invalid policy after a settings reload and after a restart", async () => {
+  const directory = newDirectory();
+  const key = { type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name: "p" } as const;
+  const invalid = update(key, { tier: "default", selector: "app ==", inbound_rules: [], outbound_rules: [] });
+  const rejected = ({ agent }: AgentRig): string[] => agent.rejected.list().map(({ name }) => name);
+  const rig = agentRig({}, undefined, { stateDirectory: directory });
+  await rig.started;
+  await rig.sync([readyFlag(), pod("a"), invalid]);
+  await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs")]);
+  await rig.clock.advance(100);
+  await waitFor(() => rig.logger.records.some(({ message }) => message === "Rebuilt the calculation graph"));
+  assert.deepEqual(rejected(rig), ["p"]);
+  await rig.agent.stop();
+  const restarted = await startOn(directory, true);
+  assert.deepEqual(rejected(restarted), ["p"]);
+  await restarted.agent.stop();
+});
+
 test("rebuilds the graph from the saved state when a graph setting changes", async () => {
   const rig = agentRig({}, undefined, { stateDirectory: newDirectory() });
   await rig.started;

@@ -114,10 +114,9 @@ export const BAD_MANIFESTS: readonly BadManifest[] = [
     expectedProblems: [/^global\.yaml:1: GlobalNetworkPolicy bad: spec\.selector: .*closed/],
   },
   {
-    name: "a policy with an unknown field denies all traffic",
+    name: "a policy with an unknown field allows nothing and overrides no other policy",
     files: { "field.yaml": earlyPolicy(ALLOW, "  ingres: []\n") },
     expectedProblems: [/^field\.yaml:1: NetworkPolicy edge\/bad: spec\.ingres: Unknown field.*closed/],
-    allowedFlows: [],
   },
   {
     name: "a Kubernetes policy with an invalid operator",

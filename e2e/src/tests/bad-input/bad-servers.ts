@@ -70,7 +70,12 @@ function deleteUpdates(paths: Iterable<string>): KV[] {
  */
 export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
   const deletes = deleteUpdates(currentKVs.map(({ path }) => path));
-  const garbled = currentKVs.map((kv) => (isPolicyOrTier(kv) ? { ...kv, value: { selector: 7, order: "x" } } : kv));
+  // The fallbacks of these values have the same effect as the valid ones, so the rulesets must not change.
+  const garble = (value: { readonly defaultAction?: string }) =>
+    value.defaultAction
+      ? { ...value, defaultAction: value.defaultAction.toLowerCase() }
+      : { ...value, performance_hints: 7 };
+  const garbled = currentKVs.map((kv) => (isPolicyOrTier(kv) ? { ...kv, value: garble(kv.value as object) } : kv));
   return [
     {
       name: "garbage instead of TLS",

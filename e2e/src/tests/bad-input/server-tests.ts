@@ -117,14 +117,14 @@ export function serverTests(getFixture: () => BadInputFixture): void {
     });
   }
 
-  void test("the agent keeps the last valid policies and logs invalid policy values", () => {
+  void test("the agent logs invalid policy values and enforces their fallbacks", () => {
     const host = hostOf(servers.findIndex(({ name }) => name === "invalid policy values"));
     const invalid = getFixture()
       .log(`agent-${host}`)
       .filter(({ msg }) => msg === "Invalid update");
     for (const path of ["edge/gate", "world/friends-only", "edits/toggle", "tier/default/metadata"]) {
       const line = invalid.find((candidate) => String(candidate["path"]).endsWith(path));
-      assert.equal(line?.["outcome"], "kept-last-good", `${path}: ${JSON.stringify(invalid)}`);
+      assert.equal(line?.["outcome"], "fallback", `${path}: ${JSON.stringify(invalid)}`);
     }
   });
 }

@@ -31,7 +31,7 @@ export function chooseSource(options: ChooseSourceOptions): SourceFactory {
     return typhaSource({ ...options, kubernetesConfig });
   }
   let datastore = datastoreOf(config, options.env);
-  if (datastore.type === "file" && config.StateDir !== "" && !config.ShadowMode)
+  if (datastore.type === "file" && config.StateDir !== "")
     datastore = { ...datastore, stateDirectory: join(config.StateDir, MANIFESTS_DIRECTORY) };
   return (callbacks, type = "felix") =>
     datastoreSource({ datastore, type, nodeName: config.FelixHostname, clock, logger }, callbacks);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatKey, type Key, type Policy, type Update, validateV1, type Value } from "@bulrush/model";
+import { formatKey, type Key, LAST_TIER, type Policy, type Update, validateV1, type Value } from "@bulrush/model";
 import fc from "fast-check";
 import { createWireValidator } from "./wire.ts";
 
@@ -25,37 +25,16 @@ function send(key: Key, ...values: unknown[]): { values: unknown[]; outcomes: st
   return { values: validate(updates).map(({ value }) => value), outcomes };
 }
 
-test("keeps the last good policy until it is deleted", () => {
+test("replaces an invalid policy with its fallback, whatever preceded it", () => {
   assert.deepEqual(send(POLICY, GOOD, BAD, undefined, BAD), {
-    values: [GOOD, undefined, FAIL_CLOSED],
-    outcomes: ["kept-last-good", "fallback"],
+    values: [GOOD, FAIL_CLOSED, undefined, FAIL_CLOSED],
+    outcomes: ["fallback", "fallback"],
   });
-});
-
-test("replaces a policy that names a Service with the fallback, because Typha may withdraw the Service's slices", () => {
-  const named = { ...GOOD, inbound_rules: [{ action: "deny", src_service: "s", src_service_ns: "n" }] };
-  assert.deepEqual(send(POLICY, named, BAD), { values: [named, FAIL_CLOSED], outcomes: ["fallback"] });
-});
-
-test("removes an invalid profile whose last good version names a Service", () => {
-  const key: Key = { type: "ProfileRules", name: "p" };
-  const allow = { inbound_rules: [{ action: "allow" }], outbound_rules: [] };
-  const deny = { action: "deny", src_service: "s", src_service_ns: "n" };
-  const named = { ...allow, inbound_rules: [deny, ...allow.inbound_rules] };
-  const invalid = { ...allow, inbound_rules: BAD.inbound_rules };
-  assert.deepEqual(send(key, named, invalid), { values: [named, undefined], outcomes: ["removed"] });
-  assert.deepEqual(send(key, allow, named, invalid).values, [allow, named, undefined]);
-  assert.deepEqual(send(key, named, allow, invalid), { values: [named, allow], outcomes: ["kept-last-good"] });
 });
 
 test("replaces one fallback with the next", () => {
   const selector = "has(c)";
   assert.deepEqual(send(POLICY, BAD, { ...BAD, selector }).values, [FAIL_CLOSED, { ...FAIL_CLOSED, selector }]);
-});
-
-test("keeps the last good network set, because a deny rule may select it", () => {
-  const good = { nets: ["10.0.0.0/8"], labels: new Map() };
-  assert.deepEqual(send(SET, good, { ...good, nets: ["10.0.0.0/99"] }).values, [good]);
 });
 
 test("removes a workload endpoint that becomes invalid", () => {
@@ -68,7 +47,7 @@ test("removes a workload endpoint that becomes invalid", () => {
 test("limits a policy with an invalid selector to the scope of its key", () => {
   const key = { ...POLICY, kind: "KubernetesNetworkPolicy", namespace: "shop" } as const;
   const selector = "projectcalico.org/orchestrator == 'k8s' && projectcalico.org/namespace == 'shop'";
-  assert.deepEqual(send(key, { ...GOOD, selector: "(" }).values, [{ ...FAIL_CLOSED, selector }]);
+  assert.deepEqual(send(key, { ...BAD, selector: "(" }).values, [{ ...FAIL_CLOSED, selector, tier: LAST_TIER }]);
 });
 
 test("removes null fields, which would crash the calculation graph", () => {
@@ -93,7 +72,7 @@ const INVALID_CONDITIONS: readonly object[] = [
 
 for (const condition of INVALID_CONDITIONS) {
   test(`drops allow and log rules and widens other rules with ${JSON.stringify(condition)}`, () => {
-    const rules = ["allow", "log", "", "deny", "next-tier", "alow"].map((action) => ({
+    const rules = ["allow", "log", "", "deny", "next-tier", "permit"].map((action) => ({
       action,
       protocol: "tcp",
       ...condition,
@@ -133,7 +112,11 @@ const INVALID_VALUES: readonly (readonly [key: Key, value: unknown, forwarded: u
   [{ type: "HostConfig", hostname: "h", name: "IPv4VXLANTunnelAddr" }, "fd00::1", undefined],
   [{ type: "Block", cidr: "10.0.0.0/26" }, { cidr: "x" }, undefined],
   [{ type: "IPPool", cidr: "10.0.0.0/8" }, { cidr: "x" }, undefined],
-  [{ type: "ProfileRules", name: "p" }, BAD, undefined],
+  [{ type: "ProfileRules", name: "p" }, BAD, FAIL_CLOSED],
+  [SET, { nets: ["10.0.0.1/99", "x", "10.1.0.0/16"] }, { nets: ["10.0.0.1", "10.1.0.0/16"] }],
+  [HOST, { name: 5 }, { name: "*" }],
+  [{ type: "ReadyFlag" }, "perhaps", true],
+  [{ type: "GlobalConfig", name: "InterfacePrefix" }, ["eni"], '["eni"]'],
 ];
 
 for (const [key, value, forwarded] of INVALID_VALUES) {

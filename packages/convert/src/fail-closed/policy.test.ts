@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   applyDefaults,
   CALICO_V3,
+  LAST_TIER,
   type Policy,
   type Resource,
   UNKNOWN_ORDER,
@@ -11,8 +12,10 @@ import {
 } from "@bulrush/model";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
+import { withoutRules } from "./recovery.ts";
 
 const SPEC = { tier: "security", order: 100, selector: "role == 'edge'", ingress: [{ action: "Allow" }] };
+const TCP = { action: "Allow", protocol: "TCP" };
 const DENY = { action: "deny" };
 
 function convert(spec: object, overrides: Partial<Resource> = {}): Update {
@@ -34,7 +37,7 @@ const FAULTS: readonly (readonly [v3: object, v1: object])[] = [
     { doNotTrack: true, preDNAT: true },
     { untracked: true, pre_dnat: true },
   ],
-  [{ egress: "none" }, { outbound_rules: "none" }],
+  [{ ingress: "none" }, { inbound_rules: "none" }],
 ];
 
 for (const [v3, v1] of FAULTS) {
@@ -47,7 +50,11 @@ for (const [v3, v1] of FAULTS) {
 
 for (const fault of [{ applyOnForward: "yes" }, { types: 1 }, { namespaceSelector: "(" }, { ingres: [] }]) {
   test(`keeps the valid selector, tier and order despite ${JSON.stringify(fault)}`, () => {
-    const { selector, tier, order, inbound_rules } = policyOf({ ...SPEC, ...fault });
+    const { selector, tier, order, inbound_rules } = policyOf({
+      ...SPEC,
+      ingress: [{ action: "Allow" }, { action: "Deny" }],
+      ...fault,
+    });
     assert.deepEqual([selector, tier, order], [SPEC.selector, SPEC.tier, SPEC.order]);
     assert.ok(inbound_rules.every(({ action }) => action === "deny"));
   });
@@ -76,7 +83,7 @@ test("does not widen a valid rule that shares a YAML anchor with an invalid one"
 test("fails closed when there are too many errors for validation to locate them", () => {
   const junk = Array.from({ length: 50_001 }, () => 1);
   const policy = policyOf({ ...SPEC, ingress: [{ action: "Deny", source: { nets: junk } }], types: junk });
-  assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY, DENY]]);
+  assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY]]);
 });
 
 test("keeps the selector when a namespace label is too long to be prefixed", () => {
@@ -85,7 +92,7 @@ test("keeps the selector when a namespace label is too long to be prefixed", () 
   assert.equal((received?.value as Policy | undefined)?.selector, SPEC.selector);
 });
 
-for (const typo of [{ oder: 1 }, { teir: "security", order: 500 }]) {
+for (const typo of [{ priority: 1 }, { tierName: "security", order: 500 }]) {
   test(`evaluates a policy with ${JSON.stringify(typo)} before the other policies of its tier`, () => {
     assert.equal(policyOf({ ...typo, ingress: [{ action: "Deny" }] }).order, -Number.MAX_VALUE);
   });
@@ -99,7 +106,8 @@ test("does not narrow a deny rule to its own namespace when namespaceSelector is
 
 test("allows nothing when the selector is indented under metadata", () => {
   const metadata = { name: "p", selector: "has(web)" };
-  assert.deepEqual(policyOf({ ingress: [{ action: "Allow" }] }, { metadata }).inbound_rules, [DENY]);
+  const { selector, inbound_rules } = policyOf({ ingress: [TCP] }, { metadata });
+  assert.deepEqual([selector, inbound_rules], ["has(web)", []]);
 });
 
 test("keeps the selector of a policy whose rule raises an exception", () => {
@@ -113,6 +121,41 @@ test("keeps the selector of a policy whose rule raises an exception", () => {
 });
 
 test("denies both directions, before every tier, when the spec is not an object", () => {
-  const { tier, order, inbound_rules, outbound_rules } = policyOf([SPEC]);
+  const { tier, order, inbound_rules, outbound_rules } = policyOf([SPEC, SPEC]);
   assert.deepEqual([tier, order, inbound_rules, outbound_rules], [UNKNOWN_TIER, UNKNOWN_ORDER, [DENY], [DENY]]);
+});
+
+const ALLOW_TCP = { ...SPEC, ingress: [TCP] };
+const { selector: SELECTOR, ...UNSELECTED } = ALLOW_TCP;
+
+/** Test cases as [invalid spec, tier of its fallback, selector of its fallback]. */
+for (const [spec, tier, selector] of [
+  [{ ...ALLOW_TCP, description: "text" }, "security", SELECTOR],
+  [{ ...ALLOW_TCP, order: "ten" }, "security", SELECTOR],
+  [{ ...UNSELECTED, selecter: SELECTOR }, "security", SELECTOR],
+  [[ALLOW_TCP], "security", SELECTOR],
+  [{ ...UNSELECTED, podSelector: SELECTOR }, LAST_TIER, ""],
+  [{ ...UNSELECTED, selector: "role = 'edge'" }, LAST_TIER, ""],
+  [{ ...ALLOW_TCP, tier: 5 }, LAST_TIER, SELECTOR],
+  [{ ...SPEC, description: "text" }, "security", "!all()"],
+  // The misindented condition belongs to the rule, so the policy would have isolated its endpoints.
+  [{ ...SPEC, protocol: "TCP" }, "security", SELECTOR],
+] as const) {
+  test(`the fallback of the allow-only policy ${JSON.stringify(spec)} has no rules and is in the tier ${tier}`, () => {
+    const policy = policyOf(spec);
+    assert.partialDeepStrictEqual(policy, { tier, selector, types: ["ingress"] });
+    assert.deepEqual([policy.inbound_rules, policy.outbound_rules, policy.types?.length], [[], [], 1]);
+    assert.notEqual(policy.order, UNKNOWN_ORDER);
+  });
+}
+
+test("a policy that is too large denies only in the directions that had a deny or pass rule", () => {
+  const spec = { ...ALLOW_TCP, egress: [TCP, { action: "Pass" }] };
+  const policy = { apiVersion: CALICO_V3, kind: "GlobalNetworkPolicy", metadata: { name: "p" }, spec };
+  assert.deepEqual(withoutRules("GlobalNetworkPolicy", policy)?.spec, {
+    ...spec,
+    types: ["Ingress", "Egress"],
+    ingress: [],
+    egress: [{ action: "Deny" }],
+  });
 });

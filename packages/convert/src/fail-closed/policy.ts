@@ -25,7 +25,7 @@ type Doubt = "selector" | "tier" | "order" | "types" | "flag" | "conditions" | "
  * | The whole policy | The policy is first, and denies both directions. | Last, if the format has only allow rules |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
- * A direction that had an unconditional allow rule could not have isolated an endpoint, and does not do so now.
+ * A direction that ended with an unconditional allow rule could not have isolated an endpoint, and does not do so now.
  *
  * A policy that is last isolates its endpoints only from the traffic that no other policy allows.
  *
@@ -44,13 +44,14 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
     const all: unknown[] = [value].flat();
     const rules = all.flatMap((rule) => failClosedRule(syntax, rule, findInvalidInRule, doubts.size > 0 || !isList));
     const allowsAll = (rule: unknown): boolean => isUnconditionalAllow(rule) && findInvalidInRule(rule).length === 0;
-    const isOpen = isList && doubts.size > 0 && !doubts.has("conditions") && all.some(allowsAll);
     const denies = deny !== undefined && rules.some((rule) => (rule as JsonObject)["action"] && mayDeny(rule));
+    const isOpen = isList && doubts.size > 0 && !doubts.has("conditions") && all.slice(denies ? -1 : 0).some(allowsAll);
     policy[list] = rules;
     return { rules, isOpen, denies, applies: directions[direction] === true && (denies || !isOpen) };
   });
   const applied = sides.filter((side) => side.applies);
-  if (types && applied.length > 0) policy[types.field] = types.values.filter((_, i) => sides[i]?.applies);
+  if (types && (applied.length === 1 || (applied.length > 1 && doubts.has("types"))))
+    policy[types.field] = types.values.filter((_, i) => sides[i]?.applies);
   if (flags[0] && doubts.has("flag")) policy[flags[0]] = true;
 
   if (!applied.some((side) => side.denies)) {
@@ -65,7 +66,8 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
   if (order && (isFirst || doubts.has("order"))) policy[order] = UNKNOWN_ORDER;
   // Replace the end-of-tier deny that the intended tier may have had.
   if (isFirst && isolates && tiers.mayDeny)
-    for (const side of applied) if (!side.isOpen) side.rules.push({ action: deny });
+    for (const side of applied)
+      if (!side.isOpen && !sameValue(side.rules.at(-1), { action: deny })) side.rules.push({ action: deny });
   return policy;
 }
 
@@ -81,8 +83,9 @@ interface PolicyText {
 
 function readPolicy(syntax: PolicySyntax, input: unknown, findInvalid: FindInvalid): PolicyText {
   const { rules: lists, order, types } = syntax;
+  const denyAll = syntax.deny === undefined ? [] : [{ action: syntax.deny }];
   if (!isObject(input))
-    return { policy: {}, written: [[null], [null]], directions: [true, true], doubts: new Set(["tier", "order"]) };
+    return { policy: {}, written: [denyAll, denyAll], directions: [true, true], doubts: new Set(["tier", "types"]) };
   const isInvalid = (field: string, value: unknown): boolean =>
     findInvalid({ [field]: value }).some((path) => path.length === 0 || path[0] === field);
   const directionsIn = (value: unknown): boolean[] | undefined => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import fc from "fast-check";
 import type { ItemKey } from "../item/item.ts";
 import { type DatastoreKind, errorAt, type Policy, type Update } from "@bulrush/model";
-import { applyState, type ResourceState, createTracker } from "../testing/harness.ts";
+import { applyState, convert, type ResourceState, createTracker, valuesByPath } from "../testing/harness.ts";
 import type { KeyTracker } from "./key-tracker.ts";
 
 /** Represents a stored object whose key is known but whose value could not be parsed. */
@@ -20,7 +21,7 @@ const POOL = { cidr: "10.0.0.0/16" };
 const HOST = { node: "n", interfaceName: "eth0" };
 
 /** Test cases as [kind, name, namespace, valid version, invalid versions]. */
-const LAST_GOOD_CASES: readonly (readonly [DatastoreKind, string, string, ResourceState, readonly State[]])[] = [
+const VERSIONS: readonly (readonly [DatastoreKind, string, string, ResourceState, readonly State[]])[] = [
   [
     "NetworkSet",
     "s",
@@ -96,21 +97,59 @@ const LAST_GOOD_CASES: readonly (readonly [DatastoreKind, string, string, Resour
   ["Tier", "t", "", { spec: { order: 1 } }, [UNPARSABLE, { spec: { order: "1" } }]],
 ];
 
-for (const [kind, name, namespace, good, states] of LAST_GOOD_CASES) {
-  for (const bad of states) {
-    test(`${kind} ${name} keeps its last good version when updated to ${JSON.stringify(bad)}`, () => {
-      const key = { kind, name, namespace };
-      const keyTracker = createTracker(kind);
-      const { length } = set(keyTracker, key, good);
-      assert.ok(length > 0);
-      assert.deepEqual(set(keyTracker, key, bad), []);
-      keyTracker.startResync();
-      assert.deepEqual([...set(keyTracker, key, bad), ...keyTracker.finishResync("y")], []);
-      assert.equal(keyTracker.size, length);
-      assert.equal(keyTracker.delete(key, "z").length, length);
-      assert.equal(keyTracker.size, 0);
-    });
-  }
+test("any history of valid and invalid writes ends in the same state as a fresh start", () => {
+  const histories = fc.constantFrom(...VERSIONS).chain(([kind, name, namespace, good, states]) => {
+    const version = fc.oneof(fc.constant(good), fc.constantFrom(...states, undefined));
+    const key = fc.constantFrom(name, "other").map((each): ItemKey => ({ kind, name: each, namespace }));
+    return fc.tuple(fc.constant(kind), fc.array(fc.tuple(key, version), { minLength: 2, maxLength: 6 }));
+  });
+  const stateAfter = (kind: DatastoreKind, writes: Iterable<readonly [ItemKey, State | undefined]>) => {
+    const tracker = createTracker(kind);
+    const updates = [...writes].flatMap(([key, state]) =>
+      state ? set(tracker, key, state) : tracker.delete(key, "z"),
+    );
+    const values = Object.entries(valuesByPath({ updates })).filter(([, value]) => value !== undefined);
+    assert.equal(tracker.size, values.length);
+    return Object.fromEntries(values);
+  };
+  fc.assert(
+    fc.property(histories, ([kind, writes]) => {
+      const final = new Map(writes.map((write) => [write[0].name, write]));
+      assert.deepEqual(stateAfter(kind, writes), stateAfter(kind, [...final.values()].reverse()));
+    }),
+    { numRuns: 300 },
+  );
+});
+
+const NETS = ["10.0.0.0/8", "192.0.2.1"];
+const DENY_TCP = { action: "Deny", protocol: "TCP" };
+
+/** Test cases as [kind, invalid spec, valid spec with the same effect]. */
+const FALLBACKS: readonly (readonly [DatastoreKind, unknown, unknown])[] = [
+  ["GlobalNetworkSet", { net: NETS }, { nets: NETS }],
+  ["GlobalNetworkSet", [{ nets: NETS }], { nets: NETS }],
+  ["GlobalNetworkSet", { nets: NETS.join(", ") }, { nets: NETS }],
+  ["GlobalNetworkSet", { nets: [" 10.0.0.0/8", "192.0.2.1/33", "not 10.1.0.0/16", null] }, { nets: NETS }],
+  ["IPPool", { ...POOL, vxlanMode: "Alwys", natOutgoing: "true" }, { ...POOL, vxlanMode: "Always", natOutgoing: true }],
+  ["IPPool", { ...POOL, allowedUses: "Tunnel", assignmentMode: "Auto" }, POOL],
+  ["HostEndpoint", { nod: "n", interfacename: "eth0" }, HOST],
+  ["HostEndpoint", { node: "n", expectedIPs: "10.0.0.1" }, { node: "n", expectedIPs: ["10.0.0.1"] }],
+  ["HostEndpoint", { ...HOST, interfaceName: 5 }, { ...HOST, interfaceName: "*" }],
+  ["ClusterInformation", { datastoreReady: "perhaps" }, { datastoreReady: true }],
+  ["ClusterInformation", { datastoreReady: "false" }, { datastoreReady: false }],
+  ["Tier", { order: 1, defaultAction: "pass" }, { order: 1, defaultAction: "Pass" }],
+  [
+    "Profile",
+    { labelsToApply: { a: "b" }, ingress: [{ ...DENY_TCP, source: 1 }], egress: [{ action: "Alow" }] },
+    { labelsToApply: { a: "b" }, ingress: [DENY_TCP], egress: [] },
+  ],
+];
+
+for (const [kind, invalid, valid] of FALLBACKS) {
+  test(`the ${kind} ${JSON.stringify(invalid)} has the effect of ${JSON.stringify(valid)}`, () => {
+    const name = kind === "ClusterInformation" ? "default" : "a";
+    assert.deepEqual(convert(kind, name, { spec: invalid }), convert(kind, name, { spec: valid }));
+  });
 }
 
 /** Test cases for kinds that treat an invalid version as a deletion. */

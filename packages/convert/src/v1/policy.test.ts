@@ -274,7 +274,7 @@ test("denies all traffic if the rule list is malformed or misspelled", () => {
   assert.deepEqual(unknown.fields, ["spec.ingres"]);
   assert.deepEqual(
     [unknown.policy?.inbound_rules, unknown.policy?.outbound_rules, unknown.policy?.types, unknown.policy?.selector],
-    [[DENY], [DENY], ["ingress", "egress"], `(has(x)) && ${NS}`],
+    [[DENY], [], ["ingress"], `(has(x)) && ${NS}`],
   );
   const malformed = run("GlobalNetworkPolicy", "all");
   assert.deepEqual([malformed.policy?.inbound_rules, malformed.policy?.outbound_rules], [[DENY], [DENY]]);

@@ -72,15 +72,6 @@ test("ManifestFiles keeps the files under an inaccessible path", () => {
   }
 });
 
-test("ManifestFiles keeps the last valid contents and reports the error until the file is fixed", () => {
-  const files = loadedFiles();
-  files.setContents(file("a.yaml", "2"), parseManifest("kind: [", "a.yaml"));
-  assert.deepEqual([names(files), files.problems().length], [["a"], 1]);
-  assert.deepEqual(files.update([file("a.yaml", "2")], 1000).read, []);
-  files.setContents(file("a.yaml", "3"), parseManifest(tier("b"), "a.yaml"));
-  assert.deepEqual([names(files), files.problems()], [["b"], []]);
-});
-
 test("ManifestFiles accepts a file that has only warnings", () => {
   const files = loadedFiles();
   const foreign = "---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n";
@@ -98,12 +89,6 @@ test("ManifestFiles requests a postponed file again and keeps its previous conte
   files.setContents(file("a.yaml", "2"), parseManifest(tier("b"), "a.yaml"));
   assert.deepEqual(names(files), ["b"]);
   assert.deepEqual(files.update([file("a.yaml", "2")], 1022), { read: [], recheckMs: undefined });
-});
-
-test("ManifestFiles applies the readable documents of an invalid file, but deletes nothing", () => {
-  const files = loadedFiles();
-  files.setContents(file("a.yaml", "2"), parseManifest(`${tier("b")}---\nkind: [`, "a.yaml"));
-  assert.deepEqual(names(files), ["b", "a"]);
 });
 
 test("ManifestFiles keeps a renamed file until it has been read under its new name", () => {
