@@ -1,4 +1,9 @@
-export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
+export {
+  budgetFromEnvironment,
+  type DatastoreConfig,
+  datastoreConfigFromEnvironment,
+  removedSettingWarnings,
+} from "./config.ts";
 export { applyResource, isEquivalent, isWriteConflict, needsUpdate } from "./api/apply.ts";
 export { withStoredTypes } from "./api/stored-types.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
@@ -12,6 +17,7 @@ export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore, withDatastoreWriter } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";
+export type { Backlog } from "./syncer/fair-queue.ts";
 export {
   createSyncer,
   createSyncers,

@@ -11,11 +11,10 @@ import {
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
 import { checkSendable } from "../boundary/sendable.ts";
-import { isOverBudget } from "../budget/budgets.ts";
-import { NamespaceLedger } from "../budget/namespace-ledger.ts";
-import { Quarantine } from "../budget/quarantine.ts";
+import type { BudgetLedger, Owner } from "../budget/ledger.ts";
+import { quarantineOf } from "../budget/placeholder.ts";
 import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
 /** The version of a datastore item that is in effect. */
@@ -41,11 +40,14 @@ export interface TrackedChange {
   readonly effect?: string;
 }
 
-/**
- * Called when an object starts or stops fitting its namespace's cost budget because another object in that namespace
- * changed.
- */
-type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
+/** Connects a tracker to the budgets of namespaces, which it shares with the trackers of the other kinds. */
+interface BudgetLink {
+  readonly ledger: BudgetLedger;
+  /** Called when an item starts or stops fitting because another object, possibly of another kind, changed. */
+  readonly onChange: (item: ConvertedItem, change: TrackedChange) => void;
+  /** Called when an item fits again but must first be read again. This happens only after deletions or updates. */
+  readonly onMissing?: () => void;
+}
 
 interface Conversion {
   readonly pairs: KeyValue[];
@@ -62,9 +64,8 @@ const CLAIMING_KINDS: ReadonlySet<ItemKey["kind"]> = new Set(["WorkloadEndpoint"
 
 /**
  * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions and deletes
- * keys that an item no longer produces, so that the output depends only on the current items. It also enforces each
- * namespace's cost budget. It stores values only for items that count against a budget, and for shared keys, which
- * several items can produce.
+ * keys that an item no longer produces, so that the output depends only on the current items. It stores values only for
+ * shared keys, which several items can produce.
  *
  * Invariant: the receiver of the updates holds exactly the keys in `#entries`. A shared key has the value of its first
  * entry in `#claims`. Claims are sorted by age and item name, so that every replica picks the same value.
@@ -73,21 +74,21 @@ export class KeyTracker {
   readonly #convert: Converter;
   readonly #entries = new Map<string, Entry>();
   readonly #claims = new Map<string, readonly Claim[]>();
-  readonly #ledger = new NamespaceLedger();
-  readonly #quarantine = new Quarantine();
-  readonly #onBudgetChange: BudgetListener;
+  readonly #budget: BudgetLink | undefined;
+  /** The kind of the items, once one has been set. */
+  #kind: ItemKey["kind"] | undefined;
   #generation = 0;
   #size = 0;
   #emittedBytes = 0;
 
-  constructor(convert: Converter, onBudgetChange: BudgetListener = () => {}) {
-    this.#onBudgetChange = onBudgetChange;
+  constructor(convert: Converter, budget?: BudgetLink) {
+    this.#budget = budget;
     this.#convert = convert;
   }
 
   /** The number of v1 keys that have been emitted and not deleted. */
   get size(): number {
-    return this.#size + this.#quarantine.size;
+    return this.#size;
   }
 
   /** Returns the estimated encoded size of the values that were emitted since the previous call. */
@@ -100,15 +101,14 @@ export class KeyTracker {
   /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
   set(item: ConvertedItem, revision: string): TrackedChange {
     const id = idOf(item);
-    const conversion = this.#pairsOf(item);
     const current = this.#entries.get(id);
     if (current !== undefined) current.generation = this.#generation;
-    const decisions = this.#ledger.update(id, item);
-    const placeholder = decisions.get(id);
-    const next = placeholder ? this.#pairsOf(placeholder) : conversion;
+    this.#kind = item.kind;
+    const admitted = this.#budget?.ledger.set(item, this.#owner) ?? item;
+    const next = this.#pairsOf(admitted);
     const isUnchanged = current?.revision === revision && current.validity === next.validity;
-    const updates = isUnchanged ? [] : this.#write(placeholder ?? item, id, next, revision);
-    return this.#describe(item, id, next, this.#withDecisions(updates, decisions, id));
+    const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
+    return this.#describe(item, id, next, updates);
   }
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity }: Conversion, revision: string): Update[] {
@@ -116,23 +116,18 @@ export class KeyTracker {
     const updates = this.#replace(id, pairs, revision, lifetimeOf(item));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
-    return this.#quarantine.update(id, item, updates, revision);
-  }
-
-  /**
-   * Appends updates for the other items that started or stopped fitting the namespace's cost budget when the item with
-   * ID `cause` changed.
-   */
-  #withDecisions(updates: Update[], decisions: ReadonlyMap<string, ConvertedItem>, cause: string): Update[] {
-    for (const [id, item] of decisions) {
-      if (id === cause) continue;
-      const conversion = this.#pairsOf(item);
-      const written = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
-      this.#onBudgetChange(item, this.#describe(item, id, conversion, written));
-      for (const update of written) updates.push(update);
-    }
     return updates;
   }
+
+  readonly #owner: Owner = {
+    onChange: (item) => {
+      const id = idOf(item);
+      const conversion = this.#pairsOf(item);
+      const updates = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
+      this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
+    },
+    onMissing: () => this.#budget?.onMissing?.(),
+  };
 
   #describe(
     item: ConvertedItem,
@@ -160,6 +155,11 @@ export class KeyTracker {
     return this.#delete(idOf(item), revision);
   }
 
+  /** Returns the v1 keys that an item has produced. */
+  keysOf(item: ItemKey): readonly Key[] {
+    return this.#entries.get(idOf(item))?.keys ?? [];
+  }
+
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
   startResync(): void {
     this.#generation++;
@@ -180,9 +180,11 @@ export class KeyTracker {
   }
 
   #delete(id: string, revision: string): Update[] {
-    const updates = this.#quarantine.update(id, undefined, this.#replace(id, [], revision), revision);
+    const updates = this.#replace(id, [], revision);
     this.#entries.delete(id);
-    return this.#withDecisions(updates, this.#ledger.update(id, undefined), id);
+    const [namespace = "", ...name] = id.split("/");
+    if (this.#kind) this.#budget?.ledger.delete({ kind: this.#kind, namespace, name: name.join("/") });
+    return updates;
   }
 
   #pairsOf(item: ConvertedItem): Conversion {
@@ -190,7 +192,7 @@ export class KeyTracker {
     let bytes = 0;
     const attempt = (resource: Resource | undefined): KeyValue[] | undefined => {
       try {
-        const converted = resource && this.#convert(resource, item);
+        const converted = resource && [...quarantineOf(item), ...this.#convert(resource, item)];
         bytes = converted?.reduce((sum, pair) => sum + checkSendable(pair), 0) ?? 0;
         return converted;
       } catch (error) {
