@@ -55,7 +55,9 @@ function randomSpec(choices: Choices, actions: readonly string[]): JsonObject {
 
 /** Drops, doubles or swaps a letter. */
 function misspell(choices: Choices, word: string): string {
-  const i = choices.below(word.length - 1);
+  // Without one of its first two letters, "ingress" is as close to "egress".
+  const first = /^ingress$/i.test(word) ? 2 : 0;
+  const i = first + choices.below(word.length - 1 - first);
   const [a = "", b = ""] = word.slice(i);
   return word.slice(0, i) + choices.pick([b, a + a + b, b + a]) + word.slice(i + 2);
 }
