@@ -65,10 +65,9 @@ certs:
     cert: ""
     key: ""
 
-# Cost budgets for namespaced objects. See docs/reference/budgets.md.
-budgets:
-  object: 250000
-  namespace: 1000000
+# Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 5000, addresses: 150000, bytes: 8000000}.
+# See docs/reference/budgets.md.
+budget: {}
 
 # Agents prove their node name to Typha with a ServiceAccount token. Has no effect before Kubernetes 1.30.
 nodeIdentity:

@@ -99,9 +99,11 @@ envFrom:
 {{- define "bulrush.datastoreEnv" -}}
 - name: DATASTORE_TYPE
   value: kubernetes
-{{- range $name, $budget := .Values.budgets }}
-- name: BULRUSH_{{ upper $name }}_BUDGET
-  value: {{ int64 $budget | quote }}
+{{- with .Values.budget }}
+{{- $limits := list }}
+{{- range $count, $limit := . }}{{ $limits = append $limits (printf "%s=%d" $count (int64 $limit)) }}{{ end }}
+- name: BULRUSH_BUDGET
+  value: {{ join "," $limits | quote }}
 {{- end }}
 {{- with .Values.crds.apiGroup }}
 - name: CALICO_API_GROUP

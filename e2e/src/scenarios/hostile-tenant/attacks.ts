@@ -1,4 +1,5 @@
 /** Hand-written attacks: objects that once crashed, stalled or bypassed Bulrush, and groups whose costs multiply. */
+import { DEFAULT_BUDGET } from "@bulrush/convert";
 import { CALICO_V3 } from "@bulrush/model";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { calicoPolicy, kubernetesPolicy, PODS, TENANT, times, unusedAddress, USED_SERVICE } from "./resources.ts";
@@ -151,6 +152,29 @@ export function rewritingAttacks(count: number, durationMs: number): Attack[] {
     objects: make(0),
     rewriting: { versions: make(1), durationMs },
   }));
+}
+
+/** Returns attacks that use all of one count of the default budget, in the most expensive ways. */
+export function fullBudgetAttacks(): Attack[] {
+  const limit = DEFAULT_BUDGET;
+  const nets = (i: number, length: number): string[] => times(length, (j) => `${unusedAddress(i * length + j)}/32`);
+  const policies = (rules: number, rule: (i: number) => object): KubeObject[] =>
+    times(10, (p) =>
+      calicoPolicy(`full-${p}`, {
+        ingress: times(rules / 10, (i) => ({ action: "Allow", protocol: "TCP", ...rule(i * 10 + p) })),
+      }),
+    );
+  const netsPerSet = limit.addresses / limit.sets;
+  const feeds = times(3, (i) => networkSet(`feed-${i}`, nets(i, limit.addresses / 3), { feed: "" }));
+  const selecting = (i: number) => ({ source: { selector: `has(feed) && !has(k${i})` } });
+  return Object.entries({
+    rules: policies(limit.rules, (i) => ({ source: { nets: nets(i, 4) }, destination: { ports: [1 + i] } })),
+    "port lists": policies(limit.sets, (i) => ({ destination: { ports: [1, 3, 1000 + i] } })),
+    "CIDR lists": policies(limit.sets, (i) => ({ source: { nets: nets(i, netsPerSet) } })),
+    selectors: [networkSet("feed", nets(0, netsPerSet), { feed: "" }), ...policies(limit.sets, selecting)],
+    addresses: [...feeds, ...policies(10, (i) => selecting(i % 2))],
+    bytes: policies(200, (i) => ({ source: { selector: `a == '${`${i}`.padEnd(limit.bytes / 202 - 100, "x")}'` } })),
+  }).map(([name, objects]) => ({ name: `full budget of ${name}`, objects, isolates: true }));
 }
 
 /** Returns attacks made of `count` or twice `count` objects, each of which is harmless alone. */

@@ -165,7 +165,7 @@ function symmetryKey({ kind, path }: Field): string {
 /**
  * Yields an endless sequence of templates for oversized objects. Every second template enlarges one field to the API
  * server's limit, until all fields are covered. The rest enlarge up to three fields to a random size, because an object
- * that stays within Bulrush's cost budget exercises more code.
+ * that stays within the namespace's budget exercises more code.
  */
 export function* generateTemplates(seed: number): Generator<Template> {
   const choices = new Choices(seededRandom(seed));

@@ -4,7 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
 import { LimitError, type Scenario } from "../scenario.ts";
-import { bulkAttacks, OWN_TIER, rewritingAttacks, singleAttacks } from "./attacks.ts";
+import { bulkAttacks, fullBudgetAttacks, OWN_TIER, rewritingAttacks, singleAttacks } from "./attacks.ts";
 import { dnsAttacks } from "./dns-attacks.ts";
 import { createLargest } from "./fit.ts";
 import { Fixture, type Measurement } from "./fixture.ts";
@@ -51,13 +51,14 @@ export const hostileTenant: Scenario = {
     const dns = await dnsAttacks(seed, quick ? 200 : 900);
     progress(`DNS attacks: ${JSON.stringify(dns)}`);
 
+    const fullBudget = quick ? [] : fullBudgetAttacks();
     const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
     let busyCpus = await countBusyCpus();
     for (const mode of ["no admission", "admission", "directory"] as const) {
       await Fixture.use(mode, async (fixture) => {
         if (!quick || mode === "admission") await fixture.verifyLargePolicies();
         if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
-        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...rewriting])
+        for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
           record(await fixture.run(attack));
         if (mode === "no admission") await runGenerated(fixture);
         else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));

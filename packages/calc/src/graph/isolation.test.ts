@@ -249,7 +249,7 @@ test("lists one shed allow-only policy, and nothing after a shed policy that den
         [small, ...policies(first)],
         [small, ...policies(last)],
       ],
-      limits({ bindings: 1 }),
+      limits({ bindings: 2 }),
     );
     const update = harness.messages
       .filter((message) => message.msg === "WorkloadEndpointUpdate")

@@ -192,3 +192,29 @@ for (const [options, code, err] of WARNING_OPTIONS)
     assert.equal(result.code, code);
     assert.match(result.err, err);
   });
+
+test("validate prints a namespace's usage, warns from 80% of the budget, and fails beyond it", async () => {
+  const stdin = JSON.stringify({
+    apiVersion: "projectcalico.org/v3",
+    kind: "NetworkSet",
+    metadata: { name: "feed", namespace: "shop" },
+    spec: { nets: ["10.0.1.0/24", "10.0.2.0/24", "10.0.3.0/24", "10.0.4.0/24"] },
+  });
+  const run = (env: Record<string, string>, ...args: string[]) =>
+    runCli(["validate", "-f", "-", ...args], { stdin, env });
+  const small = await run({ BULRUSH_OBJECT_BUDGET: "1000" });
+  assert.doesNotMatch(small.out, /Budget/);
+  assert.match(small.err, /warning: BULRUSH_OBJECT_BUDGET was removed .* use BULRUSH_BUDGET/);
+  assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 10,000 rules, 0 of 5,000 sets/);
+
+  const near = await run({ BULRUSH_BUDGET: "addresses=5" }, "-o", "json");
+  assert.equal(near.code, 0);
+  assert.partialDeepStrictEqual(JSON.parse(near.out), [
+    { warnings: [{ code: "near-budget" }], budget: { used: { addresses: 4 }, limit: { addresses: 5 } } },
+  ]);
+
+  const over = await run({ BULRUSH_BUDGET: "addresses=3" });
+  assert.equal(over.code, 1);
+  assert.match(over.out, / 4 of 3 addresses and ports/);
+  assert.match(over.err, /^error: .*NetworkSet shop\/feed: .*\[over-budget\]$/m);
+});

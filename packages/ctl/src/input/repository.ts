@@ -1,5 +1,4 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
-import type { BudgetLedger } from "@bulrush/convert";
 import { printable } from "@bulrush/base";
 import {
   asWorkloadProblem,
@@ -8,7 +7,7 @@ import {
   type Repository,
   type RepositoryOptions,
 } from "@bulrush/analysis/repository";
-import { resourceInEffect } from "@bulrush/convert";
+import { type BudgetLedger, resourceInEffect } from "@bulrush/convert";
 import {
   describeRollback,
   isPendingEndpoint,
