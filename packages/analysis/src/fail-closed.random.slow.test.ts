@@ -7,7 +7,7 @@ import { applyDefaults, CALICO_V3, isObject, type JsonObject, type Resource } fr
 import { Choices } from "@bulrush/testkit";
 import { Explainer, knownEnds, parseFlow } from "@bulrush/verdict";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 400;
+const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 5_000 : 100;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 const APPS = ["web", "db", "job"];

@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: Typha found {{ $value }} invalid {{ $labels.kind }} object(s).
           description: >-
-            An invalid policy keeps its last good version or fails closed. Typha's log names the objects and fields.
+            An invalid policy fails closed. Typha's log names the objects and fields.
             See docs/design/fail-closed.md.
       - alert: AddressConflict
         expr: max by (kind, name) (bulrush_typha_address_conflicts) > 0

@@ -115,6 +115,7 @@ export class Stack {
         TYPHA_HEALTHENABLED: "true",
         TYPHA_HEALTHPORT: String(this.#typhaHealthPort),
         TYPHA_LOGFILEPATH: "none",
+        TYPHA_STATEDIR: "none",
         TYPHA_LOGSEVERITYSYS: "none",
       },
       agent: {

@@ -74,6 +74,7 @@ test("Typha serves a directory of manifests and reports its version", async (t) 
       DATASTORE_TYPE: "file",
       BULRUSH_DATASTORE_DIR: DEMO,
       TYPHA_LOGFILEPATH: "none",
+      TYPHA_STATEDIR: "none",
       TYPHA_SERVERHOST: "127.0.0.1",
       TYPHA_SERVERPORT: String(port),
       TYPHA_ADMINPORT: String(admin),

@@ -80,6 +80,7 @@ function startDaemon(
         TYPHA_SERVERPORT: String(randomInt(11_000, 20_000)),
         TYPHA_ADMINPORT: "0",
         TYPHA_LOGFILEPATH: "none",
+        TYPHA_STATEDIR: "none",
         ...env(directory),
       },
     },
