@@ -44,7 +44,7 @@ export interface WatchRequest {
 /** An item as its datastore encodes it, so that the syncer can hold it without validating it. */
 export interface EncodedItem {
   readonly key: ItemKey;
-  /** May be a view of a much larger buffer. */
+  /** May be a view of a much larger buffer. Empty if the driver retains the item anyway. */
   readonly bytes: Buffer;
   /** Returns the item, given `bytes` or a copy. Retains no other part of the event, and never throws. */
   readonly read: (bytes: Buffer) => Item;
@@ -57,7 +57,7 @@ export interface ItemEvent {
   readonly item: Item;
   /** The point to resume the watch from. Defaults to the item's revision. */
   readonly revision?: string;
-  /** Absent if the driver keeps its items in memory. */
+  /** Absent if the driver keeps the item in memory. */
   readonly encoded?: EncodedItem;
 }
 

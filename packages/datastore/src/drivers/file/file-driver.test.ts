@@ -316,3 +316,17 @@ test("the problem list is bounded when many files are invalid", async (t) => {
   assert.equal(problems.length, 1000);
   assert.match(problems.at(-1)?.message ?? "", /^1001 more problems$/);
 });
+
+test("FileDriver lists and watches a NetworkSet that it retains compressed", async (t) => {
+  const nets = (first: number): string[] =>
+    Array.from({ length: 2000 }, (_, i) => `${first}.0.${i >> 8}.${i & 255}/32`);
+  const head = { apiVersion: "projectcalico.org/v3", kind: "NetworkSet", metadata: { name: "feed", namespace: "a" } };
+  const manifest = (first: number): string => JSON.stringify({ ...head, spec: { nets: nets(first) } });
+  const { driver, items, write } = await open(t, { "feed.json": manifest(10) });
+  const [listed] = await items("NetworkSet");
+  assert.deepEqual(listed?.value?.spec, { nets: nets(10) });
+  const stream = await driver.watch({ kind: "NetworkSet", revision: listed.revision, signal: t.signal });
+  write("feed.json", manifest(11));
+  const [event] = (await stream.next()) ?? [];
+  assert.deepEqual(event?.type === "modified" && event.item.value?.spec, { nets: nets(11) });
+});

@@ -34,6 +34,7 @@ import { FileWatch } from "./file-watch.ts";
 import { Hints } from "./hints.ts";
 import { isUnder, ManifestFiles } from "./manifest-files.ts";
 import { ManifestReader } from "./manifest-reader.ts";
+import { pack, unpack } from "./packed-item.ts";
 import { problemLog } from "./problem-log.ts";
 import { SavedManifests } from "./saved-manifests.ts";
 import { ScanSchedule } from "./scan-schedule.ts";
@@ -118,7 +119,7 @@ export class FileDriver implements DatastoreDriver {
     const listRevision = this.#store.revision;
     const items = this.#store.list(kind).filter((item) => name === undefined || item.name === name);
     for (let i = 0; i === 0 || i < items.length; i += PAGE_ITEMS)
-      yield { items: items.slice(i, i + PAGE_ITEMS), revision: listRevision };
+      yield { items: items.slice(i, i + PAGE_ITEMS).map(unpack), revision: listRevision };
   }
 
   watch(request: WatchRequest): Promise<WatchStream> {
@@ -266,7 +267,7 @@ export class FileDriver implements DatastoreDriver {
     const identity = { apiVersion, kind, metadata: { name, ...(namespace !== undefined && { namespace }) } };
     const item = this.#itemOf(used);
     const issues = [...(this.#itemOf(resource)?.issues ?? []), ...(item?.issues?.filter(isBlocking) ?? [])];
-    this.#items.set(identity, item && used !== resource ? { ...item, issues, isLastGood: true } : item);
+    this.#items.set(identity, item && pack(used === resource ? item : { ...item, issues, isLastGood: true }));
     return { resource: identity, source };
   }
 

@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import type { ConvertedItem, ItemKey, SourcedItem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { Item, WatchEvent } from "../../api/driver.ts";
+import type { Packed } from "./packed-item.ts";
 
 interface Digest {
   readonly hash: string;
@@ -95,7 +96,7 @@ export class FileStore {
     for (const listener of this.#listeners) listener();
   }
 
-  list(kind: DatastoreKind): Item[] {
+  list(kind: DatastoreKind): Packed<Item>[] {
     return [...(this.#items.get(kind)?.values() ?? [])].map((stored) => stored.item);
   }
 
@@ -130,10 +131,10 @@ export class FileStore {
     if (last !== undefined) this.#compactedRevisions.set(kind, last.revision);
   }
 
-  #digestOf(item: ConvertedItem): Digest {
+  #digestOf(item: Packed<ConvertedItem>): Digest {
     const cached = this.#digests.get(item);
     if (cached !== undefined) return cached;
-    const text = JSON.stringify([item.value ?? null, item.issues, item.isLastGood]);
+    const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood]);
     const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
     this.#digests.set(item, digest);
     return digest;

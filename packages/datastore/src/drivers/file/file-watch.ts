@@ -1,6 +1,7 @@
-import type { WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts";
+import { type Item, lazyItemEvent, type WatchEvent, type WatchRequest, type WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import type { FileStore } from "./file-store.ts";
+import { type Packed, unpack } from "./packed-item.ts";
 
 const MAX_EVENTS_PER_READ = 500;
 
@@ -31,7 +32,7 @@ export class FileWatch implements WatchStream {
       if (last !== undefined) {
         this.#position = positionOf(last);
         const matching = events.filter((event) => this.#matchesRequest(event));
-        if (matching.length > 0) return matching;
+        if (matching.length > 0) return matching.map(withUnpackedItem);
       } else await this.#waitForChange();
     }
     return undefined;
@@ -61,6 +62,14 @@ export class FileWatch implements WatchStream {
     const { name } = this.#request;
     return name === undefined || !("item" in event) || event.item === undefined || event.item.name === name;
   }
+}
+
+/** Unpacks an item only when it is needed, so that a held event stays small. */
+function withUnpackedItem(event: WatchEvent): WatchEvent {
+  if (event.type !== "added" && event.type !== "modified") return event;
+  const item: Packed<Item> = event.item;
+  if (item.packed === undefined) return event;
+  return lazyItemEvent(event.type, item.revision, { key: item, bytes: Buffer.alloc(0), read: () => unpack(item) });
 }
 
 function positionOf(event: WatchEvent): number {
