@@ -12,6 +12,7 @@ import { domainNames } from "./domain-names.ts";
 import { fleet } from "./fleet.ts";
 import { hostileNode } from "./hostile-node/scenario.ts";
 import { hostileTenant } from "./hostile-tenant/scenario.ts";
+import { largePolicies } from "./large-policies/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
 import { migration } from "./migration/scenario.ts";
@@ -60,6 +61,7 @@ export const SCENARIOS: readonly Scenario[] = [
   datastoreSame,
   datastoreDegraded,
   limits,
+  largePolicies,
   hostileTenant,
   cluster,
   operations,

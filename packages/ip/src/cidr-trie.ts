@@ -136,17 +136,6 @@ export class CidrTrie<V> {
     yield* walk(node);
   }
 
-  /** Yields the outermost entries strictly within `key`, skipping the CIDRs nested inside them. */
-  *topmostDescendants(key: Cidr): Generator<readonly [Cidr, V]> {
-    let last: Cidr | undefined;
-    for (const entry of this.descendants(key)) {
-      if (entry[0].prefixLength === key.prefixLength) continue;
-      if (last !== undefined && containsCidr(last, entry[0])) continue;
-      last = entry[0];
-      yield entry;
-    }
-  }
-
   *entries(): Generator<readonly [Cidr, V]> {
     yield* walk(this.#root);
   }

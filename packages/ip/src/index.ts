@@ -29,3 +29,5 @@ export {
   subtractCidrs,
 } from "./cidr.ts";
 export { CidrTrie } from "./cidr-trie.ts";
+export { OverlapCover } from "./overlap-cover.ts";
+export { PrefixLengths } from "./prefix-lengths.ts";

@@ -135,11 +135,6 @@ test("CidrTrie agrees with a plain list for any sequence of sets and deletes", (
         all.filter(([c]) => containsCidr(c, probe)).sort((a, b) => a[0].prefixLength - b[0].prefixLength),
       );
       assert.equal(trie.get(probe), model.get(formatCidr(probe))?.[1]);
-      const inside = all.filter(([c]) => containsCidr(probe, c) && c.prefixLength > probe.prefixLength);
-      const topmost = inside.filter(
-        ([c]) => !inside.some(([o]) => o.prefixLength < c.prefixLength && containsCidr(o, c)),
-      );
-      assert.deepEqual([...trie.topmostDescendants(probe)], topmost);
     }),
     { numRuns: 300 },
   );

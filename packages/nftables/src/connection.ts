@@ -1,5 +1,5 @@
 import type { TableRef } from "./operation.ts";
-import type { CountedRule, FlowtableReadback, SetReadback, TableReadback } from "./readback.ts";
+import type { CountedRule, FlowtableReadback, KnownElements, SetReadback, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -22,9 +22,15 @@ export interface NftConnection {
   /**
    * Returns a consistent snapshot of a table, or `undefined` if the table does not exist.
    *
+   * @param known Saves reading the elements of some named sets.
    * @throws NftError `NFT_UNSTABLE` if the ruleset changes during every attempt, or `NFT_READ_FAILED`.
    */
-  readTable(family: TableFamily, name: string): TableReadback | undefined;
+  readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined;
+  /**
+   * Returns the elements of one named set, whatever else changes in the ruleset meanwhile. Returns none if the set does
+   * not exist. Throws a NetlinkError if a dump fails.
+   */
+  setElements(family: TableFamily, table: string, set: string): ReadonlySet<string>;
   /**
    * Lists the rules of a table with their counters, chain by chain. This is cheaper than {@link readTable}. Returns an
    * empty list if the table does not exist. Throws `NFT_READ_FAILED` if the dump fails.

@@ -19,6 +19,12 @@ export interface TableReadback {
   readonly flowtables: ReadonlyMap<string, FlowtableReadback>;
 }
 
+/**
+ * Returns the elements to report for a named set instead of reading them, or `undefined` to read them. Reading takes
+ * time that grows with the square of the set's size.
+ */
+export type KnownElements = (set: string) => ReadonlySet<string> | undefined;
+
 /** A chain read from the kernel, with its rules in evaluation order. */
 export interface ChainReadback {
   readonly name: string;

@@ -12,6 +12,8 @@ export interface Growth {
 
 /** Reads a child's peak resident memory from the kernel, so that spikes between readings are included. */
 export class PeakMemory {
+  /** The peak before this object was created, since the process started or was last measured. */
+  readonly initialPeakMB: number;
   readonly #directory: string;
   readonly #baselineMB: number;
   #previousMB: number;
@@ -24,9 +26,15 @@ export class PeakMemory {
       directories.find((directory) => pattern.test(statusOf(directory))),
       `process ${pid} in /proc`,
     );
-    this.#takePeakMB();
+    this.initialPeakMB = this.#takePeakMB();
     this.#baselineMB = this.#takePeakMB();
     this.#previousMB = this.#baselineMB;
+  }
+
+  /** The CPU time that the process has used since it started. */
+  get cpuMs(): number {
+    const [user, system] = readFileSync(`${this.#directory}/stat`, "utf8").split(") ")[1]?.split(" ").slice(11) ?? [];
+    return (Number(user) + Number(system)) * 10;
   }
 
   takeGrowth(): Growth {

@@ -22,7 +22,7 @@ const rules = (count: number, rule: (i: number) => Rule): Rule[] => Array.from({
 /** The calculation graph enforces the first limit, and the dataplane the second. */
 const LIMITS = [
   { name: "NamespaceMaxIPSets", value: 4, excess: rules(5, (i) => ({ peer: `peer-${i}` })) },
-  { name: "NamespaceMaxRulesetCost", value: 200, excess: rules(300, (i) => ({ port: 1000 + 2 * i })) },
+  { name: "MaxRulesetCost", value: 200, excess: rules(300, (i) => ({ port: 1000 + 2 * i })) },
 ];
 
 const kubernetesPolicy = (name: string, list: readonly Rule[]): Resource => ({

@@ -1,7 +1,7 @@
 import { assert } from "@bulrush/base";
+import { OverlapCover } from "@bulrush/ip";
 import type { IPSetType } from "@bulrush/proto";
 import { type IpSetSpec, ipSetType } from "./ip-set-spec.ts";
-import { OverlapCover } from "./overlap-cover.ts";
 
 /**
  * Notified when the members of an IP set change. If overlap suppression is enabled, members that a broader CIDR covers
@@ -21,7 +21,7 @@ function isHostMember(member: string): boolean {
  * An active IP set with reference-counted members and optional suppression of overlapping CIDRs.
  *
  * Invariant: `#counts` maps each member to its number of sources, such as endpoints or EndpointSlices. `#cover` exists
- * only while suppression is enabled and a member is broader than one address, so most sets need no trie.
+ * only while suppression is enabled and a member is broader than one address, so most sets do without it.
  */
 export class ActiveIpSet {
   readonly spec: IpSetSpec;
@@ -50,11 +50,9 @@ export class ActiveIpSet {
       this.#counts.set(member, count + 1);
       return;
     }
+    if (this.#suppress && !isHostMember(member) && this.#broadCount++ === 0)
+      this.#cover = new OverlapCover(this.#counts.keys());
     this.#counts.set(member, 1);
-    if (this.#suppress && !isHostMember(member) && this.#broadCount++ === 0) {
-      this.#cover = new OverlapCover();
-      for (const existing of this.#counts.keys()) if (existing !== member) this.#cover.fill(existing);
-    }
     const visible = this.#cover?.add(member, (hidden) => this.#listener.onMemberRemoved(this, hidden)) ?? true;
     if (visible) this.#listener.onMemberAdded(this, member);
   }

@@ -39,11 +39,11 @@ const STARTUP = settings(
       type: existingFile(),
       doc: "ServiceAccount token that proves this node's name to Typha. Read before each connection. Requires TLS.",
     },
-    NamespaceMaxRulesetCost: {
+    MaxRulesetCost: {
       type: felix.positive(1_000_000_000),
-      default: 100_000,
+      default: 1_000_000,
       critical: false,
-      doc: "Maximum nftables cost of one namespace's policies on a node: at most about 8 per rule, 4 per selector, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
+      doc: "Last guard on the nftables cost of all namespaced policies on a node: 8 per rule, 4 per selector, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
     },
     DNSTrustedServers: {
       type: listOf(felix.dnsServer),

@@ -14,12 +14,19 @@ import {
 import type { NftConnection } from "../connection.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
 import { describeOperation } from "../operation.ts";
-import type { CountedRule, FlowtableReadback, TableReadback } from "../readback.ts";
+import type { CountedRule, FlowtableReadback, KnownElements, TableReadback } from "../readback.ts";
 import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
-import { listCountedRules, listFlowtables, listTables, listTimeoutSets, readTableOnce } from "./read-table.ts";
+import {
+  listCountedRules,
+  listFlowtables,
+  listSetElements,
+  listTables,
+  listTimeoutSets,
+  readTableOnce,
+} from "./read-table.ts";
 
 export interface NftConnectionOptions extends ConnectionOptions {
   /**
@@ -83,14 +90,14 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     }
   }
 
-  function readTable(family: TableFamily, name: string): TableReadback | undefined {
+  function readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined {
     const op = `Read table ${family} ${name}`;
     try {
       // A concurrent ruleset change can silently corrupt a table dump. Accept the dump only if the nftables generation
       // ID is the same before and after it.
       for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
         const before = generation();
-        const table = tryRead({ family, name }, before);
+        const table = tryRead({ family, name }, before, known);
         if (table !== "changed" && generation() === before) return table;
       }
     } catch (error) {
@@ -138,9 +145,10 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   function tryRead(
     table: { family: TableFamily; name: string },
     before: number,
+    known: KnownElements | undefined,
   ): TableReadback | undefined | "changed" {
     try {
-      return readTableOnce(socket, table, before);
+      return readTableOnce(socket, table, before, known);
     } catch (error) {
       // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
       const interrupted = error instanceof NetlinkError && error.code === NETLINK_ERROR_CODES.dumpInterrupted;
@@ -156,6 +164,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     readTable,
     rules,
     flowtables,
+    setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),
     close: () => socket.close(),

@@ -15,6 +15,7 @@ import type {
   ChainReadback,
   CountedRule,
   FlowtableReadback,
+  KnownElements,
   MapReadback,
   RuleReadback,
   SetReadback,
@@ -28,24 +29,23 @@ import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | 0x80;
 
 /** Reads a table without checking for concurrent changes. Returns `undefined` if the table does not exist. */
-export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation: number): TableReadback | undefined {
+export function readTableOnce(
+  socket: NetlinkSocket,
+  table: TableRef,
+  generation: number,
+  known?: KnownElements,
+): TableReadback | undefined {
   const family = FAMILY_NUMBER[table.family];
   const dormant = isDormant(socket, family, table.name);
   if (dormant === undefined) return undefined;
 
-  const sets = list(
-    socket,
-    "List sets",
-    NFT_MSG.GETSET,
-    family,
-    (writer) => writeSetRef(writer, table.name, ""),
-    readSet,
-  );
+  const sets = listSets(socket, table);
   const elements = new Map<string, KernelElement[]>();
-  const addresses = new Map<string, Set<string>>();
+  const addresses = new Map<string, ReadonlySet<string>>();
   for (const set of sets) {
-    if (set.table !== table.name || (set.flags & SET_FLAG.timeout) !== 0) continue;
-    const texts = isPlainIPv4(set) ? listAddresses(socket, family, set) : undefined;
+    if ((set.flags & SET_FLAG.timeout) !== 0) continue;
+    const isNamedSet = (set.flags & (SET_FLAG.anonymous | SET_FLAG.map)) === 0;
+    const texts = (isNamedSet ? known?.(set.name) : undefined) ?? listAddresses(socket, family, set);
     if (texts === undefined) elements.set(set.name, listElements(socket, family, set));
     else addresses.set(set.name, texts);
   }
@@ -53,13 +53,13 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
   const chains = new Map<string, ChainReadback & { readonly rules: RuleReadback[] }>();
   const listed = listChains(socket, table);
   for (const { base, name } of listed) chains.set(name, { name, ...(base === undefined ? {} : { base }), rules: [] });
-  const anonymous = anonymousKeys(sets, elements, table.name);
+  const anonymous = anonymousKeys(sets, elements);
   const keys = new Map<string, string>();
   listRules(socket, table, listed, (rule) => {
     chains.get(rule.chain)?.rules.push(ruleReadback(rule, anonymous, keys));
   });
 
-  const named = sets.filter((set) => set.table === table.name && (set.flags & SET_FLAG.anonymous) === 0);
+  const named = sets.filter((set) => (set.flags & SET_FLAG.anonymous) === 0);
   const isMap = (set: DecodedSet): boolean => (set.flags & SET_FLAG.map) !== 0;
   return {
     kind: "readback",
@@ -78,9 +78,27 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
 export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetReadback[] {
   const family = FAMILY_NUMBER[table.family];
   if (isDormant(socket, family, table.name) === undefined) return [];
-  return list(socket, "List sets", NFT_MSG.GETSET, family, (writer) => writeSetRef(writer, table.name, ""), readSet)
-    .filter((set) => set.table === table.name && (set.flags & SET_FLAG.timeout) !== 0)
+  return listSets(socket, table)
+    .filter((set) => (set.flags & SET_FLAG.timeout) !== 0)
     .map((set) => setReadback(set, new Map([[set.name, listElements(socket, family, set)]]), new Map()));
+}
+
+/** Lists the elements of a named set. The result is empty if the set or its table does not exist. */
+export function listSetElements(socket: NetlinkSocket, table: TableRef, name: string): ReadonlySet<string> {
+  const family = FAMILY_NUMBER[table.family];
+  const sets = isDormant(socket, family, table.name) === undefined ? [] : listSets(socket, table);
+  const set = sets.find((candidate) => candidate.name === name);
+  if (set === undefined) return new Set();
+  return (
+    listAddresses(socket, family, set) ??
+    setReadback(set, new Map([[name, listElements(socket, family, set)]]), new Map()).elements
+  );
+}
+
+function listSets(socket: NetlinkSocket, { family, name }: TableRef): DecodedSet[] {
+  const attributes = (writer: MessageWriter): void => writeSetRef(writer, name, "");
+  const sets = list(socket, "List sets", NFT_MSG.GETSET, FAMILY_NUMBER[family], attributes, readSet);
+  return sets.filter(({ table }) => table === name);
 }
 
 /** Lists the tables of every supported family. */
@@ -251,16 +269,12 @@ function dumpElements(socket: NetlinkSocket, family: number, { name, table }: De
   );
 }
 
-/** Returns whether a set holds single IPv4 addresses. This common case is read without allocating element objects. */
-function isPlainIPv4(set: DecodedSet): boolean {
-  return set.flags === 0 && set.keyDatatype === DATATYPE.ipv4_addr && set.keyBytes === 4;
-}
-
 /**
- * Lists the addresses in an IPv4 set. Returns `undefined` if {@link listElements} is needed, because an element is
- * repeated or has extra attributes, such as a comment.
+ * Lists a set of single IPv4 addresses, the common case, without allocating element objects. Returns `undefined` if
+ * {@link listElements} is needed: for any other set, or if an element is repeated or has extra attributes.
  */
-function listAddresses(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): Set<string> | undefined {
+function listAddresses(socket: NetlinkSocket, family: number, set: DecodedSet): Set<string> | undefined {
+  if (set.flags !== 0 || set.keyDatatype !== DATATYPE.ipv4_addr || set.keyBytes !== 4) return undefined;
   let texts = new Set<string>();
   let isPlain = true;
   const decode = (message: MessageReader): undefined => {
@@ -269,7 +283,7 @@ function listAddresses(socket: NetlinkSocket, family: number, { name, table }: D
   // An interrupted dump restarts from the beginning, so discard the partial results.
   const begin = (writer: MessageWriter): void => {
     texts = new Set();
-    writeElementsHeader(writer, table, name);
+    writeElementsHeader(writer, set.table, set.name);
   };
   list(socket, "List set elements", NFT_MSG.GETSETELEM, family, begin, decode);
   return isPlain ? texts : undefined;
@@ -279,11 +293,10 @@ function listAddresses(socket: NetlinkSocket, family: number, { name, table }: D
 function anonymousKeys(
   sets: readonly DecodedSet[],
   elements: ReadonlyMap<string, readonly KernelElement[]>,
-  table: string,
 ): ReadonlyMap<string, string> {
   const keys = new Map<string, string>();
   for (const set of sets) {
-    if (set.table !== table || (set.flags & SET_FLAG.anonymous) === 0) continue;
+    if ((set.flags & SET_FLAG.anonymous) === 0) continue;
     const key = anonymousSetKey({
       datatype: set.keyDatatype,
       interval: (set.flags & SET_FLAG.interval) !== 0,

@@ -12,6 +12,7 @@ import type {
   ChainReadback,
   CountedRule,
   FlowtableReadback,
+  KnownElements,
   MapReadback,
   SetReadback,
   TableReadback,
@@ -82,7 +83,7 @@ export class FakeNft implements NftConnection {
     return [...this.#tables.values()].map(({ ref: { family, name } }) => ({ family, name }));
   }
 
-  readTable(family: TableFamily, name: string): TableReadback | undefined {
+  readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined {
     this.reads++;
     const injected = this.#readErrors.shift();
     if (injected !== undefined) throw injected;
@@ -96,10 +97,20 @@ export class FakeNft implements NftConnection {
       generation: this.#generation,
       dormant: table.dormant,
       chains: new Map(Array.from(table.chains, ([chain, state]) => [chain, chainReadback(chain, state, family)])),
-      sets: new Map(sets.filter((set) => set.kind === "set").map((set) => [set.shape.name, setReadback(set)])),
+      sets: new Map(
+        sets
+          .filter((set) => set.kind === "set")
+          .map(setReadback)
+          .map((set) => [set.name, { ...set, elements: known?.(set.name) ?? set.elements }]),
+      ),
       maps: new Map(sets.filter((set) => set.kind === "map").map((map) => [map.shape.name, mapReadback(map)])),
       flowtables: new Map(flowtablesOf(table).map((flowtable) => [flowtable.name, flowtable])),
     };
+  }
+
+  setElements(family: TableFamily, name: string, set: string): ReadonlySet<string> {
+    const found = this.#tables.get(tableKey({ family, name }))?.sets.get(set);
+    return found?.kind === "set" ? setReadback(found).elements : new Set();
   }
 
   rules(family: TableFamily, name: string): CountedRule[] {

@@ -17,10 +17,16 @@ import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { layered } from "../policy/render/layer.ts";
 import { type Direction, policyChain, profileChain } from "../policy/render/names.ts";
+import { onlyAllows } from "../policy/managers/render-guard.ts";
 import type { FlowInputs } from "./flow-evaluator.ts";
 
 /** The rules of a policy or profile that fails closed. */
-export const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
+const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
+
+/** Returns the rules that the dataplane enforces in place of the rules of a policy that it cannot program. */
+export function fallbackRules(rules: readonly DataplaneRule[]): readonly DataplaneRule[] {
+  return onlyAllows(rules) ? [] : DENY_ALL;
+}
 
 type PolicyHost = Pick<Host, "config" | "endpoints" | "interfaces"> & {
   readonly kernel: Pick<Host["kernel"], "routes">;
@@ -105,8 +111,8 @@ export class EnforcedPolicy {
       const hasFailed = (direction: Direction): boolean =>
         (["raw", "mangle", "filter"] as const).some((layer) => table?.hasFailed(layered(layer, chainOf(direction))));
       return {
-        inbound_rules: hasFailed("ingress") ? DENY_ALL : rules.inbound_rules,
-        outbound_rules: hasFailed("egress") ? DENY_ALL : rules.outbound_rules,
+        inbound_rules: hasFailed("ingress") ? fallbackRules(rules.inbound_rules) : rules.inbound_rules,
+        outbound_rules: hasFailed("egress") ? fallbackRules(rules.outbound_rules) : rules.outbound_rules,
       };
     };
     const members = new Map<string, IpSetLookup | undefined>();

@@ -18,7 +18,7 @@ export interface PreviousRun {
  * there is none. Throws an NftError if the ruleset cannot be read.
  */
 export function readPreviousRun(nft: NftConnection): PreviousRun | undefined {
-  const table = nft.readTable("ip", TABLE_NAME);
+  const table = nft.readTable("ip", TABLE_NAME, (set) => (set === POD_SETS.interfaces ? undefined : new Set()));
   const interfaces = table?.sets.get(POD_SETS.interfaces);
   if (table === undefined || interfaces === undefined) return undefined;
   const records = [...table.chains.values()]

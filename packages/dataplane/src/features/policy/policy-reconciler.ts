@@ -61,6 +61,7 @@ export class PolicyReconciler implements Reconciler {
       this.managers.completeDeferredWork();
       await this.programmer.apply();
     } while (this.managers.hasDeferredRemovals);
+    context.requeueAt(this.programmer.nextRefreshStepAtMs);
     this.#reportFailures(context);
     // Set the repair report without updating the drift counters, which `RulesetProgrammer` has already done. For a
     // deleted table, the counters include every object in it, while the report lists only the table.

@@ -11,7 +11,7 @@ import { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { readTunnelDevices } from "../../kernel/tunnel-devices.ts";
 import { type LearnedAddress, readLearnedAddresses } from "../domain-names/learned-addresses.ts";
-import { DENY_ALL } from "../flow-recheck/enforced-policy.ts";
+import { fallbackRules } from "../flow-recheck/enforced-policy.ts";
 import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
 import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
 import { domainSet } from "../policy/render/rule/domain-match.ts";
@@ -101,13 +101,12 @@ function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: Survey
   for (const workload of state.workloadEndpoints.values()) endpoints.put(workload);
   const byAddress = new Map([...endpoints.all()].flatMap((pod) => addressesOf(pod.endpoint).map((ip) => [ip, pod])));
   const policies = new Map(state.policies);
-  for (const id of overBudgetPolicies([...policies.values()], config.NamespaceMaxRulesetCost)) {
-    const found = policies.get(policyIdText(id));
-    if (found)
-      policies.set(policyIdText(id), {
-        id,
-        policy: { ...found.policy, inbound_rules: DENY_ALL, outbound_rules: DENY_ALL },
-      });
+  for (const { id, policy } of overBudgetPolicies([...policies.values()], config.MaxRulesetCost)) {
+    const rules = {
+      inbound_rules: fallbackRules(policy.inbound_rules),
+      outbound_rules: fallbackRules(policy.outbound_rules),
+    };
+    policies.set(policyIdText(id), { id, policy: { ...policy, ...rules } });
   }
   const { encapsulation, hostMetadata, ipamPools } = state;
   const [profiles, ipSets, hostEndpoints] = [

@@ -1,6 +1,9 @@
 import { assert } from "@bulrush/base";
 import type { KeyField, SetState } from "@bulrush/nftables";
 
+/** The size from which a set is created and read back separately from its table. */
+export const LARGE_SET_ELEMENTS = 4096;
+
 /**
  * The desired elements of an nftables set, and the changes that have not been written to the kernel yet.
  *

@@ -186,6 +186,15 @@ export class DesiredTable {
     if (this.#isLive(setKey(name))) this.markSetDirty(name);
   }
 
+  /** Returns the named set if it is reachable from a base chain. */
+  liveSet(name: string): DesiredSet | undefined {
+    return this.#isLive(setKey(name)) ? this.#sets.get(setKey(name)) : undefined;
+  }
+
+  *liveSets(): Generator<DesiredSet> {
+    for (const [key, set] of this.#sets) if (this.#isLive(key)) yield set;
+  }
+
   /** Returns true if the last successful write left the named set in the kernel. */
   isSetApplied(name: string): boolean {
     return this.#appliedSets.has(name);
@@ -261,7 +270,7 @@ export class DesiredTable {
       if (rendered.kind === "chain") chains.set(rendered.state.name, rendered.state);
       else maps.set(rendered.state.name, rendered.state);
     }
-    for (const [key, set] of this.#sets) if (this.#isLive(key)) sets.set(set.name, set.state());
+    for (const set of this.liveSets()) sets.set(set.name, set.state());
     return {
       family: this.family,
       name: this.name,
@@ -359,14 +368,12 @@ export class DesiredTable {
   counts(): { readonly chains: number; readonly rules: number; readonly sets: number } {
     let chains = 0;
     let rules = 0;
-    let sets = 0;
     for (const rendered of this.#rendered.values())
       if (rendered.kind === "chain") {
         chains++;
         rules += rendered.state.rules.length;
       }
-    for (const key of this.#sets.keys()) if (this.#isLive(key)) sets++;
-    return { chains, rules, sets };
+    return { chains, rules, sets: [...this.liveSets()].length };
   }
 
   #register(key: ObjectKey, render: () => Rendered): void {

@@ -16,10 +16,11 @@ import type { Log } from "../../api/handle.ts";
 import type { DataplaneCounters } from "../../api/status.ts";
 import type { DesiredTable } from "./desired-table.ts";
 import type { DriftWatch } from "./drift-watch.ts";
+import { type DifferingSets, LargeSetReader, readWithoutLargeSets } from "./large-set-reader.ts";
 import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
-import { stageIntervalSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
+import { stageIntervalSets, stageLargeSets, stageTableActivation, stageTableDeletion } from "./stage-transaction.ts";
 import {
   isLive,
   planDeletion,
@@ -94,7 +95,7 @@ export interface ProgrammerOptions {
  * unsupported tables that enforce no policy are skipped until restart. After the last attempt, the tables that the
  * kernel did not reject are written on their own.
  *
- * A failed transaction changes nothing. New interval sets are written first and tables are deleted last
+ * A failed transaction changes nothing. New large or interval sets are written first and tables are deleted last
  * (stage-transaction.ts), and an oversized transaction is split (split-transaction.ts). These sequences are safe to
  * interrupt.
  *
@@ -102,6 +103,7 @@ export interface ProgrammerOptions {
  */
 export class RulesetProgrammer {
   readonly #options: ProgrammerOptions;
+  readonly #largeSets: LargeSetReader;
   #tables: readonly DesiredTable[];
   #inSync = false;
   #hasApplied = false;
@@ -118,6 +120,7 @@ export class RulesetProgrammer {
 
   constructor(options: ProgrammerOptions) {
     this.#options = options;
+    this.#largeSets = new LargeSetReader(options.nft, options.clock);
     this.#tables = options.tables;
   }
 
@@ -129,6 +132,11 @@ export class RulesetProgrammer {
   /** Increases whenever a set with timeouts is created. Such a set starts empty, even if it replaces a filled one. */
   get timeoutSetCreations(): number {
     return this.#timeoutSetCreations;
+  }
+
+  /** The monotonic time at which {@link apply} should run again to continue a refresh of large sets, if any. */
+  get nextRefreshStepAtMs(): number | undefined {
+    return this.#largeSets.nextStepAtMs;
   }
 
   /** Makes the next {@link apply} also read the tables back from the kernel and repair any drift. */
@@ -146,7 +154,7 @@ export class RulesetProgrammer {
     this.#isFirstInstall ??= this.#options.recordFirstInstall?.() === true;
     if (this.#inSync) {
       await this.#program();
-      if (this.#refreshDue) await this.#refresh();
+      await this.#refresh();
     } else await this.#program();
     this.#refreshDue = false;
   }
@@ -243,7 +251,10 @@ export class RulesetProgrammer {
   async #refresh(): Promise<void> {
     let plan: Transaction;
     try {
-      plan = this.#planFromKernel();
+      if (this.#refreshDue) this.#largeSets.queue(this.#tables);
+      const differing = this.#largeSets.step();
+      if (!this.#refreshDue && differing.size === 0) return;
+      plan = this.#planFromKernel(differing);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       this.#options.log("warn", "Failed to read nftables ruleset; skipping refresh", { error: messageOf(error) });
@@ -300,12 +311,12 @@ export class RulesetProgrammer {
     return { plan, pendingKeys };
   }
 
-  #planFromKernel(): Transaction {
+  #planFromKernel(differing: DifferingSets = this.#largeSets.readAll(this.#tables)): Transaction {
     const { clock, nft, watch } = this.#options;
     const startMs = clock.monotonicMs();
     const transaction = new Transaction();
     for (const table of this.#tables) {
-      const actual: TableReadback | undefined = nft.readTable(table.family, table.name);
+      const actual = readWithoutLargeSets(nft, table, differing);
       if (!table.shouldExist) {
         if (actual !== undefined) transaction.append(planDeletion([table]));
         continue;
@@ -332,7 +343,7 @@ export class RulesetProgrammer {
     const obsolete = this.#tables.filter((table) => !table.shouldExist && table.difference() !== undefined);
     const desired = this.#tables.filter((table) => table.shouldExist).map((table) => table.state());
     const standby = desired.map(standbyOf);
-    const actual = standby.map(({ family, name }) => nft.readTable(family, name));
+    const actual = standby.map(({ family, name }) => nft.readTable(family, name, withoutElements));
     if (!actual.some((table) => table !== undefined && isLive(table))) {
       this.#remove(standby.filter((_, i) => actual[i] !== undefined));
       this.#switchToStandby(desired);
@@ -368,7 +379,7 @@ export class RulesetProgrammer {
   #detectStartupGap(table: DesiredTable, actual: TableReadback | undefined): void {
     // `inspect()` can run before the first `apply()`, which reads the tables again.
     if (this.#isFirstInstall === undefined || (this.#isFirstInstall && actual === undefined)) return;
-    const standby = this.#options.nft.readTable(table.family, standbyName(table.name));
+    const standby = this.#options.nft.readTable(table.family, standbyName(table.name), withoutElements);
     const isEnforced = (standby !== undefined && isLive(standby)) || this.#options.hasOtherEnforcer?.() === true;
     if (!isEnforced) this.#hasGap = true;
   }
@@ -382,7 +393,7 @@ export class RulesetProgrammer {
     const { nft } = this.#options;
     for (const { family, name } of this.#tables) {
       const table = { family, name: standbyName(name) };
-      if (nft.readTable(family, table.name) !== undefined) transaction.deleteTable(table);
+      if (nft.readTable(family, table.name, withoutElements) !== undefined) transaction.deleteTable(table);
     }
   }
 
@@ -390,7 +401,9 @@ export class RulesetProgrammer {
     if (recreatesIntervalSet(transaction)) this.#rebuild();
     else {
       const [first = new Transaction(), ...others] = stageTableActivation(transaction);
-      for (const part of [this.#gapOperations().append(first), ...others].flatMap(stageIntervalSets))
+      for (const part of [this.#gapOperations().append(first), ...others]
+        .flatMap(stageLargeSets)
+        .flatMap(stageIntervalSets))
         this.#runOrSplit(part);
     }
     this.#hasGap = false;
@@ -487,6 +500,8 @@ export class RulesetProgrammer {
     this.#options.log("warn", "Repaired nftables objects that another process changed", { objects: names });
   }
 }
+
+const withoutElements = (): ReadonlySet<string> => new Set();
 
 function isTooLarge(error: unknown): error is NftError {
   return error instanceof NftError && error.code === NFT_ERROR_CODES.tooLarge;

@@ -1,4 +1,33 @@
-import type { NftOperation, Transaction } from "@bulrush/nftables";
+import { type NftOperation, Transaction } from "@bulrush/nftables";
+import { LARGE_SET_ELEMENTS } from "./desired-set.ts";
+
+/**
+ * Splits a transaction so that each new large set is created and filled in its own transaction, before the rest. The
+ * kernel runs one transaction at a time, so a long one would block kube-proxy and the CNI plugins for seconds.
+ */
+export function stageLargeSets(transaction: Transaction): Transaction[] {
+  const { operations } = transaction;
+  if (recreatedTables(operations).size > 0) return [transaction];
+  const deleted = new Set<string>();
+  const created = new Set<string>();
+  const stages = new Map<string, Transaction>();
+  for (const operation of operations) {
+    if (operation.kind === "delete-set" || operation.kind === "delete-map")
+      deleted.add(setKey(operation, operation.kind === "delete-set" ? operation.set : operation.map));
+    if (operation.kind !== "add-set" && operation.kind !== "add-elements") continue;
+    const { set, table } = operation;
+    const key = setKey(operation, set.name);
+    if (operation.kind === "add-set") created.add(key);
+    else if (operation.elements.length >= LARGE_SET_ELEMENTS && created.has(key) && !deleted.has(key))
+      stages.set(key, new Transaction().addTable(table).addSet(table, set).push(operation));
+  }
+  const [, rest] = transaction.partition(
+    (operation) =>
+      (operation.kind === "add-set" || operation.kind === "add-elements") &&
+      stages.has(setKey(operation, operation.set.name)),
+  );
+  return [...stages.values(), rest];
+}
 
 /**
  * Splits a transaction so that new interval sets, their elements and new tables are committed before everything else.

@@ -1,10 +1,9 @@
 import { must } from "@bulrush/base";
-import { canonicalCidr, CidrTrie, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { type Family, formatAddress, OverlapCover, PrefixLengths } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
 import { type IPSetType, isNodeSet, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import type { IpSetLookup } from "@bulrush/verdict/node";
 import { Listeners } from "../../../kernel/listeners.ts";
-import type { DesiredSet } from "../../../kernel/nftables/desired-set.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { netSetName, setName } from "../render/names.ts";
@@ -13,6 +12,7 @@ import { addressKey } from "../render/statements.ts";
 import { DeferredRemovals } from "./deferred-removals.ts";
 import { parseIpv4Host, parseMember } from "./ip-set-member.ts";
 import type { Manager } from "./manager.ts";
+import { ShardedSet } from "./sharded-set.ts";
 
 /** ID of the IP set that holds the addresses of this host's interfaces. */
 export const LOCAL_ADDRESS_SET = "local-addresses";
@@ -21,32 +21,22 @@ const LOCAL_NODE_ELEMENT = must(parseIpv4Host(LOCAL_NODE_MEMBER), "an IPv4 addre
 
 /** The kernel sets that store one IP set in one IP family. */
 interface KernelSets {
-  readonly main: DesiredSet;
+  readonly main: ShardedSet;
   /** The interval set for CIDRs. Only IP sets of type NET have it. */
-  readonly net: DesiredSet | undefined;
+  readonly net: ShardedSet | undefined;
 }
 
 /** An element and the kernel set that it belongs in. */
 interface SetEntry {
   readonly element: string;
-  readonly set: DesiredSet;
-}
-
-/**
- * Elements whose removal must wait, by kernel set. Their addresses are moving between an IP set's hash set and its
- * interval set, and must be written to the new set first.
- */
-type RetainedElements = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
-
-/** An element to remove from a kernel set. */
-interface Removal {
-  readonly set: DesiredSet;
-  readonly element: string;
+  readonly set: ShardedSet;
 }
 
 interface IpSet {
   readonly type: IPSetType;
   readonly kernelSets: ReadonlyMap<Family, KernelSets>;
+  /** The prefix lengths in the interval sets. */
+  readonly lengths: PrefixLengths;
 }
 
 /**
@@ -61,7 +51,7 @@ export class IpSetsManager implements Manager {
   readonly onShapeChange: Listeners<string> = new Listeners();
   readonly #tables: DesiredTables;
   readonly #sets = new Map<string, IpSet>();
-  readonly #idByKernelSet = new Map<DesiredSet, string>();
+  readonly #idByKernelSet = new Map<ShardedSet, string>();
   readonly #deferredRemovals = new DeferredRemovals();
   readonly #onInvalidMember: (id: string, member: string) => void;
 
@@ -79,7 +69,7 @@ export class IpSetsManager implements Manager {
   onUpdate(message: ToDataplane): void {
     switch (message.msg) {
       case "IPSetUpdate":
-        this.replace(message.id, message.type, message.members);
+        this.replace(message.id, message.type, message.members, { canShard: true });
         return;
       case "IPSetDeltaUpdate":
         this.#applyDelta(message.id, message.added_members, message.removed_members);
@@ -106,24 +96,28 @@ export class IpSetsManager implements Manager {
     }
   }
 
-  /** Replaces all members of an IP set, creating the set if necessary. */
-  replace(id: string, type: IPSetType, members: readonly string[]): void {
+  /**
+   * Replaces all members of an IP set, creating the set if necessary. Set `canShard` only if every rule that uses the
+   * set follows {@link onShapeChange}.
+   */
+  replace(id: string, type: IPSetType, members: readonly string[], { canShard = false } = {}): void {
     const existing = this.#sets.get(id);
     if (existing !== undefined && existing.type !== type) this.remove(id);
-    const set = this.#sets.get(id) ?? this.#create(id, type);
+    const set = this.#sets.get(id) ?? this.#create(id, type, canShard);
     this.#sets.set(id, set);
     if (isEmpty(set)) {
       this.#mutate(id, set, () => this.#fill(id, set, members));
       return;
     }
     const entries = this.#resolve(id, set, members);
-    const removals: Removal[] = [];
+    const removals: SetEntry[] = [];
     for (const kernelSets of set.kernelSets.values())
       for (const kernelSet of listKernelSets(kernelSets)) {
         if (kernelSet.size === 0) continue;
         const desired = new Set<string>();
         for (const entry of entries) if (entry.set === kernelSet) desired.add(entry.element);
-        for (const element of kernelSet.elements) if (!desired.has(element)) removals.push({ set: kernelSet, element });
+        for (const element of kernelSet.elements())
+          if (!desired.has(element)) removals.push({ set: kernelSet, element });
       }
     this.#updateElements(id, set, removals, entries);
   }
@@ -133,9 +127,9 @@ export class IpSetsManager implements Manager {
     const set = this.#sets.get(id);
     if (set === undefined) return;
     this.#sets.delete(id);
-    for (const [family, kernelSets] of set.kernelSets)
+    for (const kernelSets of set.kernelSets.values())
       for (const kernelSet of listKernelSets(kernelSets)) {
-        this.#tables.get(family)?.removeSet(kernelSet.name);
+        kernelSet.remove();
         this.#deferredRemovals.cancelAll(kernelSet);
         this.#idByKernelSet.delete(kernelSet);
       }
@@ -146,29 +140,23 @@ export class IpSetsManager implements Manager {
     return (id) => {
       const set = this.#sets.get(id);
       const { main, net } = must(set?.kernelSets.get(family), `IP set ${id} (IPv${family})`);
-      if (selectsLocalNode(id, set)) return { names: [main.name], localName: setName(family, LOCAL_ADDRESS_SET) };
-      if (net === undefined || net.size === 0) return { names: [main.name] };
-      return { names: main.size === 0 ? [net.name] : [main.name, net.name] };
+      if (selectsLocalNode(id, set)) return { names: main.names, localName: setName(family, LOCAL_ADDRESS_SET) };
+      if (net === undefined || net.size === 0) return { names: main.names };
+      return { names: main.size === 0 ? net.names : [...main.names, ...net.names] };
     };
   }
 
   /** Returns a view of an IP set's members that is valid until they change, or `undefined` for an unknown ID. */
   members(id: string): IpSetLookup | undefined {
-    const kernelSets = this.#sets.get(id)?.kernelSets;
-    if (kernelSets === undefined) return undefined;
-    const lengths = new Set<string>();
-    for (const { net } of kernelSets.values())
-      for (const cidr of net?.elements ?? []) lengths.add(cidr.slice(cidr.indexOf("/")));
+    const set = this.#sets.get(id);
+    if (set === undefined) return undefined;
+    const { kernelSets, lengths } = set;
     return {
       findAddress(address) {
         const { main, net } = kernelSets.get(address.family) ?? {};
         const text = formatAddress(address);
         if (main?.has(text)) return text;
-        for (const length of lengths) {
-          const cidr = canonicalCidr(text + length);
-          if (cidr !== undefined && net?.has(cidr)) return cidr;
-        }
-        return undefined;
+        return net && lengths.find(address, net);
       },
       findPort(address, protocol, port) {
         const element = `${formatAddress(address)} . ${protocol} . ${port}`;
@@ -177,14 +165,14 @@ export class IpSetsManager implements Manager {
     };
   }
 
-  #create(id: string, type: IPSetType): IpSet {
+  #create(id: string, type: IPSetType, canShard: boolean): IpSet {
     const kernelSets = new Map<Family, KernelSets>();
     for (const [family, table] of this.#tables) {
-      const created = createKernelSets(table, family, id, type);
+      const created = createKernelSets(table, family, id, type, canShard);
       kernelSets.set(family, created);
       for (const kernelSet of listKernelSets(created)) this.#idByKernelSet.set(kernelSet, id);
     }
-    return { type, kernelSets };
+    return { type, kernelSets, lengths: new PrefixLengths() };
   }
 
   /** Adds members to an empty IP set. This fast path needs no diff and has no deferred removals to consider. */
@@ -198,7 +186,7 @@ export class IpSetsManager implements Manager {
   }
 
   /** Assigns each IP set member to its nftables set. Skips invalid members and members of a disabled IP family. */
-  #resolve(id: string, { kernelSets, type }: IpSet, members: readonly string[]): SetEntry[] {
+  #resolve(id: string, { kernelSets, lengths, type }: IpSet, members: readonly string[]): SetEntry[] {
     const out: SetEntry[] = [];
     for (const member of members) {
       const parsed = parseMember(type, member);
@@ -208,6 +196,7 @@ export class IpSetsManager implements Manager {
       }
       const { main, net } = kernelSets.get(parsed.family) ?? {};
       const kernelSet = parsed.part === "net" ? net : main;
+      if (parsed.part === "net") lengths.add(parsed.element);
       if (kernelSet !== undefined) out.push({ element: parsed.element, set: kernelSet });
     }
     return out;
@@ -220,34 +209,37 @@ export class IpSetsManager implements Manager {
     this.#updateElements(id, set, this.#resolve(id, set, removed), additions);
   }
 
-  /**
-   * Removes and adds elements of an IP set. A removal is deferred if the address moves between the IP set's hash set
-   * and its interval set.
-   */
-  #updateElements(id: string, set: IpSet, removals: readonly Removal[], additions: readonly SetEntry[]): void {
-    const retained = findRetained(set, removals, additions);
+  /** Removes and adds elements of an IP set. A removal is deferred if an addition takes over some of its addresses. */
+  #updateElements(id: string, set: IpSet, removals: readonly SetEntry[], additions: readonly SetEntry[]): void {
+    const nets = [...set.kernelSets.values()].flatMap(({ net }) => net ?? []);
+    const hasNets = (entries: readonly SetEntry[]): boolean => entries.some((entry) => nets.includes(entry.set));
+    const added = removals.length > 0 && (hasNets(removals) || hasNets(additions)) ? coverOf(additions) : undefined;
     this.#mutate(id, set, () => {
       for (const { element, set: kernelSet } of removals)
-        if (kernelSet.isApplied && kernelSet.has(element) && retained.get(kernelSet)?.has(element) === true)
+        if (added?.overlaps(element) && kernelSet.shardOf(element).isApplied && kernelSet.has(element))
           this.#deferredRemovals.defer(kernelSet, element);
         else kernelSet.delete(element);
       for (const { element, set: kernelSet } of additions) {
         if (this.#deferredRemovals.isPending) this.#deferredRemovals.cancel(kernelSet, element);
         kernelSet.add(element);
       }
-      for (const { net } of set.kernelSets.values()) if (net !== undefined) this.#removeOverlapped(net, additions);
+      for (const net of nets) this.#removeOverlapped(net, additions);
     });
   }
 
-  /** Stops deferring the removal of CIDRs that overlap an added CIDR, because the kernel rejects overlaps. */
-  #removeOverlapped(net: DesiredSet, additions: readonly SetEntry[]): void {
-    const deferred = this.#deferredRemovals.pendingElements(net);
-    if (deferred.length === 0) return;
-    const added = networkTrie(additions.filter(({ set }) => set === net).map(({ element }) => element));
-    for (const element of deferred) {
-      if (!overlaps(added, element)) continue;
-      net.delete(element);
-      this.#deferredRemovals.cancel(net, element);
+  /**
+   * Stops deferring the removal of CIDRs that overlap a CIDR added to the same shard, because the kernel rejects
+   * overlaps.
+   */
+  #removeOverlapped(net: ShardedSet, additions: readonly SetEntry[]): void {
+    const deferred = Map.groupBy(this.#deferredRemovals.pendingElements(net), (element) => net.shardOf(element));
+    for (const [shard, elements] of deferred) {
+      const added = coverOf(additions.filter(({ element, set }) => set === net && shard.has(element)));
+      for (const element of elements) {
+        if (!added.overlaps(element)) continue;
+        net.delete(element);
+        this.#deferredRemovals.cancel(net, element);
+      }
     }
   }
 
@@ -255,28 +247,31 @@ export class IpSetsManager implements Manager {
   #mutate(id: string, set: IpSet, change: () => void): void {
     const before = this.#shape(id, set);
     change();
-    for (const [family, { main, net }] of set.kernelSets) {
-      this.#tables.get(family)?.markSetDirty(main.name);
-      if (net !== undefined) this.#tables.get(family)?.markSetDirty(net.name);
-    }
+    for (const kernelSets of set.kernelSets.values())
+      // Joining shards could put a deferred CIDR in the same set as one that overlaps it.
+      for (const kernelSet of listKernelSets(kernelSets))
+        kernelSet.commit({ canJoin: !this.#deferredRemovals.has(kernelSet) });
     if (this.#shape(id, set) !== before) this.onShapeChange.notify(id);
   }
 
   /** Returns a comparison key that encodes which kernel sets of the IP set are in use. */
   #shape(id: string, set: IpSet): string {
-    let text = selectsLocalNode(id, set) ? "l" : "";
-    for (const { main, net } of set.kernelSets.values())
-      text += net === undefined || net.size === 0 ? "m" : main.size === 0 ? "n" : "b";
-    return text;
+    return JSON.stringify([...set.kernelSets.keys()].map((family) => this.lookup(family)(id)));
   }
 }
 
-function createKernelSets(table: DesiredTable, family: Family, id: string, type: IPSetType): KernelSets {
+function createKernelSets(
+  table: DesiredTable,
+  family: Family,
+  id: string,
+  type: IPSetType,
+  canShard: boolean,
+): KernelSets {
   const key: readonly KeyField[] =
     type === "IP_AND_PORT" ? [addressKey(family), "inet_proto", "inet_service"] : [addressKey(family)];
   return {
-    main: table.set(setName(family, id), key, false),
-    net: type === "NET" ? table.set(netSetName(family, id), key, true) : undefined,
+    main: new ShardedSet(table, setName(family, id), key, false, canShard),
+    net: type === "NET" ? new ShardedSet(table, netSetName(family, id), key, true, canShard) : undefined,
   };
 }
 
@@ -289,54 +284,10 @@ function isEmpty({ kernelSets }: IpSet): boolean {
   return true;
 }
 
-function listKernelSets({ main, net }: KernelSets): DesiredSet[] {
+function listKernelSets({ main, net }: KernelSets): ShardedSet[] {
   return net === undefined ? [main] : [main, net];
 }
 
-/**
- * Returns the IP set elements whose removal must be deferred because they overlap an element being added. These are
- * addresses inside an added CIDR, and CIDRs that contain an added address.
- */
-function findRetained(
-  { kernelSets }: IpSet,
-  removals: readonly Removal[],
-  additions: readonly SetEntry[],
-): RetainedElements {
-  const retained = new Map<DesiredSet, Set<string>>();
-  if (removals.length === 0) return retained;
-  for (const { main, net } of kernelSets.values()) {
-    if (net === undefined) continue;
-    const networks = additions.filter(({ set }) => set === net).map(({ element }) => element);
-    const addedCidrs = networkTrie(networks);
-    const removedCidrs = networkTrie(removals.filter(({ set }) => set === net).map(({ element }) => element));
-    const addresses = addedCidrs.size === 0 ? [] : removals.filter(({ set }) => set === main);
-    const covered = addresses.filter(({ element }) => lookup(addedCidrs, element) !== undefined);
-    const replacedCidrs = new Set<string>();
-    if (removedCidrs.size > 0)
-      for (const { element, set } of additions) {
-        const network = set === main ? lookup(removedCidrs, element) : undefined;
-        if (network !== undefined) replacedCidrs.add(network);
-      }
-    retained.set(main, new Set(covered.map(({ element }) => element))).set(net, replacedCidrs);
-  }
-  return retained;
-}
-
-function networkTrie(elements: readonly string[]): CidrTrie<string> {
-  const trie = new CidrTrie<string>();
-  for (const element of elements) {
-    const cidr = parseCidr(element);
-    if (cidr !== undefined) trie.set(cidr, element);
-  }
-  return trie;
-}
-
-function lookup(trie: CidrTrie<string>, element: string): string | undefined {
-  const address = parseAddress(element);
-  return address === undefined ? undefined : trie.lookup(address)?.[1];
-}
-
-function overlaps(trie: CidrTrie<string>, element: string): boolean {
-  const cidr = must(parseCidr(element), "a CIDR");
-  return trie.ancestors(cidr).next().done !== true || trie.descendants(cidr).next().done !== true;
+function coverOf(entries: readonly SetEntry[]): OverlapCover {
+  return new OverlapCover(entries.map(({ element }) => element));
 }

@@ -6,7 +6,7 @@ import { ownerOfChain, shortPolicyId } from "../render/names.ts";
 import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import { dropOnFailure } from "./render-guard.ts";
+import { dropOnFailure, onlyAllows } from "./render-guard.ts";
 import { RulesetBudget } from "./ruleset-budget.ts";
 
 /** The chains of a policy or profile, and the IP sets that its rules reference. */
@@ -32,7 +32,7 @@ export class PolicyManager implements Manager {
 
   constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager) {
     this.#config = config;
-    this.#budget = new RulesetBudget(config.NamespaceMaxRulesetCost);
+    this.#budget = new RulesetBudget(config.MaxRulesetCost);
     this.#tables = tables;
     this.#ipSets = ipSets;
     ipSets.onShapeChange.add((id) => this.#onSetChange(id));
@@ -119,7 +119,7 @@ export class PolicyManager implements Manager {
             this.#budget.check(object);
             return renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family));
           },
-          guard,
+          guard.policy !== undefined && onlyAllows(chain.rules) ? { ...guard, fallback: [] } : guard,
         );
   }
 }

@@ -1,3 +1,4 @@
+import type { DataplaneRule } from "@bulrush/proto";
 import type { ChainGuard } from "../../../kernel/nftables/desired-table.ts";
 import { commented, rule } from "../render/layer.ts";
 import { COUNTER, DROP, jump, verdict } from "../render/statements.ts";
@@ -12,6 +13,14 @@ const DROP_ALL = [commented("Failed to render rules", COUNTER, verdict(DROP))];
  */
 export function dropOnFailure(object: string, failsafeChain?: string): ChainGuard {
   return { object, fallback: failsafeChain === undefined ? DROP_ALL : [rule(jump(failsafeChain)), ...DROP_ALL] };
+}
+
+/**
+ * Returns true if leaving the rules out cannot allow more traffic. Such rules fail closed by allowing nothing, because
+ * dropping all traffic would override the policies after them.
+ */
+export function onlyAllows(rules: readonly DataplaneRule[]): boolean {
+  return rules.every(({ action }) => action === "allow" || action === "log");
 }
 
 /**

@@ -1,6 +1,6 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc/id-text";
-import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
+import type { DataplaneRule, ToDataplane } from "@bulrush/proto";
 import { shortPolicyId } from "../render/names.ts";
 import { MAX_INLINE_NETS } from "../render/rule/net-match.ts";
 
@@ -9,16 +9,8 @@ import { MAX_INLINE_NETS } from "../render/rule/net-match.ts";
  */
 const RULE_COST = 8;
 const MATCH_COST = 4;
-/**
- * The cost of one nftables set in a namespace's ruleset budget. Programming time grows with the square of the number of
- * sets, so this cost limits a namespace to about 1,200 sets.
- */
+/** The cost of one nftables set. Programming time grows with the square of the number of sets. */
 const SET_COST = 80;
-/**
- * The part of each policy's cost (about two rules) that is charged to its namespace at a quarter of the normal rate.
- * The discount lets 10,000 small policies stay within the namespace's nftables ruleset budget.
- */
-const DISCOUNTED_UNITS = 32;
 
 type PolicyUpdate = Pick<Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>, "id" | "policy">;
 
@@ -32,15 +24,24 @@ interface Cost {
   readonly sets: ReadonlySet<string>;
 }
 
+/** The policies of a namespace on this node. `cost` is their total, and is undefined after a change. */
+interface Namespace {
+  readonly policies: Map<string, Cost>;
+  cost: number | undefined;
+}
+
 /**
- * Bounds the kernel work that one namespace's policies cause on this node. All policies share one transaction, so that
- * work delays every other namespace. The cheapest policies are admitted first, regardless of arrival order.
+ * The last guard against a ruleset that this node cannot program in reasonable time. Each namespace is within its budget
+ * when it gets here, but the pods of many can meet on one node.
+ *
+ * If the total exceeds the limit, it is shared out equally, and a namespace that needs less leaves the rest to the others.
+ * A namespace that needs more keeps its cheapest policies. The result does not depend on the order of arrival.
  */
 export class RulesetBudget {
   readonly #limit: number;
-  readonly #namespaces = new Map<string, Map<string, Cost>>();
-  readonly #dirty = new Set<string>();
-  readonly #rejected = new Set<string>();
+  readonly #namespaces = new Map<string, Namespace>();
+  #isDirty = false;
+  #rejected: ReadonlySet<string> = new Set();
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -51,66 +52,83 @@ export class RulesetBudget {
     const { namespace } = update.id;
     if (namespace === "" || isStaged(update.id)) return;
     const rules = update.policy.inbound_rules.concat(update.policy.outbound_rules);
-    const policies = this.#namespaces.get(namespace) ?? new Map<string, Cost>();
-    this.#namespaces.set(namespace, policies.set(policy, costOf(rules)));
-    this.#dirty.add(namespace);
+    const policies = this.#namespaces.get(namespace)?.policies ?? new Map<string, Cost>();
+    this.#namespaces.set(namespace, { policies: policies.set(policy, costOf(rules)), cost: undefined });
+    this.#isDirty = true;
   }
 
   delete(namespace: string, policy: string): void {
-    const policies = this.#namespaces.get(namespace);
+    const policies = this.#namespaces.get(namespace)?.policies;
     if (policies?.delete(policy) !== true) return;
-    if (policies.size === 0) this.#namespaces.delete(namespace);
-    this.#rejected.delete(policy);
-    this.#dirty.add(namespace);
+    setOrDelete(this.#namespaces, namespace, policies.size === 0 ? undefined : { policies, cost: undefined });
+    this.#isDirty = true;
   }
 
-  /**
-   * Throws if the last call to {@link settle} found that the policy does not fit its namespace's ruleset cost limit.
-   */
+  /** Throws if the last call to {@link settle} rejected the policy. */
   check(policy: string): void {
     if (this.#rejected.has(policy)) throw new Error(reasonFor(this.#limit));
   }
 
-  /**
-   * Decides which policies fit within their namespace's NamespaceMaxRulesetCost. Returns the policies that started or
-   * stopped fitting.
-   */
-  settle(): string[] {
-    const changed: string[] = [];
-    for (const namespace of this.#dirty) {
-      const policies = [...(this.#namespaces.get(namespace) ?? [])];
-      policies.sort(([a, x], [b, y]) => standalone(x) - standalone(y) || compareStrings(a, b));
-      const paidSets = new Set<string>();
-      let spent = 0;
-      for (const [policy, { sets, units }] of policies) {
-        const cost = units + SET_COST * [...sets].filter((set) => !paidSets.has(set)).length;
-        const fits = spent + cost <= this.#limit;
-        if (fits === this.#rejected.has(policy)) changed.push(policy);
-        if (fits) {
-          spent += cost;
-          for (const set of sets) paidSets.add(set);
-          this.#rejected.delete(policy);
-        } else this.#rejected.add(policy);
-      }
-    }
-    this.#dirty.clear();
-    return changed;
+  /** Decides which policies fit. Returns the policies that started or stopped being rejected. */
+  settle(): ReadonlySet<string> {
+    if (!this.#isDirty) return new Set();
+    this.#isDirty = false;
+    const costs = Array.from(
+      this.#namespaces.values(),
+      (entry) => (entry.cost ??= admit(entry.policies, Infinity).spent),
+    );
+    const share = fairShare(costs, this.#limit);
+    const before = this.#rejected;
+    this.#rejected = new Set(
+      this.#namespaces
+        .values()
+        .flatMap(({ cost = 0, policies }) => (cost > share ? admit(cheapestFirst(policies), share).rejected : [])),
+    );
+    return before.symmetricDifference(this.#rejected);
   }
 }
 
-/** Returns the active policies of a node that its dataplane would reject, given NamespaceMaxRulesetCost. */
-export function overBudgetPolicies(
-  policies: readonly PolicyUpdate[],
-  limit: number,
-): (PolicyID & { readonly reason: string })[] {
+/** Returns the largest amount such that the costs fit in `limit` if each is cut to that amount. */
+function fairShare(costs: readonly number[], limit: number): number {
+  let left = limit;
+  for (const [i, cost] of costs.toSorted((a, b) => a - b).entries()) {
+    const share = left / (costs.length - i);
+    if (cost > share) return share;
+    left -= cost;
+  }
+  return Infinity;
+}
+
+function cheapestFirst(policies: ReadonlyMap<string, Cost>): [string, Cost][] {
+  return [...policies].sort(([a, x], [b, y]) => standalone(x) - standalone(y) || compareStrings(a, b));
+}
+
+/** Admits, in order, the policies that still fit in `limit`. */
+function admit(policies: Iterable<readonly [string, Cost]>, limit: number): { spent: number; rejected: string[] } {
+  const paidSets = new Set<string>();
+  const rejected: string[] = [];
+  let spent = 0;
+  for (const [policy, { sets, units }] of policies) {
+    const cost = units + SET_COST * (sets.size === 0 ? 0 : sets.difference(paidSets).size);
+    if (spent + cost > limit) rejected.push(policy);
+    else {
+      spent += cost;
+      for (const set of sets) paidSets.add(set);
+    }
+  }
+  return { spent, rejected };
+}
+
+/** Returns the active policies of a node that its dataplane would reject, given MaxRulesetCost. */
+export function overBudgetPolicies(policies: readonly PolicyUpdate[], limit: number): PolicyUpdate[] {
   const budget = new RulesetBudget(limit);
   for (const update of policies) budget.set(shortPolicyId(update.id), update);
-  const rejected = new Set(budget.settle());
-  return policies.flatMap(({ id }) => (rejected.has(shortPolicyId(id)) ? [{ ...id, reason: reasonFor(limit) }] : []));
+  const rejected = budget.settle();
+  return policies.filter(({ id }) => rejected.has(shortPolicyId(id)));
 }
 
 function reasonFor(limit: number): string {
-  return `The namespace's policies on this node exceed NamespaceMaxRulesetCost (${limit})`;
+  return `The policies on this node exceed MaxRulesetCost (${limit}), and this namespace uses more than its share`;
 }
 
 function standalone({ sets, units }: Cost): number {
@@ -131,5 +149,5 @@ function costOf(rules: readonly DataplaneRule[]): Cost {
       if (ports.length > 1) sets.add(ports.map(({ first, last }) => `${first}-${last}`).join());
     }
   }
-  return { units: units - 0.75 * Math.min(units, DISCOUNTED_UNITS), sets };
+  return { units, sets };
 }
