@@ -8,13 +8,16 @@ import {
   type Cidr,
   CidrTrie,
   compareCidrs,
+  containsAddress,
   containsCidr,
   formatAddress,
   formatCidr,
   lastAddress,
   maskCidr,
+  OverlapCover,
   parseAddress,
   parseCidr,
+  PrefixLengths,
 } from "./index.ts";
 
 const ADDRESSES: readonly (readonly [string, string | undefined])[] = [
@@ -138,4 +141,46 @@ test("CidrTrie agrees with a plain list for any sequence of sets and deletes", (
     }),
     { numRuns: 300 },
   );
+});
+
+test("OverlapCover and PrefixLengths agree with a plain list for any sequence of additions and removals", () => {
+  fc.assert(
+    fc.property(fc.array(anyCidr, { maxLength: 60 }), anyCidr, (toggled, probe) => {
+      const [cover, lengths] = [new OverlapCover(), new PrefixLengths()];
+      const members = new Map<string, Cidr>();
+      const reported = new Set<string>();
+      for (const cidr of [...toggled, ...toggled.filter((_, i) => i % 3 === 0)]) {
+        const text = formatCidr(cidr);
+        if (members.delete(text)) {
+          if (cover.remove(text, (shown) => reported.add(shown))) assert.ok(reported.delete(text));
+        } else {
+          members.set(text, cidr);
+          lengths.add(text);
+          if (cover.add(text, (hidden) => assert.ok(reported.delete(hidden)))) reported.add(text);
+        }
+      }
+      const all = [...members.values()];
+      const visible = all.filter((inner) => !all.some((outer) => outer !== inner && containsCidr(outer, inner)));
+      assert.deepEqual(reported, new Set(visible.map(formatCidr)));
+      assert.deepEqual(new Set(members.keys().filter((text) => cover.isVisible(text))), reported);
+      assert.equal(
+        cover.overlaps(formatCidr(probe)),
+        all.some((cidr) => containsCidr(cidr, probe) || containsCidr(probe, cidr)),
+      );
+      const narrowest = all
+        .filter((cidr) => containsAddress(cidr, probe))
+        .sort((a, b) => b.prefixLength - a.prefixLength)[0];
+      assert.equal(lengths.find(probe, members), narrowest && formatCidr(narrowest));
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test("OverlapCover hides and shows thousands of members in order", () => {
+  const hosts = Array.from({ length: 3000 }, (_, i) => `10.${i >> 8}.${i & 255}.1/32`);
+  const cover = new OverlapCover(hosts.map((_, i) => hosts[(i * 7) % hosts.length] ?? ""));
+  const [hidden, shown]: [string[], string[]] = [[], []];
+  cover.add("10.4.0.0/14", (member) => hidden.push(member));
+  cover.remove("10.4.0.0/14", (member) => shown.push(member));
+  assert.deepEqual([hidden, shown], [hosts.slice(1024, 2048), hosts.slice(1024, 2048)]);
 });

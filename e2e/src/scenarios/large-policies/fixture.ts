@@ -86,7 +86,8 @@ export class LargeFixture {
     const agent = this.cluster.startAgent(HOST);
     const hasApplied = async (): Promise<boolean> =>
       (await fetchClients(ADMIN_PORT)).some(
-        ({ connectionId, appliedSequence }) => appliedSequence !== null && !known.some((old) => old.connectionId === connectionId),
+        ({ connectionId, appliedSequence }) =>
+          appliedSequence !== null && !known.some((old) => old.connectionId === connectionId),
       );
     await waitFor("the agent is in sync", hasApplied, { timeoutMs: TIMEOUT_MS, ...agent.whileRunning });
   }

@@ -6,7 +6,7 @@ import type { DesiredTable } from "./desired-table.ts";
 /** One step of a drift check ends with the set that brings it to this number of elements. */
 const ELEMENTS_PER_STEP = 32_768;
 /** Milliseconds between steps per millisecond that a step takes. */
-const IDLE_RATIO = 4;
+const IDLE_RATIO = 2;
 
 /** The kernel's elements of the large sets that were found to differ from the desired ones. */
 export type DifferingSets = ReadonlyMap<DesiredSet, ReadonlySet<string>>;

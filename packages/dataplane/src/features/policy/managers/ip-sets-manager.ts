@@ -247,8 +247,8 @@ export class IpSetsManager implements Manager {
   #mutate(id: string, set: IpSet, change: () => void): void {
     const before = this.#shape(id, set);
     change();
+    // Joining shards could put a deferred CIDR in the same set as one that overlaps it.
     for (const kernelSets of set.kernelSets.values())
-      // Joining shards could put a deferred CIDR in the same set as one that overlaps it.
       for (const kernelSet of listKernelSets(kernelSets))
         kernelSet.commit({ canJoin: !this.#deferredRemovals.has(kernelSet) });
     if (this.#shape(id, set) !== before) this.onShapeChange.notify(id);
