@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
-import { type Scenario, skipReason } from "./scenario.ts";
+import { LimitError, type Scenario, skipReason } from "./scenario.ts";
 import { SUITES } from "./scenario.ts";
 
 /** Exit code of a skipped test, as in Automake and Meson. */
@@ -16,7 +16,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30)
-  --network X  Run real-cluster, no-harm, hostile-node or conformance on one pod network: ${NETWORKS.join(", ")}
+  --network X  Run real-cluster, no-harm, hostile-node, mistakes or conformance on one pod network: ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 
@@ -100,7 +100,8 @@ async function run(scenario: Scenario): Promise<number> {
     return 0;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed })}\n`);
+    const figures = error instanceof LimitError ? error.figures : {};
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed, ...figures })}\n`);
     return 1;
   }
 }

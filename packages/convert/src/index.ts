@@ -1,8 +1,18 @@
-export { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "./budget/budgets.ts";
+export {
+  type Budget,
+  BUDGET_VARIABLE,
+  COUNTS,
+  DEFAULT_BUDGET,
+  formatUse,
+  isCharged,
+  nearBudgetIssues,
+} from "./budget/budget.ts";
+export { BudgetLedger } from "./budget/ledger.ts";
 export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
+export { keepsLastGood } from "./fail-closed/recovery.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";
 export {
   boundedProblems,
@@ -21,6 +31,14 @@ export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernet
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
+export {
+  canRollBack,
+  checkRollback,
+  confirmedVersion,
+  readRollback,
+  resourceInEffect,
+  withRollback,
+} from "./rollback/annotations.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";

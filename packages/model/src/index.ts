@@ -62,9 +62,18 @@ export {
   type Wireguard,
   type WorkloadEndpoint,
 } from "./v1/value.ts";
+export {
+  describeRollback,
+  formatDeadline,
+  ROLLBACK_ANNOTATIONS,
+  rollbackOf,
+  stateInEffect,
+  updateInEffect,
+} from "./v1/rollback.ts";
 export { serviceOfSlice, ServiceReferences, servicesNamedBy } from "./v1/service-references.ts";
 export {
   NAME_LABEL,
+  LAST_TIER,
   OVER_BUDGET_LABEL,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,

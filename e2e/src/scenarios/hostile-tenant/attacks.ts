@@ -1,4 +1,5 @@
 /** Hand-written attacks: objects that once crashed, stalled or bypassed Bulrush, and groups whose costs multiply. */
+import { DEFAULT_BUDGET } from "@bulrush/convert";
 import { CALICO_V3 } from "@bulrush/model";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { calicoPolicy, kubernetesPolicy, PODS, TENANT, times, unusedAddress, USED_SERVICE } from "./resources.ts";
@@ -8,6 +9,13 @@ export interface Attack {
   readonly objects: readonly KubeObject[];
   /** Whether the attack's policies must block ingress to the pod guest/app, either as written or by failing closed. */
   readonly isolates?: boolean;
+  readonly rewriting?: Rewriting;
+}
+
+export interface Rewriting {
+  /** Second versions of the attack's first objects, in the same order. */
+  readonly versions: readonly KubeObject[];
+  readonly durationMs: number;
 }
 
 const EVERY_NODE = { selector: "has(nobody)", performanceHints: ["AssumeNeededOnEveryNode"] };
@@ -82,6 +90,91 @@ export function singleAttacks(): Attack[] {
     single(ghostPod("ghost-source", "oak", [PODS["shop/db"].ip])),
     single(ghostPod("g-5343422", "elm", [PODS["shop/db-2468437"].ip])),
   ];
+}
+
+/**
+ * Returns attacks that each keep rewriting up to `count` objects of one kind, and one that rewrites all of them. The
+ * policies restrict only ingress, so the tenant's pods can still send.
+ */
+export function rewritingAttacks(count: number, durationMs: number): Attack[] {
+  const metadata = (name: string, labels: number, version: number) => ({
+    name,
+    namespace: TENANT,
+    labels: Object.fromEntries(times(labels, (i) => [`k${i}-0`, `v${version}`])),
+  });
+  const pod = (name: string, labels: number, i: number, version: number) => ({
+    ...ghostPod("", "elm", []),
+    metadata: metadata(name, labels, version),
+    status: { podIP: unusedAddress(i) },
+  });
+  const few = Math.ceil(count / 20);
+  const kinds: Readonly<Record<string, (version: number) => KubeObject[]>> = {
+    policies: (v) => times(count, (i) => peersAndPorts(`policy-${i}`, 300 - v, 300 + v)),
+    selectors: (v) =>
+      times(count / 2, (i) =>
+        calicoPolicy(`selectors-${i}`, {
+          ingress: times(20, (j) => ({ action: "Allow", source: { selector: `k${j}-0 == 'v0' || has(a${i}-${v})` } })),
+        }),
+      ),
+    NetworkSets: (v) =>
+      times(few, (i) =>
+        networkSet(
+          `set-${i}`,
+          times(10_000, (j) => unusedAddress((2 * i + v + 1) * 10_000 + j)),
+        ),
+      ),
+    "pod labels": (v) => times(count / 2, (i) => pod(`labels-${i}`, 200, i, v)),
+    "pod annotations": (v) =>
+      times(few, (i) => {
+        const object = pod(`annotations-${i}`, 1, count + i, 0);
+        return { ...object, metadata: { ...object.metadata, annotations: { a: `${v}`.repeat(200_000) } } };
+      }),
+    ServiceAccounts: (v) =>
+      times(few, (i) => ({ apiVersion: "v1", kind: "ServiceAccount", metadata: metadata(`account-${i}`, 1000, v) })),
+    Services: (v) =>
+      times(few, (i) => ({
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: metadata(`service-${i}`, 0, v),
+        spec: { clusterIP: "None", ports: times(500, (j) => ({ name: `p${j}`, port: 1 + j, targetPort: 1 + j + v })) },
+      })),
+    EndpointSlices: (v) => times(few, (i) => slice(`slice-${i}`, USED_SERVICE, 1000, 4, (2 * i + v) * 1000)),
+  };
+  const makers = Object.values(kinds);
+  // Alternate between the kinds, so that a short attack reaches all of them.
+  const all = (version: number): KubeObject[] =>
+    makers
+      .flatMap((make) => make(version).map((object, i) => ({ object, i })))
+      .sort((a, b) => a.i - b.i)
+      .map(({ object }) => object);
+  return Object.entries({ ...kinds, "all kinds": all }).map(([name, make]) => ({
+    name: `rewriting ${name}`,
+    objects: make(0),
+    rewriting: { versions: make(1), durationMs },
+  }));
+}
+
+/** Returns attacks that use all of one count of the default budget, in the most expensive ways. */
+export function fullBudgetAttacks(): Attack[] {
+  const limit = DEFAULT_BUDGET;
+  const nets = (i: number, length: number): string[] => times(length, (j) => `${unusedAddress(i * length + j)}/32`);
+  const policies = (rules: number, rule: (i: number) => object): KubeObject[] =>
+    times(10, (p) =>
+      calicoPolicy(`full-${p}`, {
+        ingress: times(rules / 10, (i) => ({ action: "Allow", protocol: "TCP", ...rule(i * 10 + p) })),
+      }),
+    );
+  const netsPerSet = limit.addresses / limit.sets;
+  const feeds = times(3, (i) => networkSet(`feed-${i}`, nets(i, limit.addresses / 3), { feed: "" }));
+  const selecting = (i: number) => ({ source: { selector: `has(feed) && !has(k${i})` } });
+  return Object.entries({
+    rules: policies(limit.rules, (i) => ({ source: { nets: nets(i, 4) }, destination: { ports: [1 + i] } })),
+    "port lists": policies(limit.sets, (i) => ({ destination: { ports: [1, 3, 1000 + i] } })),
+    "CIDR lists": policies(limit.sets, (i) => ({ source: { nets: nets(i, netsPerSet) } })),
+    selectors: [networkSet("feed", nets(0, netsPerSet), { feed: "" }), ...policies(limit.sets, selecting)],
+    addresses: [...feeds, ...policies(10, (i) => selecting(i % 2))],
+    bytes: policies(200, (i) => ({ source: { selector: `a == '${`${i}`.padEnd(limit.bytes / 202 - 100, "x")}'` } })),
+  }).map(([name, objects]) => ({ name: `full budget of ${name}`, objects, isolates: true }));
 }
 
 /** Returns attacks made of `count` or twice `count` objects, each of which is harmless alone. */

@@ -3,13 +3,13 @@ import { datastoreConfigFromEnvironment, createSyncer, openDatastore } from "@bu
 import type { Input } from "@bulrush/analysis/diff";
 import { type Repository, type RepositoryResource, withClusterDns } from "@bulrush/analysis/repository";
 import { type Problem, profileName } from "@bulrush/convert";
-import type { Update } from "@bulrush/model";
+import { stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
 import { inputError, usageError } from "../errors.ts";
 import { affectsEnforcement, reportProblems } from "./manifests.ts";
-import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints } from "./repository.ts";
+import { readAnalysisState, reportNotes, REPOSITORY_OPTIONS, requireEndpoints, rollbackNotes } from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
 export interface ClusterState {
@@ -70,12 +70,14 @@ export async function readSelectedState(
 /** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */
 export async function readLiveState(io: CommandIo): Promise<ClusterState> {
   const clock = systemClock({ keepAlive: true });
-  const driver = await openDatastore(datastoreConfigFromEnvironment(io.env), { clock });
+  const config = datastoreConfigFromEnvironment(io.env);
+  const driver = await openDatastore(config, { clock });
   const updatesByPath = new Map<string, Update>();
   const inSync = Promise.withResolvers<void>();
   const syncer = createSyncer("felix", {
     driver,
     clock,
+    budget: config.budget,
     callbacks: {
       onUpdates(updates) {
         for (const update of updates) {
@@ -98,7 +100,9 @@ export async function readLiveState(io: CommandIo): Promise<ClusterState> {
     syncer.start();
     await withProgress(io.err, clock, describe, inSync.promise);
     await reportProblems(syncer.problems().filter(affectsEnforcement), io);
-    return { updates: [...updatesByPath.values()], resources: [], problems: [] };
+    const [updates, nowMs] = [[...updatesByPath.values()], clock.nowMs()];
+    await reportNotes(rollbackNotes(updates, nowMs), io);
+    return { updates: stateInEffect(updates, nowMs), resources: [], problems: [] };
   } finally {
     cancel();
     await syncer.stop();

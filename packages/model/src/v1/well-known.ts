@@ -84,7 +84,7 @@ export function uidHash(uid: string): number {
 }
 
 /**
- * An object that exceeds its cost budget is replaced by a placeholder with this label. The label's value is "contents"
+ * An object that exceeds a budget or limit is replaced by a placeholder with this label. The label's value is "contents"
  * if only the object's contents were dropped, or "labels" if some of its labels were dropped too.
  */
 export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";
@@ -97,5 +97,10 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
  * JSON. The calculation graph allows nothing in a tier with this order.
  */
 export const UNKNOWN_ORDER: number = -Number.MAX_VALUE;
-/** The tier of a policy whose own tier is invalid. It has no Tier resource, sorts first and allows nothing. */
+/** The tier of an invalid policy that must deny first. It has no Tier resource, allows nothing and passes by default. */
 export const UNKNOWN_TIER = "_invalid";
+/**
+ * The tier of an invalid policy that must override no other policy. It has no Tier resource, sorts last and denies by
+ * default.
+ */
+export const LAST_TIER = "_last";

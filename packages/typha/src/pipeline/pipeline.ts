@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
-import type { KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
+import type { Backlog, KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
-import { formatKey, type SyncStatus } from "@bulrush/model";
+import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import type { KV, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
@@ -49,6 +49,8 @@ export class Pipeline {
   readonly stream: ServedStream;
   /** Describes the syncer to create for `start`. */
   readonly consumer: SyncerConsumer;
+  /** The policies with a pending or expired change, by key path. */
+  readonly unconfirmed: Map<string, Update> = new Map();
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #slices = new SliceFilter((update) => this.cache.canSend(update));
@@ -88,7 +90,13 @@ export class Pipeline {
       type,
       logger,
       callbacks: {
-        onUpdates: (updates) => this.#feeder.onUpdates(this.#slices.filter(updates)),
+        onUpdates: (updates) => {
+          for (const update of updates) {
+            if (rollbackOf(update)) this.unconfirmed.set(update.path, update);
+            else if (update.key.type === "Policy") this.unconfirmed.delete(update.path);
+          }
+          return this.#feeder.onUpdates(this.#slices.filter(updates));
+        },
         onStatusUpdated: (status) => this.#feeder.onStatusUpdated(status),
       },
       observe: (driver) => this.#revisions.observe(driver),
@@ -97,11 +105,12 @@ export class Pipeline {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       probe: () => this.#syncer?.probe(),
+      hurry: () => this.#syncer?.hurry(),
       revisionState: () => {
         // Publish pending updates first, so that the cache contains the revision that is reported. A burst of
         // connections can delay the timer that normally publishes them.
         this.#feeder.flush();
-        return this.#revisions.state();
+        return this.#revisions.state(this.backlogs());
       },
       onFanOut: (durationMs) => this.#feeder.onFanOut(durationMs),
     };
@@ -149,6 +158,16 @@ export class Pipeline {
   /** Returns the status of each resource kind that the syncer watches. */
   kinds(): readonly KindReport[] {
     return this.#syncer?.report() ?? [];
+  }
+
+  /** Returns the updates that are held because their namespace exceeds its write rate. */
+  backlogs(): readonly Backlog[] {
+    return this.#syncer?.backlogs() ?? [];
+  }
+
+  /** Returns the paths of the keys whose values in the cache a held update will replace. */
+  heldPaths(): ReadonlySet<string> {
+    return this.#syncer?.heldPaths() ?? new Set();
   }
 
   /** Returns the current problems with stored resources. */
