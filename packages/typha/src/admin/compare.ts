@@ -35,8 +35,18 @@ function formsOf(path: string, value: unknown, nowMs: number): unknown[] {
 
 function matches(kv: ComparedKV, cached: unknown): boolean {
   if ("includes" in kv) return cached !== undefined && isSubset(kv.includes, plainValue(cached as Value));
-  const hash = cached === undefined ? null : Buffer.from(hashValue(kv.path, cached), "latin1").toString("base64");
-  return hash === kv.hash;
+  return kv.hash === (cached === undefined ? null : hashOf(kv.path, cached));
+}
+
+/** `wait` sends the same request until it succeeds, and hashing a large blocklist takes most of a second. */
+const hashes = new WeakMap<object, { readonly path: string; readonly hash: string }>();
+
+function hashOf(path: string, value: unknown): string {
+  const known = isObject(value) ? hashes.get(value) : undefined;
+  if (known?.path === path) return known.hash;
+  const hash = Buffer.from(hashValue(path, value), "latin1").toString("base64");
+  if (isObject(value)) hashes.set(value, { path, hash });
+  return hash;
 }
 
 /** Returns whether `actual` contains every field of `expected`. Lists match by index; empty fields count as absent. */

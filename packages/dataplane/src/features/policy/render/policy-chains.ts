@@ -9,8 +9,6 @@ import type { RuleOwner } from "./rule/log-prefix.ts";
 import { renderRules } from "./rule/render-rule.ts";
 import type { SetLookup } from "./set-shape.ts";
 
-export const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
-
 /**
  * The ingress or egress rules of a policy or profile in one layer (raw, mangle or filter), before they are rendered as
  * an IPv4 or IPv6 chain.
@@ -61,11 +59,6 @@ export function profileChains(name: string, profile: DataplaneProfile): PolicyCh
       owner,
     })),
   );
-}
-
-/** Returns the rules that take effect if a policy's `rules` of one direction cannot be programmed. */
-export function failedRules(rules: readonly DataplaneRule[]): readonly DataplaneRule[] {
-  return rules.some(({ action }) => action === "deny" || action === "pass") ? DENY_ALL : [];
 }
 
 export function renderPolicyChain(
