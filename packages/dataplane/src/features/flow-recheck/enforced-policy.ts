@@ -3,6 +3,7 @@ import type { Family } from "@bulrush/ip";
 import type {
   DataplaneHostEndpoint,
   DataplaneProfile,
+  DataplaneRule,
   Encapsulation,
   HostMetadataUpdate,
   IPAMPoolUpdate,
@@ -16,8 +17,16 @@ import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { layered } from "../policy/render/layer.ts";
 import { type Direction, policyChain, profileChain } from "../policy/render/names.ts";
-import { DENY_ALL, failedRules } from "../policy/render/policy-chains.ts";
+import { onlyAllows } from "../policy/managers/render-guard.ts";
 import type { FlowInputs } from "./flow-evaluator.ts";
+
+/** The rules of a policy or profile that fails closed. */
+const DENY_ALL: readonly DataplaneRule[] = [{ action: "deny", ip_version: "ANY", rule_id: "" }];
+
+/** Returns the rules that the dataplane enforces in place of the rules of a policy that it cannot program. */
+export function fallbackRules(rules: readonly DataplaneRule[]): readonly DataplaneRule[] {
+  return onlyAllows(rules) ? [] : DENY_ALL;
+}
 
 type PolicyHost = Pick<Host, "config" | "endpoints" | "interfaces"> & {
   readonly kernel: Pick<Host["kernel"], "routes">;
@@ -96,18 +105,14 @@ export class EnforcedPolicy {
     const { ipSets, tables } = this.#ruleset;
     const table = tables.get(family);
     const hasFailures = [...(table?.failures ?? [])].length > 0;
-    const programmed = (
-      rules: DataplaneProfile | undefined,
-      chainOf: (direction: Direction) => string,
-      failed = failedRules,
-    ) => {
+    const programmed = (rules: DataplaneProfile | undefined, chainOf: (direction: Direction) => string) => {
       if (rules === undefined) return { inbound_rules: DENY_ALL, outbound_rules: DENY_ALL };
       if (!hasFailures) return rules;
       const hasFailed = (direction: Direction): boolean =>
         (["raw", "mangle", "filter"] as const).some((layer) => table?.hasFailed(layered(layer, chainOf(direction))));
       return {
-        inbound_rules: hasFailed("ingress") ? failed(rules.inbound_rules) : rules.inbound_rules,
-        outbound_rules: hasFailed("egress") ? failed(rules.outbound_rules) : rules.outbound_rules,
+        inbound_rules: hasFailed("ingress") ? fallbackRules(rules.inbound_rules) : rules.inbound_rules,
+        outbound_rules: hasFailed("egress") ? fallbackRules(rules.outbound_rules) : rules.outbound_rules,
       };
     };
     const members = new Map<string, IpSetLookup | undefined>();
@@ -119,14 +124,7 @@ export class EnforcedPolicy {
           return { policy: programmed(found?.policy, (direction) => (found ? policyChain(direction, found.id) : "")) };
         },
       },
-      profiles: {
-        get: (name) =>
-          programmed(
-            this.#profiles.get(name),
-            (direction) => profileChain(direction, name),
-            () => DENY_ALL,
-          ),
-      },
+      profiles: { get: (name) => programmed(this.#profiles.get(name), (direction) => profileChain(direction, name)) },
       ipSets: { get: (id) => members.get(id) ?? members.set(id, ipSets.members(id)).get(id) },
     };
   }
