@@ -17,8 +17,8 @@ const MAX_BUSY_CPUS = 0.5;
 
 /**
  * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
- * gets the hand-written attacks and sustained rewriting. The first gets the generated objects one at a time, and the others get them all at
- * once. Before that, a pod sends forged, malformed and flooding DNS traffic.
+ * gets the hand-written attacks and sustained rewriting. The first gets the generated objects one at a time, and the
+ * others get them all at once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
  * enforced. On a quiet machine, also fails if a delay exceeds 2 s or a process grows by more than 200 MB.

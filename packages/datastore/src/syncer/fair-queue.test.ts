@@ -111,7 +111,7 @@ test("FairQueue releases faster only while it is hurried, and names the namespac
 });
 
 test("FairQueue limits the rate, loses nothing and reports every held revision, for random writes", async () => {
-  const MAX_COST = 400_000;
+  const MAX_COST = 200_000;
   const step = fc.record({
     namespace: fc.constantFrom("guest", "other"),
     kind: fc.constantFrom<DatastoreKind>("NetworkPolicy", "NetworkSet"),

@@ -4,7 +4,7 @@ import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreLogger } from "../api/logger.ts";
 
 /** The cost that a namespace may incur at once. A unit of cost is about a microsecond of CPU time in Typha and an agent. */
-export const BURST_COST = 1_000_000;
+export const BURST_COST = 500_000;
 /** The cost that a namespace may incur per second after its burst. */
 export const COST_PER_SECOND = 200_000;
 /** Held events are released in batches, because each batch costs every agent a kernel transaction. */

@@ -8,7 +8,7 @@ import { type Item, lazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
 
 /** The stored size of an object that costs a whole burst. Its memory is never touched. */
-const HUGE = Buffer.allocUnsafe(64_000_000);
+const HUGE = Buffer.allocUnsafe(32_000_000);
 
 function policy(namespace: string, name: string, version: number, ports = 1): Resource {
   const ingress = [{ ports: Array.from({ length: ports }, (_, i) => ({ port: 1 + version + 2 * i })) }];
@@ -70,7 +70,7 @@ async function start() {
     streamed: () => stateOf(h.batches.flat()),
     /** The state without a queue. */
     expected: () => stateOf(convertResources([...stored.values()].map(({ resource }) => resource)).updates),
-    /** Puts `guest` into debt for about five seconds. */
+    /** Puts `guest` into debt for 2.5 s. */
     async exhaust(): Promise<void> {
       for (const version of [1, 2]) {
         const item = save(policy("guest", "burst", version), false);
