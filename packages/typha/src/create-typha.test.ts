@@ -7,7 +7,14 @@ import { systemClock } from "@bulrush/base";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
-import { type RecordingLogger, recordingLogger, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
+import {
+  ManualClock,
+  type RecordingLogger,
+  recordingLogger,
+  tempDirectory,
+  testRandom,
+  waitFor,
+} from "@bulrush/testkit";
 import type { CachesView, ClientsView, CompareResponse, StatusView } from "@bulrush/proto/admin";
 import { loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "./create-typha.ts";
@@ -297,4 +304,35 @@ test("the admin API's snapshot and comparison include an EndpointSlice that agen
   await client.when((message) => message.type === "status" && message.status === "in-sync");
   assert.ok(!client.messages.some((message) => "kvs" in message && message.kvs.some((kv) => kv.path === path)));
   client.socket.terminate();
+});
+
+test("createTypha() compares a key as differing while an update of it is held, and no other key", async (t) => {
+  const clock = new ManualClock(1_000_000);
+  const { directory, adminPort, metrics } = await start(t, { clock });
+  const write = (namespace: string, name: string, spec: object): void => {
+    const resource = { apiVersion: "projectcalico.org/v3", kind: "NetworkPolicy", metadata: { namespace, name }, spec };
+    writeFileSync(join(directory, `${namespace}-${name}.json`), JSON.stringify(resource));
+  };
+  const pathOf = (id: string): string => `/calico/v1/policy/NetworkPolicy/${id}`;
+  const differing = async (...ids: string[]): Promise<readonly string[]> => {
+    const body = JSON.stringify({ syncer: "felix", kvs: ids.map((id) => ({ path: pathOf(id), includes: {} })) });
+    const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+    const response = await fetch(`http://127.0.0.1:${adminPort}/api/v1/compare`, request);
+    return ((await response.json()) as CompareResponse).differing;
+  };
+  const apply = async (namespace: string, name: string, spec: object): Promise<void> => {
+    write(namespace, name, spec);
+    await waitFor(`${name} is in the cache`, async () => (await differing(`${namespace}/${name}`)).length === 0);
+  };
+  await waitFor("Typha is in sync", async () => /kind_in_sync.*"NetworkPolicy"} 1/.test(await metrics.text()));
+  await apply("guest", "web", {});
+  // This policy costs a whole burst, and the clock stands still.
+  await apply("guest", "large", { ingress: Array.from({ length: 1000 }, () => ({ action: "Allow" })) });
+
+  write("guest", "web", { order: 1 });
+  await waitFor("the update is held", async () => (await metrics.text()).includes("bulrush_typha_held_updates{"));
+  await apply("shop", "web", {});
+  assert.deepEqual(await differing("guest/web", "guest/large", "shop/web"), [pathOf("guest/web")]);
+  await clock.advance(250);
+  assert.deepEqual(await differing("guest/web"), []);
 });

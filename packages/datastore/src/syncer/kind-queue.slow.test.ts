@@ -70,11 +70,11 @@ async function start() {
     streamed: () => stateOf(h.batches.flat()),
     /** The state without a queue. */
     expected: () => stateOf(convertResources([...stored.values()].map(({ resource }) => resource)).updates),
-    /** Puts `guest` into debt for 2.5 s. */
+    /** Puts `guest` into debt for about 2 s. */
     async exhaust(): Promise<void> {
-      for (const version of [1, 2]) {
-        const item = save(policy("guest", "burst", version), false);
-        const encoded = { key: item, bytes: HUGE, read: () => item };
+      for (const bytes of [HUGE.subarray(2_000_000), HUGE]) {
+        const item = save(policy("guest", "burst", revision), false);
+        const encoded = { key: item, bytes, read: () => item };
         h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));
       }
       await h.advance(0);
