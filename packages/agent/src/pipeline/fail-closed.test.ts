@@ -17,9 +17,15 @@ test("a tier with an invalid or misspelled order precedes every other tier", () 
     assert.ok(compareTiers("x", "early", new Map(TIERS).set("x", convert("Tier", spec) as Tier)) < 0);
 });
 
-test("a policy with an invalid or misspelled tier precedes every tier", () => {
-  for (const spec of [{ tier: "no such name" }, { teir: "security" }])
-    assert.ok(compareTiers((convert("GlobalNetworkPolicy", spec) as Policy).tier, "early", TIERS) < 0);
+test("a deny policy whose tier is unknown precedes every tier", () => {
+  for (const spec of [{ tier: "no such name" }, { tierName: "security" }])
+    assert.ok(
+      compareTiers(
+        (convert("GlobalNetworkPolicy", { ...spec, ingress: [{ action: "Deny" }] }) as Policy).tier,
+        "early",
+        TIERS,
+      ) < 0,
+    );
 });
 
 test("an invalid nodeSelector invalidates the critical settings of its FelixConfiguration on every node", () => {

@@ -12,7 +12,7 @@ export interface PolicySyntax {
   readonly rules: readonly [ingress: string, egress: string];
   /** Dotted paths of the fields that select endpoints, most specific first. `*` stands for any field. */
   readonly selectors: readonly string[];
-  /** Fields that make a policy select no endpoint. Absent if every rule of the format has a condition. */
+  /** Fields that make a policy select no endpoint. Without them, an unconditional allow rule is like any other. */
   readonly selectNothing?: JsonObject;
   /** The tiers to which a fallback can move, and whether a tier of this format can deny by default. */
   readonly tiers?: { readonly first: string; readonly last: string; readonly mayDeny: boolean };
@@ -65,9 +65,6 @@ export const CALICO_SYNTAX: PolicySyntax = {
 export const KUBERNETES_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
   selectors: ["podSelector"],
-  selectNothing: {
-    podSelector: { matchExpressions: ["Exists", "DoesNotExist"].map((operator) => ({ key: "any", operator })) },
-  },
   tiers: FALLBACK_TIERS,
   types: { field: "policyTypes", values: ["Ingress", "Egress"], defaults: kubernetesPolicyTypes },
   hints: ["stagedAction"],

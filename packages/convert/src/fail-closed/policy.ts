@@ -25,7 +25,7 @@ type Doubt = "selector" | "tier" | "order" | "types" | "flag" | "conditions" | "
  * | The whole policy | The policy is first, and denies both directions. | Last, if the format has only allow rules |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
- * A direction that ended with an unconditional allow rule could not have isolated an endpoint, and does not do so now.
+ * In a Calico policy, a direction that ended with an unconditional allow rule isolated no endpoint, and still does not.
  *
  * A policy that is last isolates its endpoints only from the traffic that no other policy allows.
  *
@@ -45,7 +45,8 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
     const rules = all.flatMap((rule) => failClosedRule(syntax, rule, findInvalidInRule, doubts.size > 0 || !isList));
     const allowsAll = (rule: unknown): boolean => isUnconditionalAllow(rule) && findInvalidInRule(rule).length === 0;
     const denies = deny !== undefined && rules.some((rule) => (rule as JsonObject)["action"] && mayDeny(rule));
-    const isOpen = isList && doubts.size > 0 && !doubts.has("conditions") && all.slice(denies ? -1 : 0).some(allowsAll);
+    const mayBeOpen = syntax.selectNothing !== undefined && doubts.size > 0 && !doubts.has("conditions");
+    const isOpen = mayBeOpen && isList && all.slice(denies ? -1 : 0).some(allowsAll);
     policy[list] = rules;
     return { rules, isOpen, denies, applies: directions[direction] === true && (denies || !isOpen) };
   });

@@ -41,7 +41,7 @@ test("maps tier, priority and subject", () => {
 });
 
 test("denies in the Admin tier if the tier is unknown", () => {
-  const { spec, fields } = convert({ tier: "bogus" });
+  const { spec, fields } = convert({ tier: "bogus", ingress: [{ action: "Deny", from: [{ namespaces: {} }] }] });
   assert.deepEqual([spec?.tier, spec?.ingress?.at(-1)?.action, fields], ["kube-admin", "Deny", ["spec.tier"]]);
 });
 
@@ -100,13 +100,10 @@ test("converts a rule with an invalid action to a deny rule", () => {
   assert.deepEqual(convert({ ingress: [null] }).spec?.ingress, [DENY_ALL]);
 });
 
-test("denies both directions if the spec has an unknown field", () => {
+test("an Accept-only policy with an unknown field neither allows nor denies", () => {
   const { spec, fields } = convert({ ingres: [], ingress: [{ action: "Accept", from: [{ namespaces: {} }] }] });
   assert.deepEqual(fields, ["spec.ingres"]);
-  assert.deepEqual(
-    [spec?.types, spec?.ingress, spec?.egress],
-    [["Ingress", "Egress"], [DENY_ALL], [{ action: "Deny", destination: {} }]],
-  );
+  assert.deepEqual([spec?.types, spec?.ingress, spec?.egress], [[], [], []]);
 });
 
 test("does not treat an empty list of networks as a wildcard in an Accept rule", () => {

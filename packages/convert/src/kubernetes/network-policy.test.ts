@@ -217,8 +217,8 @@ test("applies to both directions if the policy types are invalid", () => {
   assert.deepEqual([spec.types, spec.ingress], [["Ingress", "Egress"], []]);
 });
 
-test("applies to both directions if the spec has an unknown field", () => {
+test("keeps its directions if the spec has an unknown field", () => {
   const { spec, fields } = convert({ podSelector: {}, policyTypes: ["Ingress"], a: 1 });
   assert.deepEqual(fields, ["spec.a"]);
-  assert.deepEqual(spec.types, ["Ingress", "Egress"]);
+  assert.deepEqual(spec.types, ["Ingress"]);
 });

@@ -110,7 +110,7 @@ test("HostEndpoint: drops and reports invalid profiles, ports and addresses", ()
     spec: {
       node: "n",
       interfaceName: "eth0",
-      expectedIPs: "10.0.0.1",
+      expectedIPs: "here",
       profiles: ["p", "a/b", 5],
       ports: [
         { name: "a b", protocol: "TCP", port: 22 },

@@ -157,6 +157,7 @@ const ROWS: readonly Row[] = [
   ["Peers", { valid: [["a:1, [fd00::1]:2", ["a:1", "[fd00::1]:2"]]], invalid: ["a", "a:1,http://b:2"], none: [] }, []],
   ["ReplicaName", TEXT, ""],
   ["ConsoleDir", TEXT, ""],
+  ["StateDir", TEXT, "auto"],
   ["StaleAfterSecs", SECONDS, 120],
   ["MaxConnectionsUpperLimit", COUNT, 10_000],
   ["MaxConnectionsLowerLimit", COUNT, 400],

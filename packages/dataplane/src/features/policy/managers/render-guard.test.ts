@@ -89,6 +89,13 @@ describe("guarded chains", () => {
       assert.deepEqual(reported, [object]);
     });
 
+  it("leaves the chain of a failed allow-only policy empty, so that it overrides no other policy", () => {
+    const { render, reported } = setUp();
+    const chains = render(...INITIAL_MESSAGES, policy(BAD, [rule("allow", { src_net: ["10.0.0.0/33"] })]), VICTIM);
+    const failed = [...chains].flatMap(([name, rules]) => (inPolicy.chain.test(name) ? [rules] : []));
+    assert.deepEqual([failed, reported], [[[], []], [inPolicy.object]]);
+  });
+
   it("keeps a host endpoint's failsafe ports open", () => {
     const rules = dropOnFailure("host endpoint h", "filter-failsafe").fallback;
     assert.deepEqual(
