@@ -66,9 +66,11 @@ export function networkSet(set: number, entries: readonly Entry[]): Resource {
   return calico("GlobalNetworkSet", `feed-${set}`, { nets: entries.map(({ net }) => net) }, { feed: "bad" });
 }
 
-export const BLOCK_POLICY: Resource = calico("GlobalNetworkPolicy", "blocklist", {
-  order: 10,
-  selector: "role == 'server'",
-  types: ["Ingress"],
-  ingress: [{ action: "Deny", source: { selector: "feed == 'bad'" } }, { action: "Allow" }],
-});
+export function blockPolicy(selector: string): Resource {
+  return calico("GlobalNetworkPolicy", "blocklist", {
+    order: 10,
+    selector: "role == 'server'",
+    types: ["Ingress"],
+    ingress: [{ action: "Deny", source: { selector } }, { action: "Allow" }],
+  });
+}

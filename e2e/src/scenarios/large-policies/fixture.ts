@@ -12,6 +12,7 @@ import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
+import type { Env } from "../../harness/program.ts";
 import { runningPod } from "../../harness/resources.ts";
 
 export const HOST = "host-a";
@@ -81,9 +82,9 @@ export class LargeFixture {
   }
 
   /** Starts the agent, and waits until it has applied what Typha sent. */
-  async startAgent(): Promise<void> {
+  async startAgent(env: Env = {}): Promise<void> {
     const known = await fetchClients(ADMIN_PORT).catch(() => []);
-    const agent = this.cluster.startAgent(HOST);
+    const agent = this.cluster.startAgent(HOST, env);
     const hasApplied = async (): Promise<boolean> =>
       (await fetchClients(ADMIN_PORT)).some(
         ({ connectionId, appliedSequence }) =>

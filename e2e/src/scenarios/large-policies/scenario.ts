@@ -9,11 +9,12 @@ import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import { checkTraffic, nftGeneration, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { Traffic } from "../../harness/lab/traffic.ts";
+import type { Env } from "../../harness/program.ts";
 import { calico } from "../../harness/resources.ts";
 import { PeakMemory } from "../hostile-tenant/memory.ts";
 import type { Scenario } from "../scenario.ts";
 import {
-  BLOCK_POLICY,
+  blockPolicy,
   type Blocklist,
   entriesOf,
   ipv4Cidr,
@@ -40,7 +41,7 @@ const OTHER_SIZES: readonly Size[] = [
   ["feed", 95_000],
   ["clients", 2000],
 ];
-const OVER_BUDGET: Size = ["feed", 300_000];
+const OVER_BUDGET: Size = ["feed", 160_000];
 
 /** Large enough for its IPv4 addresses to be sharded. */
 const QUICK_LIST: Blocklist = { name: "mixed", size: 140_000, sets: 7, entry: mixed };
@@ -80,11 +81,16 @@ export const largePolicies: Scenario = {
       progress(`${name}: ${figures[`${name} ms`]} ms; ${usage.join("; ")}`);
     };
     try {
-      for (const size of process.env["BL"] ? [] : quick ? QUICK_SIZES : [...OTHER_SIZES, ...QUICK_SIZES])
+      for (const size of quick ? QUICK_SIZES : [...OTHER_SIZES, ...QUICK_SIZES])
         await timed(size.join(":"), () => enforceSize(fixture, size));
-      if (!process.env["BL"]) await timed(`${OVER_BUDGET.join(":")} refused`, () => refuseSize(fixture, OVER_BUDGET));
-      for (const list of quick ? [QUICK_LIST] : FULL_LISTS.filter(({ name }) => name === (process.env["BL"] ?? name)))
-        await enforceBlocklist(fixture, list, (name, step) => timed(`${list.name} ${name}`, step));
+      await timed(`${OVER_BUDGET.join(":")} refused`, () => refuseSize(fixture, OVER_BUDGET));
+      for (const list of quick ? [QUICK_LIST] : FULL_LISTS)
+        await enforceBlocklist(
+          fixture,
+          list,
+          (name, step) => timed(`${list.name} ${name}`, step),
+          (name, ms) => progress(`${list.name} ${name}: ${(figures[`${list.name} ${name} ms`] = ms)} ms`),
+        );
       const warnings = cluster
         .agent(HOST)
         .log()
@@ -115,13 +121,18 @@ async function refuseSize(fixture: LargeFixture, [kind, count]: Size): Promise<v
 }
 
 /** Loads a blocklist and takes it through its life, while a listed and an unlisted address keep sending. */
-async function enforceBlocklist(fixture: LargeFixture, list: Blocklist, timed: Timed): Promise<void> {
+async function enforceBlocklist(
+  fixture: LargeFixture,
+  list: Blocklist,
+  timed: Timed,
+  record: (name: string, ms: number) => void,
+): Promise<void> {
   const { cluster } = fixture;
   const [watched, edited, ...others] = entriesOf(list, 0);
   assert.ok(watched !== undefined && edited !== undefined);
   const writeSet = (set: number, entries = entriesOf(list, set)): string =>
     fixture.write(`feed-${set}`, [networkSet(set, entries)]);
-  const files = [fixture.write("block", [BLOCK_POLICY]), writeSet(0)];
+  const files = [fixture.write("block", [blockPolicy("feed == 'bad'")]), writeSet(0)];
   await fixture.enforced(...files);
 
   const server = must(cluster.network.pod("world/server"), "the server pod").namespace;
@@ -160,20 +171,35 @@ async function enforceBlocklist(fixture: LargeFixture, list: Blocklist, timed: T
     await guarded("edit one set", () => fixture.enforced(writeSet(0, [watched, ...others, added])));
     await fixture.probe([edited.listed], [added.listed]);
 
-    const editPolicy = (port: number): Promise<void> => {
-      const ingress = [{ action: "Deny", protocol: "TCP", destination: { ports: [port] } }];
+    let port = 1000 + list.sets * 100;
+    const editPolicy = (): Promise<void> => {
+      const ingress = [{ action: "Deny", protocol: "TCP", destination: { ports: [port++] } }];
       return fixture.enforced(fixture.write("other", [calico("GlobalNetworkPolicy", "other", { order: 1, ingress })]));
     };
-    await guarded("edit another policy", () => editPolicy(1000 + list.sets));
+    await guarded("edit another policy", editPolicy);
 
-    await guarded("repair", () => waitForRepair(fixture, familyOf(watched.listed)));
+    let slowestMs = 0;
+    await guarded("repair", () =>
+      waitForRepair(fixture, familyOf(watched.listed), async () => {
+        const startMs = performance.now();
+        await editPolicy();
+        slowestMs = Math.max(slowestMs, Math.round(performance.now() - startMs));
+      }),
+    );
+    record("slowest edit during the drift check", slowestMs);
 
-    await guarded("restart", async () => {
+    const restart = async (env: Env = {}): Promise<void> => {
       const generation = nftGeneration(fixture, HOST);
       await cluster.agent(HOST).stop("SIGKILL");
-      await fixture.startAgent();
+      await fixture.startAgent(env);
       assert.equal(nftGeneration(fixture, HOST), generation, "the restarted agent wrote to nftables");
-    });
+    };
+    await guarded("restart", restart);
+    if (list !== QUICK_LIST) {
+      await guarded("restart without saved state", () => restart({ FELIX_STATEDIR: join(WORK_DIR, list.name) }));
+      // Another selector is another IP set, so the agent writes the whole list at once and briefly has two copies.
+      await guarded("change the selector", () => fixture.enforced(fixture.write("block", [blockPolicy("has(feed)")])));
+    }
     await probeSamples();
 
     await timed("validate", async () => assert.equal((await runCli(["validate", "-f", MANIFESTS])).code, 0));
@@ -199,31 +225,22 @@ async function enforceBlocklist(fixture: LargeFixture, list: Blocklist, timed: T
   await fixture.probe([watched.listed], [edited.listed]);
 }
 
-/** Adds an element to the last shard of the blocklist behind the agent's back, and waits until the agent removes it. */
-async function waitForRepair({ cluster }: LargeFixture, family: 4 | 6): Promise<void> {
+/** Adds an element to the last shard behind the agent's back, and repeats `meanwhile` until the agent has removed it. */
+async function waitForRepair({ cluster }: LargeFixture, family: 4 | 6, meanwhile: () => Promise<void>): Promise<void> {
+  const agent = cluster.agent(HOST);
+  const repairs = (): number => agent.log().filter(({ msg }) => String(msg).startsWith("Repaired nftables")).length;
+  const before = repairs();
+  const table = { family: family === 4 ? "ip" : "ip6", name: "calico" } as const;
+  const element = family === 4 ? "198.51.100.1" : "2001:db8::1";
   const nft = withNetworkNamespace(must(cluster.network.host(HOST), HOST).namespace.path, openNftConnection);
   try {
-    const table = { family: family === 4 ? "ip" : "ip6", name: "calico" } as const;
-    const sets = [
-      ...must(
-        nft.readTable(table.family, table.name, () => new Set()),
-        "the agent's table",
-      ).sets.values(),
-    ];
-    const {
-      name,
-      key = [],
-      interval,
-    } = must(
-      sets.find((set) => set.name.endsWith("-15")),
-      "the last shard",
-    );
-    nft.run(
-      new Transaction().addElements(table, { name, key, interval }, [family === 4 ? "198.51.100.1" : "2001:db8::1"]),
-    );
-    const generation = nft.generation();
-    await waitFor("the agent repairs the set", () => nft.generation() > generation, { timeoutMs: TIMEOUT_MS });
-    assert.ok(!nft.setElements(table.family, table.name, name).has(family === 4 ? "198.51.100.1" : "2001:db8::1"));
+    const sets = nft.readTable(table.family, table.name, () => new Set())?.sets.values();
+    const shard = sets?.find((set) => set.name.endsWith("-15"));
+    const { name, key = [], interval } = must(shard, "the last shard");
+    nft.run(new Transaction().addElements(table, { name, key, interval }, [element]));
+    const isRepaired = (): Promise<boolean> => meanwhile().then(() => repairs() > before);
+    await waitFor("the agent repairs the set", isRepaired, { timeoutMs: TIMEOUT_MS, ...agent.whileRunning });
+    assert.ok(!nft.setElements(table.family, table.name, name).has(element));
   } finally {
     nft.close();
   }

@@ -35,7 +35,7 @@ kernelTests(import.meta.filename, () => {
     [...(running.kernel.nft.readTable("ip", "calico")?.sets.keys() ?? [])].filter((name) =>
       /^cali-(ports|nets)-/.test(name),
     );
-  const SETTINGS = { DefaultEndpointToHostAction: "ACCEPT" };
+  const SETTINGS = { DefaultEndpointToHostAction: "ACCEPT", MaxRulesetCost: "100000" };
 
   before(() => {
     lab = new KernelLab();

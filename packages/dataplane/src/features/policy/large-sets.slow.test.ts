@@ -25,17 +25,18 @@ const elementsOf = (host: FakeHost): string[] =>
 test("shards a set as it grows, moves CIDRs between shards, and joins it as it shrinks", async () => {
   const host = singlePodHost();
   const dataplane = host.start();
+  const update = (message: ToDataplane): Promise<void> => host.send(dataplane, message).then(() => host.advance(100));
   await host.send(dataplane, ...initial(CIDRS.slice(0, 100)));
-  await host.send(dataplane, ipSetDelta("s:web", CIDRS.slice(100)));
+  await update(ipSetDelta("s:web", CIDRS.slice(100)));
   assert.equal(setsOf(host).length, 16);
   assert.ok(setsOf(host).every(({ elements }) => elements.size < (1.2 * CIDRS.length) / 16));
 
   // Each wider CIDR overlaps the one that it replaces, in the same shard or another.
   const widened = CIDRS.map((cidr, i) => (i < 200 ? cidr.replace("/25", "/24") : cidr));
-  await host.send(dataplane, ipSetDelta("s:web", widened.slice(0, 200), CIDRS.slice(0, 200)));
+  await update(ipSetDelta("s:web", widened.slice(0, 200), CIDRS.slice(0, 200)));
   assert.deepEqual(elementsOf(host), widened.toSorted());
 
-  await host.send(dataplane, ipSetDelta("s:web", CIDRS.slice(0, 200), widened));
+  await update(ipSetDelta("s:web", CIDRS.slice(0, 200), widened));
   assert.deepEqual([setsOf(host).length, elementsOf(host)], [1, CIDRS.slice(0, 200).sort()]);
   assert.deepEqual([host.status?.counters.applyFailures, host.fatal], [0, []]);
   await dataplane.stop();

@@ -24,7 +24,7 @@ async function start(sizes: Readonly<Record<string, number>>, action: DataplaneR
   await host.send(dataplane, ...Object.entries(sizes).map(([name, rules]) => resize(name, rules)), pod, IN_SYNC);
   return {
     host,
-    resize: (name: string, rules: number) => host.send(dataplane, resize(name, rules)),
+    resize: (name: string, rules: number) => host.send(dataplane, resize(name, rules)).then(() => host.advance(100)),
     rejected: () => host.status?.rejectedPolicies?.map(({ id }) => `${id.namespace}/${id.name}`).sort(),
   };
 }
