@@ -301,10 +301,6 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - name: BULRUSH_NAMESPACE_BUDGET
-              value: "1000000"
-            - name: BULRUSH_OBJECT_BUDGET
-              value: "250000"
             - name: TYPHA_DATASTORETYPE
               value: kubernetes
             - name: TYPHA_INITIALIZEDATASTORE
@@ -525,10 +521,6 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - name: BULRUSH_NAMESPACE_BUDGET
-              value: "1000000"
-            - name: BULRUSH_OBJECT_BUDGET
-              value: "250000"
             - name: FELIX_DATASTORETYPE
               value: kubernetes
             - name: FELIX_FELIXHOSTNAME

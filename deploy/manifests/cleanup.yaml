@@ -108,10 +108,6 @@ data:
               env:
                 - name: DATASTORE_TYPE
                   value: kubernetes
-                - name: BULRUSH_NAMESPACE_BUDGET
-                  value: "1000000"
-                - name: BULRUSH_OBJECT_BUDGET
-                  value: "250000"
                 - name: FELIX_DATASTORETYPE
                   value: kubernetes
                 - name: FELIX_FELIXHOSTNAME
@@ -352,10 +348,6 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - name: BULRUSH_NAMESPACE_BUDGET
-              value: "1000000"
-            - name: BULRUSH_OBJECT_BUDGET
-              value: "250000"
           resources:
             requests:
               cpu: 50m

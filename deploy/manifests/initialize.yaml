@@ -142,10 +142,6 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - name: BULRUSH_NAMESPACE_BUDGET
-              value: "1000000"
-            - name: BULRUSH_OBJECT_BUDGET
-              value: "250000"
           resources:
             requests:
               cpu: 50m

@@ -164,15 +164,15 @@ export function fullBudgetAttacks(): Attack[] {
         ingress: times(rules / 10, (i) => ({ action: "Allow", protocol: "TCP", ...rule(i * 10 + p) })),
       }),
     );
-  const netsPerSet = limit.addresses / limit.sets;
+  const netsPerSet = Math.floor(limit.addresses / limit.sets);
   const feeds = times(3, (i) => networkSet(`feed-${i}`, nets(i, limit.addresses / 3), { feed: "" }));
   const selecting = (i: number) => ({ source: { selector: `has(feed) && !has(k${i})` } });
   return Object.entries({
     rules: policies(limit.rules, (i) => ({ source: { nets: nets(i, 4) }, destination: { ports: [1 + i] } })),
     "port lists": policies(limit.sets, (i) => ({ destination: { ports: [1, 3, 1000 + i] } })),
     "CIDR lists": policies(limit.sets, (i) => ({ source: { nets: nets(i, netsPerSet) } })),
-    selectors: [networkSet("feed", nets(0, netsPerSet), { feed: "" }), ...policies(limit.sets, selecting)],
-    addresses: [...feeds, ...policies(10, (i) => selecting(i % 2))],
+    selectors: [networkSet("feed", nets(0, 25), { feed: "" }), ...policies(limit.sets, selecting)],
+    addresses: [...feeds, ...policies(10, () => selecting(0))],
     bytes: policies(200, (i) => ({ source: { selector: `a == '${`${i}`.padEnd(limit.bytes / 202 - 100, "x")}'` } })),
   }).map(([name, objects]) => ({ name: `full budget of ${name}`, objects, isolates: true }));
 }

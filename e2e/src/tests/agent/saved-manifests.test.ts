@@ -20,7 +20,12 @@ const NETWORK = `
   ip -n peer link set eth0 up`;
 const PORTS = [8080, 8081, 8082];
 
-const resource = (kind: string, name: string, spec: object): Resource => ({ apiVersion: CALICO_V3, kind, metadata: { name }, spec });
+const resource = (kind: string, name: string, spec: object): Resource => ({
+  apiVersion: CALICO_V3,
+  kind,
+  metadata: { name },
+  spec,
+});
 const allow = (port: number, more = {}): Resource =>
   resource("GlobalNetworkPolicy", `port-${port}`, {
     ingress: [{ action: "Allow", protocol: "TCP", destination: { ports: [port] } }],
@@ -55,14 +60,17 @@ labTests(import.meta.filename, () => {
         t.after(() => program.stop());
         return program;
       };
-      const startReader = () => start(reader, { ...datastore, ...agentEnv, FELIX_STATEDIR: state, TYPHA_STATEDIR: state });
+      const startReader = () =>
+        start(reader, { ...datastore, ...agentEnv, FELIX_STATEDIR: state, TYPHA_STATEDIR: state });
       const reportsBoth = (program: Program) =>
         waitFor("both problems are reported", () => {
           assert.match(program.logTail(200), /port-8080: spec\.selecter: .*keeping the last good version/);
           assert.match(program.logTail(200), /b\.json.*Cannot read.*keeping the last valid contents/);
         });
       const savedFiles = () =>
-        readdirSync(state, { recursive: true, encoding: "utf8" }).filter((name) => /[0-9a-f]{32}\/[0-9a-f]{32}$/.test(name));
+        readdirSync(state, { recursive: true, encoding: "utf8" }).filter((name) =>
+          /[0-9a-f]{32}\/[0-9a-f]{32}$/.test(name),
+        );
 
       execSync("nft flush ruleset");
       writeManifest(file("host"), HOST);

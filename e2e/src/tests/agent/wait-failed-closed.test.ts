@@ -19,10 +19,18 @@ const TIER: Resource = { apiVersion: CALICO, kind: "Tier", metadata: { name: "se
 type Rule = { readonly peer: string } | { readonly port: number };
 const rules = (count: number, rule: (i: number) => Rule): Rule[] => Array.from({ length: count }, (_, i) => rule(i));
 
-/** The calculation graph enforces the first limit, and the dataplane the second. */
+/** Each `peer` of a Calico rule matches these addresses, so ten of them exceed the limit on repeated IP set members. */
+const PEERS: Resource = {
+  apiVersion: CALICO,
+  kind: "NetworkSet",
+  metadata: { name: "peers", namespace: "world" },
+  spec: { nets: Array.from({ length: 12_000 }, (_, i) => `198.18.${i >> 8}.${i & 255}/32`) },
+};
+
+/** The calculation graph enforces the first limit, and the dataplane the second. Only Calico policies match NetworkSets. */
 const LIMITS = [
-  { name: "NamespaceMaxIPSets", value: 4, excess: rules(5, (i) => ({ peer: `peer-${i}` })) },
-  { name: "MaxRulesetCost", value: 200, excess: rules(300, (i) => ({ port: 1000 + 2 * i })) },
+  { name: "the last guard", kinds: /^NetworkPolicy/, excess: rules(10, (i) => ({ peer: `peer-${i}` })) },
+  { name: "MaxRulesetCost", kinds: /./, excess: rules(300, (i) => ({ port: 1000 + 2 * i })) },
 ];
 
 const kubernetesPolicy = (name: string, list: readonly Rule[]): Resource => ({
@@ -47,7 +55,7 @@ const calicoPolicy = (name: string, list: readonly Rule[], tier = "default"): Re
     ingress: list.map((rule) => ({
       action: "Allow",
       ...("peer" in rule
-        ? { source: { selector: `role == '${rule.peer}'` } }
+        ? { source: { selector: `role != '${rule.peer}'` } }
         : { protocol: "TCP", destination: { ports: [rule.port] } }),
     })),
   },
@@ -64,8 +72,8 @@ const wait = (file: string) => runCli(["wait", "-f", file, "--admin", ADMIN_URL,
 labTests(import.meta.filename, () => {
   let session: LabSession;
   before(async () => {
-    writeManifest(WORLD, [...guardedResources(), TIER]);
-    const agentEnv = Object.fromEntries(LIMITS.map(({ name, value }) => [`FELIX_${name.toUpperCase()}`, `${value}`]));
+    writeManifest(WORLD, [...guardedResources(), TIER, PEERS]);
+    const agentEnv = { FELIX_MAXRULESETCOST: "200" };
     session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
     await session.refresh();
   });
@@ -77,8 +85,8 @@ labTests(import.meta.filename, () => {
     await session.refresh();
   }
 
-  for (const { name: limit, excess } of LIMITS)
-    for (const [name, policy] of Object.entries(POLICIES))
+  for (const { name: limit, kinds, excess } of LIMITS)
+    for (const [name, policy] of Object.entries(POLICIES).filter(([id]) => kinds.test(id)))
       test(`bulrushctl wait fails while ${name} exceeds ${limit}`, { timeout: 300_000 }, async () => {
         await apply(policy(excess));
         const { code, err } = await wait(POLICY);

@@ -34,7 +34,7 @@ export interface CalcGraphConfig {
   readonly podCidrPools?: PodCidrPoolSettings;
 }
 
-const MAX_REPEATED_MEMBERS = 150_000;
+const MAX_REPEATED_MEMBERS = 100_000;
 const MAX_BINDINGS = 50_000;
 const MAX_SERVICE_MEMBERS = 50_000;
 

@@ -96,7 +96,11 @@ void test("an over-budget Kubernetes policy isolates only the pods that it selec
 
 void test("an over-budget Calico policy keeps its position, and denies only if it had a deny rule", () => {
   const names = (count: number) => ({ ports: times(count, (i) => `p${i}`) });
-  for (const rule of [{ destination: names(200_000) }, { source: names(101), destination: names(100) }])
+  for (const rule of [
+    { destination: names(200_000) },
+    { destination: names(1001) },
+    { source: names(101), destination: names(100) },
+  ])
     for (const [action, closed] of [
       ["Allow", []],
       ["Deny", [{ action: "Deny" }]],

@@ -20,7 +20,7 @@ export type Count = (typeof COUNTS)[number];
 /** The limits of one namespace, or its usage. `addresses` includes ports. */
 export type Budget = Readonly<Record<Count, number>>;
 
-export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 5000, addresses: 150_000, bytes: 8_000_000 };
+export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 4000, addresses: 150_000, bytes: 8_000_000 };
 
 /** The environment variable that changes the budget. */
 export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
@@ -29,7 +29,7 @@ export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
 export type Use = number | readonly string[];
 
 /** The use of each count by one version of an object. */
-export type Charge = Readonly<Record<Count, Use>>;
+export type Charge = Readonly<Record<Exclude<Count, "sets">, number>> & { readonly sets: readonly string[] };
 
 const WARNING_SHARE = 0.8;
 const CONDITIONS_PER_SET = 8;

@@ -9,11 +9,13 @@ import {
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
 import { OVER_BUDGET } from "../item/item.ts";
-import { isCharged, jsonBytes } from "./budget.ts";
+import { chargeOf, isCharged, jsonBytes } from "./budget.ts";
 
 /** These bound the work of validation. */
 const MAX_VALUES = 200_000;
 const MAX_INVALID_FIELDS = 2500;
+/** The time to create kernel sets grows with the square of their number, and those of a policy are created at once. */
+const MAX_POLICY_SETS = 1000;
 /** These bound the objects that the budget does not count. */
 const MAX_CONVERTED_BYTES = 262_144;
 const MAX_POD_ADDRESSES = 64;
@@ -34,9 +36,11 @@ export function validateWithinLimits(resource: Resource): readonly Issue[] {
   return tooMany ? [tooMany, ...issues] : issues;
 }
 
-/** Returns the error for a converted Pod, ServiceAccount, Service or EndpointSlice that is too large, if any. */
+/** Returns the error for a converted namespaced resource that is too large, if any. */
 export function checkConverted(kind: DatastoreKind, resource: Resource): Issue | undefined {
-  if (isCharged(kind)) return undefined;
+  if (kind === "NetworkSet") return undefined;
+  if (isCharged(kind))
+    return check(chargeOf(kind, resource).sets.length, MAX_POLICY_SETS, "distinct selectors and lists");
   const endpoint = (kind === "WorkloadEndpoint" ? resource.spec : undefined) ?? {};
   const { ipNetworks, ports, ipNATs, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
   const addresses = [ipNetworks, ipNATs, allowSpoofedSourcePrefixes].reduce(

@@ -205,7 +205,7 @@ test("validate prints a namespace's usage, warns from 80% of the budget, and fai
   const small = await run({ BULRUSH_OBJECT_BUDGET: "1000" });
   assert.doesNotMatch(small.out, /Budget/);
   assert.match(small.err, /warning: BULRUSH_OBJECT_BUDGET was removed .* use BULRUSH_BUDGET/);
-  assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 10,000 rules, 0 of 5,000 sets/);
+  assert.match((await run({}, "--show-usage")).out, /^Budget of namespace shop: 1 of 10,000 rules, 0 of 4,000 sets/);
 
   const near = await run({ BULRUSH_BUDGET: "addresses=5" }, "-o", "json");
   assert.equal(near.code, 0);
