@@ -13,6 +13,7 @@ import { chargeOf, isCharged, jsonBytes } from "./budget.ts";
 
 /** These bound the work of validation. */
 const MAX_VALUES = 200_000;
+const MAX_POLICY_VALUES = 80_000;
 const MAX_INVALID_FIELDS = 2500;
 /** The time to create kernel sets grows with the square of their number, and those of a policy are created at once. */
 const MAX_POLICY_SETS = 1000;
@@ -29,7 +30,8 @@ function check(amount: number, limit: number, unit: string): Issue | undefined {
 
 /** Validates a resource. If that is too much work, returns an over-budget error as the first issue. */
 export function validateWithinLimits(resource: Resource): readonly Issue[] {
-  const tooLarge = check(countValues(resource, 0), MAX_VALUES, "fields and list entries");
+  const maxValues = resource.kind.endsWith("NetworkPolicy") ? MAX_POLICY_VALUES : MAX_VALUES;
+  const tooLarge = check(countValues(resource, 0), maxValues, "fields and list entries");
   if (tooLarge) return [tooLarge];
   const issues = validateResource(resource, MAX_INVALID_FIELDS);
   const tooMany = issues[0]?.code === "too-many-issues" && check(Infinity, MAX_INVALID_FIELDS, "invalid fields");
