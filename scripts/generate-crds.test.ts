@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { crdFiles } from "./generate-crds.ts";
+import { crdFiles, fieldChecksFile } from "./generate-crds.ts";
 
 const CRDS = join(import.meta.dirname, "..", "deploy", "crds");
 
@@ -11,4 +11,9 @@ test("deploy/crds matches the output of generate-crds.ts", () => {
   assert.deepEqual(globSync("*/*", { cwd: CRDS }).sort(), files.map(({ path }) => path).sort());
   for (const { path, text } of files)
     assert.equal(readFileSync(join(CRDS, path), "utf8"), text, `${path}: run scripts/generate-crds.ts`);
+});
+
+test("the chart's field checks match the output of generate-crds.ts", () => {
+  const { path, text } = fieldChecksFile();
+  assert.ok(readFileSync(path, "utf8") === text, `${path}: run scripts/generate-crds.ts`);
 });

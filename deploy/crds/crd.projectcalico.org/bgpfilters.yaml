@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Filters the routes exchanged with a BGP peer.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

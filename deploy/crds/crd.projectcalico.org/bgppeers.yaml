@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A BGP peer of the selected nodes.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string
@@ -89,6 +90,9 @@ spec:
                     - ""
                   type: string
                 maxRestartTime:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
+                keepaliveTime:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 numAllowedLocalASNumbers:

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Assigns a block of addresses to a host.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

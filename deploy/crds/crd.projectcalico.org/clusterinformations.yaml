@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: The version and type of the cluster, and whether its datastore is ready.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A host interface that policies apply to.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Settings for address assignment.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:
@@ -53,6 +54,9 @@ spec:
                   format: int64
                   minimum: 0
                   description: How long an address stays unused after its release.
+                kubeVirtVMAddressPersistence:
+                  type: string
+                  description: Used only by Calico's IPAM plugin.
               required:
                 - strictAffinity
                 - autoAllocateBlocks

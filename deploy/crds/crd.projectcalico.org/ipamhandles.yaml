@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: The addresses assigned under one handle.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

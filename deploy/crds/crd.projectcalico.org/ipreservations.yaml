@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Addresses that are never assigned automatically.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Settings of Calico's controllers.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string
@@ -103,6 +104,10 @@ spec:
                                     type: object
                                     additionalProperties:
                                       type: string
+                                  annotations:
+                                    type: object
+                                    additionalProperties:
+                                      type: string
                                   nodeSelector:
                                     type: string
                                 x-kubernetes-preserve-unknown-fields: true
@@ -149,6 +154,12 @@ spec:
                       type: object
                       properties:
                         enabled:
+                          type: string
+                      x-kubernetes-preserve-unknown-fields: true
+                    migration:
+                      type: object
+                      properties:
+                        policyNameMigrator:
                           type: string
                       x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-preserve-unknown-fields: true
@@ -228,6 +239,10 @@ spec:
                                         type: object
                                         additionalProperties:
                                           type: string
+                                      annotations:
+                                        type: object
+                                        additionalProperties:
+                                          type: string
                                       nodeSelector:
                                         type: string
                                     x-kubernetes-preserve-unknown-fields: true
@@ -274,6 +289,12 @@ spec:
                           type: object
                           properties:
                             enabled:
+                              type: string
+                          x-kubernetes-preserve-unknown-fields: true
+                        migration:
+                          type: object
+                          properties:
+                            policyNameMigrator:
                               type: string
                           x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-preserve-unknown-fields: true

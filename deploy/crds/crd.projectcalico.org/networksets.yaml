@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Networks that policies select by label.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

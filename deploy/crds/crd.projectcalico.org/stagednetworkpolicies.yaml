@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A NetworkPolicy that is evaluated but not enforced.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

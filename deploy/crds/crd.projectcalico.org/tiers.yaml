@@ -23,6 +23,7 @@ spec:
         openAPIV3Schema:
           description: An ordered group of policies.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

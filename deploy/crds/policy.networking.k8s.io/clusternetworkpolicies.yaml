@@ -26,6 +26,7 @@ spec:
         openAPIV3Schema:
           description: A cluster administrator's policy for pods in any namespace.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:
@@ -697,6 +698,7 @@ spec:
         openAPIV3Schema:
           description: A cluster administrator's policy for pods in any namespace.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

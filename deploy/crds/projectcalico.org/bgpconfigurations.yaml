@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: BGP settings of the cluster or of one node.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string
@@ -144,6 +145,18 @@ spec:
                   type: array
                   items:
                     type: string
+                ipv4NormalRoutePriority:
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 2147483646
+                ipv6NormalRoutePriority:
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 2147483646
+                programClusterRoutes:
+                  type: string
               x-kubernetes-preserve-unknown-fields: true
       additionalPrinterColumns:
         - name: AS

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Requests a status report from a node.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

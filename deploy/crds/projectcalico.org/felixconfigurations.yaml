@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Agent settings for all nodes (default), one node (node.<name>) or selected nodes.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

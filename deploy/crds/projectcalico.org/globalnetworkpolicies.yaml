@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A policy for hosts and for workloads in any namespace.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A block of addresses and their owners.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: Addresses for workloads and tunnels.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           required:
             - spec
           properties:

@@ -24,6 +24,7 @@ spec:
         openAPIV3Schema:
           description: A policy for workloads in one namespace.
           type: object
+          x-kubernetes-preserve-unknown-fields: true
           properties:
             apiVersion:
               type: string

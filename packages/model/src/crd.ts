@@ -6,6 +6,11 @@ import type { JsonObject } from "./v3/json-object.ts";
 import { CALICO_CRD_V1, CALICO_V3, type KindInfo, KINDS } from "./v3/kind.ts";
 
 const CEL_RULES = "x-kubernetes-validations";
+/**
+ * Set on every object. The API server prunes before admission, so a misspelled or misindented condition would vanish
+ * unseen, and the policy would match more traffic.
+ */
+const PRESERVE = "x-kubernetes-preserve-unknown-fields";
 
 /** Converts a schema to a Kubernetes structural schema. Checks without an OpenAPI or CEL form are left out. */
 export function toOpenApi(schema: Schema): JsonObject {
@@ -21,9 +26,7 @@ export function toOpenApi(schema: Schema): JsonObject {
       )
         delete result["nullable"];
       if (valibotSchema.type === "object") {
-        // Preserve unknown fields. A policy rule may use a match condition that was added after this CRD was written.
-        // If the API server pruned that condition, the rule would match more traffic.
-        result["x-kubernetes-preserve-unknown-fields"] = true;
+        result[PRESERVE] = true;
         if (jsonSchema.required?.length === 0) delete result["required"];
         // Omit an empty `properties` map, as the API server does. Otherwise the stored CRD would always differ from the
         // applied CRD.
@@ -38,6 +41,20 @@ export function toOpenApi(schema: Schema): JsonObject {
     },
   });
   return converted as JsonObject;
+}
+
+/** The structure of a value: `properties` for an object with fixed field names, `items` for a list, or neither. */
+export interface FieldTree {
+  readonly properties?: Readonly<Record<string, FieldTree>>;
+  readonly items?: FieldTree;
+}
+
+/**
+ * Returns the fields that the admission policies accept in a kind that has a CRD. They do not look inside `metadata`,
+ * which the API server prunes, or `status`, which belongs to controllers.
+ */
+export function admittedFields({ spec = object({}) }: KindInfo): FieldTree {
+  return { properties: { apiVersion: {}, kind: {}, metadata: {}, spec: toOpenApi(spec), status: {} } };
 }
 
 /** Returns every CRD that Bulrush ships. Calico's kinds have one in each of the two API groups. */
@@ -59,6 +76,7 @@ function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInf
   const openAPIV3Schema = {
     description: crd.description,
     type: "object",
+    [PRESERVE]: true,
     ...("presence" in spec && { required: ["spec"] }),
     properties: {
       apiVersion: { type: "string" },

@@ -1,8 +1,8 @@
 /**
- * Reads policies as an API server with strict field validation does. The schemas differ from it on purpose, because
+ * Reads objects as an API server with strict field validation does. The schemas differ from it on purpose, because
  * Typha must accept whatever a server of any version has stored, and must fail closed on an ambiguous file.
  */
-import { nearestName } from "@bulrush/base";
+import { memoize, nearestName } from "@bulrush/base";
 import { problemOf, resourceIdOf } from "@bulrush/convert";
 import { formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import {
@@ -13,9 +13,12 @@ import {
   isObject,
   type Issue,
   type JsonObject,
+  KINDS,
+  lookupKind,
   validateResource,
   warningAt,
 } from "@bulrush/model";
+import { admittedFields, type FieldTree } from "@bulrush/model/crd";
 import { type ManifestObject, type ParsedManifest, readObject } from "@bulrush/datastore/manifests";
 import { objectAt } from "./object-at.ts";
 
@@ -55,10 +58,18 @@ const METADATA_FIELDS: ReadonlyMap<string, FieldType> = new Map(
 const NULL_STRING = /(?:^metadata\.(?:labels|annotations)|\.matchLabels|\.values)[.[]/;
 const NULL_OBJECT = /^spec\.(?:in|e)gress\[\d+\](?:\.ports\[\d+\])?$/;
 
-/** Like `readObject`, for a policy kind. The additional errors do not prevent analysis. */
-export function readPolicy(object: ManifestObject, namespace: string | undefined): ParsedManifest {
+const fieldsOf = memoize(KINDS.length, admittedFields);
+
+/** Like `readObject`, with the errors of an API server and its admission policies. They do not prevent analysis. */
+export function readSubmitted(object: ManifestObject, namespace: string | undefined): ParsedManifest {
   const written = objectAt(object.value);
-  const issues: Issue[] = [...metadataIssues(objectAt(written, "metadata"))];
+  const info = lookupKind(String(written["apiVersion"]), String(written["kind"]));
+  const issues = info?.kind.endsWith("NetworkPolicy")
+    ? [...metadataIssues(objectAt(written, "metadata"))]
+    : [...unknownFields(written, info?.crd ? fieldsOf(info) : {}, [])].filter(
+        // An agent that is newer than this program may know the setting, so lint only warns about it.
+        ({ path }) => !(info?.kind === "FelixConfiguration" && path.length === 2),
+      );
   const isKubernetes = written["apiVersion"] === "networking.k8s.io/v1";
   const value = isKubernetes ? decode(written, [], issues) : written;
   const { resources, problems } = readObject({ ...object, value }, namespace);
@@ -75,13 +86,27 @@ function rejected(path: FieldPath, message: string): Issue {
   return { ...errorAt(path, message), enforceable: true };
 }
 
+function unknownField(parent: FieldPath, name: string, known: Iterable<string>): Issue {
+  const nearest = nearestName(name, known);
+  return rejected([...parent, name], `Unknown field${nearest ? `; did you mean "${nearest}"?` : ""}`);
+}
+
+/** Reports unknown fields, including those that the schemas tolerate because a newer Calico may have stored them. */
+function* unknownFields(value: unknown, { properties, items }: FieldTree, path: FieldPath): Iterable<Issue> {
+  if (items?.properties && Array.isArray(value))
+    for (const [index, item] of value.entries()) yield* unknownFields(item, items, [...path, index]);
+  if (properties === undefined || !isObject(value)) return;
+  for (const [name, child] of Object.entries(value)) {
+    if (Object.hasOwn(properties, name)) yield* unknownFields(child, properties[name] ?? {}, [...path, name]);
+    else yield unknownField(path, name, Object.keys(properties));
+  }
+}
+
 function* metadataIssues(metadata: JsonObject): Iterable<Issue> {
   for (const [name, value] of Object.entries(metadata)) {
     const [expects, test] = METADATA_FIELDS.get(name) ?? [];
-    if (test === undefined) {
-      const nearest = nearestName(name, METADATA_FIELDS.keys());
-      yield rejected(["metadata", name], `Unknown field${nearest ? `; did you mean "${nearest}"?` : ""}`);
-    } else if (value !== null && !test(value)) yield rejected(["metadata", name], `Expected ${expects}`);
+    if (test === undefined) yield unknownField(["metadata"], name, METADATA_FIELDS.keys());
+    else if (value !== null && !test(value)) yield rejected(["metadata", name], `Expected ${expects}`);
   }
 }
 

@@ -10,7 +10,7 @@ import {
   parseManifest,
   readObject,
 } from "@bulrush/datastore/manifests";
-import { readPolicy } from "./api-server.ts";
+import { readSubmitted } from "./api-server.ts";
 import { objectAt, stringAt } from "./object-at.ts";
 import type { SkipReason } from "./repository.ts";
 import type { ForeignObject } from "./skipped.ts";
@@ -96,7 +96,7 @@ function readRepositoryObject(
     const message = `Unknown kind "${kind}" of ${apiVersion}`;
     return { resources: [], problems: [{ severity: "error", message, path: ["kind"], source: object.position }] };
   }
-  const read = isWorkload(value) ? readWorkload : kind.endsWith("NetworkPolicy") ? readPolicy : readObject;
+  const read = isWorkload(value) ? readWorkload : readSubmitted;
   const parsed = read(object, namespace ?? undefined);
   const { metadata, spec } = parsed.resources[0]?.resource ?? value;
   // Annotations of other tools, and the fields of a workload that are not read, often have variables that do not matter.

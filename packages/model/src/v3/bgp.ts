@@ -54,6 +54,7 @@ const asNumber = intOrString(
   }),
 );
 const community = string(pattern("a BGP community", /^[0-9]{1,10}:[0-9]{1,10}(:[0-9]{1,10})?$/));
+const routePriority = integer(1, 2_147_483_646);
 const password = object({ secretKeyRef: object({ name: string(), key: required(string()), optional: boolean }) });
 const serviceNetworks = list(object({ cidr: expected(string(orEmpty(net), enforceable(cidr))) }));
 
@@ -82,6 +83,9 @@ export const bgpConfigurationSpec = object({
     nodeMeshMaxRestartTime: duration,
     bindMode: oneOf("None", "NodeIP"),
     ignoredInterfaces: list(string()),
+    ipv4NormalRoutePriority: routePriority,
+    ipv6NormalRoutePriority: routePriority,
+    programClusterRoutes: string(),
   }),
 });
 export type BGPConfigurationResource = ResourceOf<Infer<typeof bgpConfigurationSpec>>;
@@ -126,6 +130,7 @@ export const bgpPeerSpec = object(
       password,
       sourceAddress: oneOf("UseNodeIP", "None", ""),
       maxRestartTime: duration,
+      keepaliveTime: duration,
       numAllowedLocalASNumbers: integer(),
       ttlSecurity: integer(0, 255),
       filters: list(string()),
@@ -168,7 +173,7 @@ function filterRule(family: 4 | 6) {
       object({
         addCommunity: object({ value: community }),
         prependASPath: object({ prefix: list(asNumber) }),
-        setPriority: object({ value: integer(1, 2_147_483_646) }),
+        setPriority: object({ value: routePriority }),
       }),
     ),
   });

@@ -95,6 +95,7 @@ export const controllersSpec = object({
             interfaceCIDRs: list(string(net)),
             interfacePattern: string(),
             labels: record(string()),
+            annotations: record(string()),
             nodeSelector: selector,
           }),
         ),
@@ -106,6 +107,7 @@ export const controllersSpec = object({
     namespace: period,
     loadBalancer: object({ assignIPs: oneOf("AllServices", "RequestedServicesOnly") }),
     policyMigration: object({ enabled: string() }),
+    migration: object({ policyNameMigrator: string() }),
   }),
 });
 

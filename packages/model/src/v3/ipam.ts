@@ -231,6 +231,7 @@ export const ipamConfigSpec = object({
   autoAllocateBlocks: required(describe("Claim a new block when a host needs one.", boolean)),
   maxBlocksPerHost: describe("The maximum number of blocks per host. 0 means no limit.", integer(0, 1_000_000)),
   ipCooldownSeconds: describe("How long an address stays unused after its release.", integer(0)),
+  kubeVirtVMAddressPersistence: describe("Used only by Calico's IPAM plugin.", string()),
 });
 
 const affinityFields = {

@@ -3,22 +3,22 @@
 {{ if and .Values.admissionPolicies.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
-{{/* A binding, followed by the header of its policy. The caller appends the spec. Arguments: root, name. */}}
+{{/* A binding, followed by the header of its policy. The caller appends the spec. Arguments: root, name, and optionally an action other than Deny. */}}
 {{- define "bulrush.admission.policy" -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: {{ last . }}
+  name: {{ index . 1 }}
   labels:
     {{- include "bulrush.labels" (list (first .) "bulrush-admission") | nindent 4 }}
 spec:
-  policyName: {{ last . }}
-  validationActions: [Deny]
+  policyName: {{ index . 1 }}
+  validationActions: [{{ index (append . "Deny") 2 }}]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ last . }}
+  name: {{ index . 1 }}
   labels:
     {{- include "bulrush.labels" (list (first .) "bulrush-admission") | nindent 4 }}
 {{- end }}

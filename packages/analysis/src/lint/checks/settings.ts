@@ -19,7 +19,7 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
     const setting = FELIX_FIELDS.get(name);
     if (setting === undefined) {
       const suggestion = nearestName(name, FELIX_FIELDS.keys());
-      const message = `Unknown setting is ignored${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
+      const message = `Unknown setting is ignored, and the chart's admission policy rejects it${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
       yield { code: "unknown-setting", entry, path, message };
       continue;
     }

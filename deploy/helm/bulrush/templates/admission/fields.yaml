@@ -1,0 +1,35 @@
+{{- /*
+Rejects unknown fields. There is one policy per kind, because the API server's time to compile an expression grows
+faster than its length. The search is a match condition, because the API server evaluates a messageExpression even for
+a request that it admits.
+*/ -}}
+{{- if include "bulrush.admission.enabled" . }}
+{{- /* Felix still enforces policy during a migration, so a write that Calico accepts must succeed. */}}
+{{- $action := ternary "Warn" "Deny" .Values.migration.enabled }}
+{{- range $plural, $check := .Files.Get "files/field-checks.yaml" | fromYaml }}
+---
+{{ include "bulrush.admission.policy" (list $ (print "bulrush-fields-" $plural) $action) }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules: {{ toJson $check.resourceRules }}
+  matchConditions:
+    {{- /* A newer Calico may write new fields, and Bulrush's components keep them when they update a record. */}}
+    - name: not-a-component
+      expression: >-
+        !request.userInfo.username.matches('^system:serviceaccount:({{ $.Release.Namespace }}:bulrush-(agent|initialize)|' +
+        '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+    - name: content-changed
+      expression: >-
+        oldObject == null ||
+        dyn(object).exists(field, !(field in ['metadata', 'status']) && dyn(object)[?field] != dyn(oldObject)[?field])
+    - name: has-unknown-field
+      expression: >-
+        {{ $check.hasUnknown }}
+  validations:
+    - expression: "false"
+      message: The object has an unknown field; run bulrushctl validate to find it
+      messageExpression: >-
+        {{ $check.message }}
+{{- end }}
+{{- end }}
