@@ -34,33 +34,47 @@ function hasUnknown(tree: FieldTree, value: string, depth = 0): string {
 }
 
 /** Returns CEL for the items of the list `value` that have an unknown field. */
-function invalidItems(item: FieldTree, value: string, depth: number): string {
-  return `${value}.filter(i${depth}, ${hasUnknown(item, `i${depth}`, depth + 1)})`;
+function invalidItems(tree: FieldTree, value: string, depth: number): string {
+  const item = `i${depth}`;
+  // The first term only saves time. Without it, cel-go's cost tracker takes quadratic time in the length of the list.
+  return `${value}.filter(${item}, !(${item} in ['']) && ${hasUnknown(tree, item, depth + 1)})`;
+}
+
+interface Variable {
+  readonly name: string;
+  readonly expression: string;
 }
 
 /**
- * Returns CEL for an optional message about the first unknown field in `value`.
- * @param path The path of `value`, to be placed between single quotes.
+ * Returns policy variables in dependency order. The last one, `name`, describes the first unknown field in `value` by
+ * its relative path, or is '' if there is none. One expression for a whole kind would take seconds to compile.
  */
-function describeUnknown(tree: FieldTree, value: string, path: string, depth = 0): string {
+function describeUnknown(tree: FieldTree, value: string, name: string): Variable[] {
   if (tree.items) {
-    const item = `i${depth}`;
-    const message = describeUnknown(tree.items, item, `${path}[' + string(${value}.indexOf(${item})) + ']`, depth + 1);
-    return `(type(${value}) == list ? ${invalidItems(tree.items, value, depth)} : [])[?0].optFlatMap(${item}, ${message})`;
+    const invalid = `variables.${name}_invalid`;
+    const message = `'[' + string(${value}.indexOf(${invalid}[0])) + ']' + variables.${name}_item`;
+    return [
+      { name: `${name}_invalid`, expression: invalidItems(tree.items, value, 0) },
+      ...describeUnknown(tree.items, `${invalid}[0]`, `${name}_item`),
+      { name, expression: `type(${value}) == list && ${invalid} != [] ? ${message} : ''` },
+    ];
   }
-  const prefix = path === "" ? "" : `${path}.`;
   const names = Object.keys(tree.properties ?? {}).join(", ");
   const hint = names.length > MAX_HINT_LENGTH ? "kubectl explain lists the valid fields" : `expected one of ${names}`;
-  const own = `${unknownNames(tree, value)}[?0].optMap(k, '${prefix}' + string(k) + ': unknown field; ${hint}')`;
-  const nested = childrenOf(tree).map(
-    ([name, child]) =>
-      `.or(has(${value}.${name}) ? ${describeUnknown(child, `${value}.${name}`, prefix + name, depth)} : optional.none())`,
-  );
-  return `(type(${value}) == map ? ${own}${nested.join("")} : optional.none())`;
+  const own = `${unknownNames(tree, value)}.map(k, '.' + string(k) + ': unknown field; ${hint}')[?0]`;
+  const children = childrenOf(tree);
+  const nested = children.map(([field]) => {
+    const message = `variables.${name}_${field}`;
+    return `has(${value}.${field}) && ${message} != '' ? '.${field}' + ${message} : `;
+  });
+  return [
+    ...children.flatMap(([field, child]) => describeUnknown(child, `${value}.${field}`, `${name}_${field}`)),
+    { name, expression: `type(${value}) == map ? ${own}.orValue(${nested.join("")}'') : ''` },
+  ];
 }
 
-/** Returns the checks of each kind that has a CRD, by plural. `hasUnknown` and `message` are CEL expressions. */
-export function fieldChecks(): Record<string, { resourceRules: object[]; hasUnknown: string; message: string }> {
+/** Returns the parts of each kind's policy, by plural. The variable `root` is a message that starts with a dot. */
+export function fieldChecks(): Record<string, { resourceRules: object[]; hasUnknown: string; variables: Variable[] }> {
   const byPlural = Map.groupBy(customResourceDefinitions(), ({ plural }) => plural);
   return Object.fromEntries(
     KINDS.filter(({ crd }) => crd !== undefined).map((info) => {
@@ -72,8 +86,9 @@ export function fieldChecks(): Record<string, { resourceRules: object[]; hasUnkn
       }));
       const tree = admittedFields(info);
       // dyn() hides the CRD's type, which would not allow iteration over field names.
-      const message = `${describeUnknown(tree, "dyn(object)", "")}.orValue('')`;
-      return [info.plural, { resourceRules, hasUnknown: hasUnknown(tree, "dyn(object)"), message }];
+      const object = "dyn(object)";
+      const variables = describeUnknown(tree, object, "root");
+      return [info.plural, { resourceRules, hasUnknown: hasUnknown(tree, object), variables }];
     }),
   );
 }

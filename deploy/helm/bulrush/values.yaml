@@ -41,7 +41,8 @@ cleanupTimeoutSeconds: 180
 # How long "helm test" waits for the agents to be ready and connected.
 testTimeoutSeconds: 120
 
-# Restrict CNI annotations, tiers, performance hints and the agents' writes. Requires Kubernetes 1.30.
+# Reject unknown fields, and restrict CNI annotations, tiers, performance hints and the agents' writes.
+# Requires Kubernetes 1.30.
 admissionPolicies:
   enabled: true
 

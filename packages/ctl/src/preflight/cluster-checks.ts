@@ -4,7 +4,7 @@ import { readManifestPaths } from "../input/manifests.ts";
 import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
 import { checkFeatures } from "./features.ts";
-import { type Checks, type Finding, notChecked, once } from "./finding.ts";
+import { type Checks, type Finding, notChecked, once, pass, warn } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
 import {
   type NodeContainer,
@@ -13,6 +13,7 @@ import {
   readEnvs,
   readMigrations,
   readNodeContainers,
+  servesAdmissionPolicies,
 } from "./read-cluster.ts";
 import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
 
@@ -38,6 +39,14 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     cni: onKubernetes(checkCni),
     "kube-proxy": onKubernetes(checkKubeProxy),
     "other-enforcers": onKubernetes(checkEnforcers),
+    "admission-policies": onKubernetes(async () => [
+      config?.type === "kubernetes" && (await servesAdmissionPolicies(config))
+        ? pass("The API server supports ValidatingAdmissionPolicies")
+        : warn(
+            "The API server has no ValidatingAdmissionPolicies, so it cannot reject unknown fields or restrict tiers",
+            "Upgrade to Kubernetes 1.30, and until then run `bulrushctl validate` before you apply a policy",
+          ),
+    ]),
     "felix-environment": onKubernetes(async () =>
       checkEnvironment(await input(), await calicoEnvs(), await agentEnvs()),
     ),

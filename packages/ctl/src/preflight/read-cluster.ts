@@ -3,7 +3,7 @@ import type { DatastoreConfig, KubernetesDatastoreConfig } from "@bulrush/datast
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { type Collection, listPages, openTransport } from "@bulrush/kube";
 import { applyDefaults, KINDS, type Resource } from "@bulrush/model";
-import type { V1ConfigMap, V1Container, V1DaemonSet } from "@kubernetes/client-node";
+import type { V1APIResourceList, V1ConfigMap, V1Container, V1DaemonSet } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { convertManifests, type ManifestInput } from "../input/manifests.ts";
@@ -51,6 +51,14 @@ async function list<T>(config: KubernetesDatastoreConfig, collection: Collection
     transport.close();
   }
   return found;
+}
+
+/** Returns whether the API server serves ValidatingAdmissionPolicies. Discovery needs no permission. */
+export async function servesAdmissionPolicies(config: KubernetesDatastoreConfig): Promise<boolean> {
+  const transport = await openTransport(config, systemClock({ keepAlive: true }));
+  const request = { op: "Discover admission policies", path: "/apis/admissionregistration.k8s.io/v1" };
+  const { resources } = (await transport.fetch(request).finally(() => transport.close())) as V1APIResourceList;
+  return resources.some(({ kind }) => kind === "ValidatingAdmissionPolicy");
 }
 
 /** Lists KubeVirt's migrations. Without permission there are none, and the machines' pods are the only evidence. */

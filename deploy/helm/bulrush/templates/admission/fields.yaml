@@ -1,7 +1,6 @@
 {{- /*
-Rejects unknown fields. There is one policy per kind, because the API server's time to compile an expression grows
-faster than its length. The search is a match condition, because the API server evaluates a messageExpression even for
-a request that it admits.
+Rejects unknown fields, with one policy per kind. The search is a match condition, because the API server evaluates a
+messageExpression even for a request that it admits.
 */ -}}
 {{- if include "bulrush.admission.enabled" . }}
 {{- /* Felix still enforces policy during a migration, so a write that Calico accepts must succeed. */}}
@@ -26,10 +25,15 @@ spec:
     - name: has-unknown-field
       expression: >-
         {{ $check.hasUnknown }}
+  variables:
+    {{- range $check.variables }}
+    - name: {{ .name }}
+      expression: >-
+        {{ .expression }}
+    {{- end }}
   validations:
     - expression: "false"
       message: The object has an unknown field; run bulrushctl validate to find it
-      messageExpression: >-
-        {{ $check.message }}
+      messageExpression: variables.root.substring(1)
 {{- end }}
 {{- end }}
