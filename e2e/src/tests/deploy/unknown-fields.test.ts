@@ -44,6 +44,22 @@ function typoOf(name: string): string {
 
 const times = <T>(length: number, item: (index: number) => T): T[] => Array.from({ length }, (_, i) => item(i));
 
+/** Asserts that `bulrushctl validate` reports each path: as a warning for a Felix setting, otherwise as an error. */
+async function assertReported(cases: readonly { object: KubeObject; path: string }[]): Promise<void> {
+  const documents = cases.map(({ object }, i) => ({ ...object, metadata: { ...object.metadata, name: `o${i}` } }));
+  const input = documents.map((document) => JSON.stringify(document)).join("\n---\n");
+  const { out } = await runCli(["validate", "-f", "-", "-o", "json"], input);
+  const results = JSON.parse(out) as ({ name: string } & Record<"errors" | "warnings", { path: string }[]>)[];
+  for (const [i, { object, path }] of cases.entries()) {
+    const isSetting = object.kind === "FelixConfiguration" && /^spec\.\w+$/.test(path);
+    const issues = results.find(({ name }) => name === `o${i}`)?.[isSetting ? "warnings" : "errors"];
+    assert.ok(
+      issues?.some((issue) => issue.path === path),
+      `${object.kind} ${path}: ${JSON.stringify(issues)}`,
+    );
+  }
+}
+
 describe("unknown fields", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   /** Objects that were stored with an unknown field before the policies were installed. */
@@ -74,9 +90,9 @@ describe("unknown fields", { skip: skipWithoutKube() }, () => {
   after(() => kube.stop());
 
   test("refuses a misspelling of each field of each kind, as validate does, and accepts the correct spelling", async () => {
-    // The short form takes one random field of each object in the schemas.
+    // The short form takes one random field of each object in the schemas, and below the top level, one API version.
     const byParent = Map.groupBy(fieldSamples(), ({ object, path }) =>
-      [object.apiVersion, object.kind, ...path.slice(0, -1)].join(),
+      [object.kind, path.length === 1 ? object.apiVersion : path.slice(0, -1)].join(),
     );
     const samples = [...byParent.values()].flatMap((group) =>
       IS_LONG ? group : (group[Math.floor(testRandom() * group.length)] ?? []),
@@ -109,16 +125,8 @@ describe("unknown fields", { skip: skipWithoutKube() }, () => {
     await Promise.all(times(4, work));
     assert.deepEqual(failures, []);
 
-    const documents = refused.map(({ object }, i) => ({ ...object, metadata: { ...object.metadata, name: `o${i}` } }));
-    const input = documents.map((document) => JSON.stringify(document)).join("\n---\n");
-    const { out } = await runCli(["validate", "-f", "-", "-o", "json"], input);
-    type Result = { name: string } & Record<"errors" | "warnings", { path: string }[]>;
-    const results = new Map((JSON.parse(out) as Result[]).map((result) => [result.name, result]));
-    const unreported = refused.filter(({ object, path }, i) => {
-      const isSetting = object.kind === "FelixConfiguration" && /^spec\.\w+$/.test(path);
-      return !results.get(`o${i}`)?.[isSetting ? "warnings" : "errors"].some((issue) => issue.path === path);
-    });
-    assert.deepEqual(unreported, []);
+    // validate reports a limited number of problems per file.
+    while (refused.length > 0) await assertReported(refused.splice(0, 25));
   });
 
   test("refuses a misindented field, a null field and an unknown condition, and names the list indexes", async () => {
