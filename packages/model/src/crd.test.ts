@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { customResourceDefinitions } from "./crd.ts";
+import { customResourceDefinitions, withoutAddressRules } from "./crd.ts";
 import { KINDS as REGISTRY } from "./v3/kind.ts";
 
 /** The expected CRDs as "Kind plural [namespaced]". An asterisk marks a kind with a status subresource. */
@@ -41,4 +41,10 @@ test("each short name refers to only one datastore kind", () => {
       lists.set(name, listedAs);
     }
   }
+});
+
+test("the CRDs for Kubernetes 1.30 call no IP or CIDR function, and keep their other rules", () => {
+  const text = JSON.stringify(customResourceDefinitions().map(({ manifest }) => withoutAddressRules(manifest)));
+  assert.doesNotMatch(text, /(?:ip|cidr|masked|family|prefixLength)\(/i);
+  assert.match(text, /self\.cidr == oldSelf\.cidr/);
 });

@@ -68,6 +68,13 @@ export function customResourceDefinitions() {
   });
 }
 
+/** Returns a CRD without the CEL rules that call IP or CIDR functions, which Kubernetes rejects before 1.31. */
+export function withoutAddressRules(manifest: object): unknown {
+  return JSON.parse(JSON.stringify(manifest), (key, value: { rule: string }[]) =>
+    key === CEL_RULES ? value.filter(({ rule }) => !/\b(?:isIP|ip|isCIDR|cidr)\(/.test(rule)) : value,
+  );
+}
+
 function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInfo["crd"]>) {
   const { kind, plural, status, name, checks = [] } = info;
   const [group = ""] = apiVersion.split("/");

@@ -1,13 +1,14 @@
 import { pushAll } from "@bulrush/base";
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
-import { customResourceDefinitions } from "@bulrush/model/crd";
+import { customResourceDefinitions, withoutAddressRules } from "@bulrush/model/crd";
 import {
   ApisApi,
   CustomObjectsApi,
   PatchStrategy,
   setHeaderOptions,
   type V1CustomResourceDefinition,
+  VersionApi,
 } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
@@ -42,6 +43,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
     );
   }
 
+  const { minor } = await request("get the Kubernetes version", kube.makeApiClient(VersionApi).getCode());
   const applied: { readonly apiVersion: string; readonly plural: string }[] = [];
   for (const definition of customResourceDefinitions().filter(({ apiVersion }) => apiVersion !== unused)) {
     const { group } = parseApiVersion(definition.apiVersion);
@@ -56,7 +58,8 @@ export async function installCrds(io: CommandIo): Promise<void> {
         );
       continue;
     }
-    const patch = { ...CRDS, name, body: definition.manifest, fieldManager: FIELD_MANAGER };
+    const body = Number.parseInt(minor, 10) < 31 ? withoutAddressRules(definition.manifest) : definition.manifest;
+    const patch = { ...CRDS, name, body, fieldManager: FIELD_MANAGER };
     const serverSideApply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
     await request(`apply CRD ${name}`, api.patchClusterCustomObject(patch, serverSideApply));
     await io.out.write(`CRD ${name} ${existing === undefined ? "created" : "configured"}\n`);
