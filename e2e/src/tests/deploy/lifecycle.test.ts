@@ -23,6 +23,9 @@ const NO_NETWORK: readonly V1Taint[] = [
   { key: "node.kubernetes.io/network-unavailable", effect: "NoSchedule" },
 ];
 
+/** Saves the seconds that the API server needs to compile the admission policies. The certificate tests install them. */
+const QUICK_INSTALL = ["bulrush", CHART, "--no-hooks", "--set=admissionPolicies.enabled=false"];
+
 describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   const daemons: Daemon[] = [];
@@ -32,7 +35,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     return (await execa(await tool(), ["--namespace=kube-system", ...args], { env })).stdout;
   };
   const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, ...args);
-  const deploy = (): Promise<string> => run(helmBinary, "upgrade", "--install", "bulrush", CHART, "--no-hooks");
+  const deploy = (): Promise<string> => run(helmBinary, "upgrade", "--install", ...QUICK_INSTALL);
   const replicas = async (): Promise<number> =>
     Number(await kubectl("get", "deployment/calico-typha", "-o=jsonpath={.spec.replicas}"));
 
@@ -101,8 +104,10 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
   });
 
   test("the API server accepts every variant and the plain manifests", async () => {
+    const distinct = new Map<string, KubeObject>();
     for (const args of Object.values(VARIANTS))
-      for (const object of await render(args)) await kube.admin.dryRun(object);
+      for (const object of await render(args)) distinct.set(JSON.stringify(object), object);
+    for (const object of distinct.values()) await kube.admin.dryRun(object);
     await kubectl("apply", "--dry-run=server", "--warnings-as-errors", "-f", join(DEPLOY, "manifests"));
   });
 
@@ -194,7 +199,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
 
   for (const [version, binary] of HELM_VERSIONS)
     test(`${version} deletes the test's RBAC, policies and probes after a failed test`, async () => {
-      await run(binary, "install", "bulrush", CHART, "--no-hooks");
+      await run(binary, "install", ...QUICK_INSTALL);
       const failure = assert.rejects(run(binary, "test", "bulrush"), /bulrush-test/);
       await waitFor("the test pod exists", async () => (await pods("bulrush-test")).length === 1);
       assert.equal((await testObjects()).length, 6);
