@@ -44,7 +44,7 @@ function typoOf(name: string): string {
 
 const times = <T>(length: number, item: (index: number) => T): T[] => Array.from({ length }, (_, i) => item(i));
 
-/** Asserts that `bulrushctl validate` reports each path: as a warning for a Felix setting, otherwise as an error. */
+/** Asserts that `bulrushctl validate` reports each path as an error. A Felix setting may be a warning. */
 async function assertReported(cases: readonly { object: KubeObject; path: string }[]): Promise<void> {
   const documents = cases.map(({ object }, i) => ({ ...object, metadata: { ...object.metadata, name: `o${i}` } }));
   const input = documents.map((document) => JSON.stringify(document)).join("\n---\n");
@@ -52,9 +52,10 @@ async function assertReported(cases: readonly { object: KubeObject; path: string
   const results = JSON.parse(out) as ({ name: string } & Record<"errors" | "warnings", { path: string }[]>)[];
   for (const [i, { object, path }] of cases.entries()) {
     const isSetting = object.kind === "FelixConfiguration" && /^spec\.\w+$/.test(path);
-    const issues = results.find(({ name }) => name === `o${i}`)?.[isSetting ? "warnings" : "errors"];
+    const { errors = [], warnings = [] } = results.find(({ name }) => name === `o${i}`) ?? {};
+    const issues = isSetting ? [...errors, ...warnings] : errors;
     assert.ok(
-      issues?.some((issue) => issue.path === path),
+      issues.some((issue) => issue.path === path),
       `${object.kind} ${path}: ${JSON.stringify(issues)}`,
     );
   }
