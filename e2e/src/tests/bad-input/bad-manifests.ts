@@ -243,7 +243,7 @@ spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
       /^config\.yaml:1: FelixConfiguration default: spec\.interfacePrefix: .*5/,
       /^config\.yaml:1: FelixConfiguration default: spec\.iptablesRefreshInterval: .*"soon"/,
       /^config\.yaml:1: FelixConfiguration default: spec\.failsafeInboundHostPorts/,
-      /^ready\.yaml:1: ClusterInformation default: spec\.datastoreReady: .*keeping the last good version/,
+      /^ready\.yaml:1: ClusterInformation default: spec\.datastoreReady: .*"perhaps"/,
       /^pool\.yaml:1: IPPool bad: .*10\.65\.0\.0\/99/,
       /^node\.yaml:1: Node host-x: .*nowhere/,
       /^pod\.yaml:1: Pod edge\/bad: .*10\.65\.1\.999/,

@@ -6,7 +6,7 @@ import { seededRandom } from "@bulrush/base";
 import { type ProcessIo, main } from "@bulrush/ctl";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
-import { isObject, type Resource, type Update, validateResource } from "@bulrush/model";
+import { isObject, LAST_TIER, type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
@@ -82,6 +82,7 @@ test(`mutated fields never crash validation, conversion, encoding or rendering (
 function evaluateFlows(resources: readonly Resource[]): {
   readonly verdicts: ReadonlyMap<string, string>;
   readonly invalidNames: ReadonlySet<string>;
+  readonly usesLastTier: boolean;
 } {
   const { updates, problems } = convertResources(resources);
   const evaluator = new FlowEvaluator();
@@ -95,6 +96,7 @@ function evaluateFlows(resources: readonly Resource[]): {
       ]),
     ),
     invalidNames: new Set(problems.filter(({ severity }) => severity === "error").map(({ name }) => name ?? "")),
+    usesLastTier: updates.some(({ value }) => isObject(value) && "tier" in value && value.tier === LAST_TIER),
   };
 }
 
@@ -116,12 +118,16 @@ test(`an invalid policy never allows a flow that its valid original denies (seed
       if (path.length === 1 && isObject(resource.spec ?? {})) continue;
       const [parsed] = await read(JSON.stringify(resource));
       assert.ok(parsed !== undefined, `${caseName}: ${name}: the loader dropped the resource`);
-      const { verdicts, invalidNames } = evaluateFlows([...resources.filter((other) => other !== original), parsed]);
+      const others = resources.filter((other) => other !== original);
+      const { verdicts, invalidNames, usesLastTier } = evaluateFlows([...others, parsed]);
       if (!invalidNames.has(original.metadata.name)) continue;
       count++;
+      // An allow-only policy whose scope is unknown yields to the policies that its end-of-tier deny preceded.
+      const yields = usesLastTier && !/"(Deny|Pass)"/i.test(JSON.stringify(original.spec));
+      const limits = yields ? [baseline, evaluateFlows(others)] : [baseline];
       for (const [flow, verdict] of verdicts)
         assert.ok(
-          verdict === "deny" || baseline.verdicts.get(flow) === "allow",
+          verdict === "deny" || limits.some((limit) => limit.verdicts.get(flow) === "allow"),
           `${caseName}: ${name}: wrongly allows ${flow}`,
         );
     }

@@ -4,7 +4,7 @@ import { failClosedTier } from "../fail-closed/tier.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import type { FindInvalid } from "../fail-closed/prune.ts";
 import { repairClusterInformation, repairNetworkSet } from "../fail-closed/repair.ts";
-import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
+import { dropInvalidFields } from "../fail-closed/recovery.ts";
 import {
   type DatastoreKind,
   isObject,
@@ -31,7 +31,7 @@ const MAX_VALUE_DEPTH = 8;
 /**
  * Creates a validator for untrusted v1 updates, which come from Typha or from the agent's saved state. The validator
  * takes a batch and returns valid updates in the same order. An invalid update is replaced or turned into a deletion, as
- * {@link RECOVERY} specifies, and a replacement has the original in `rejectedValue`. The result does not depend on earlier updates.
+ * `RECOVERY` specifies, and a replacement has the original in `rejectedValue`. The result does not depend on earlier updates.
  * `onValid` is called for each deletion and valid update.
  */
 export function createWireValidator(

@@ -43,8 +43,9 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
     const isList = Array.isArray(value);
     const all: unknown[] = [value].flat();
     const rules = all.flatMap((rule) => failClosedRule(syntax, rule, findInvalidInRule, doubts.size > 0 || !isList));
-    const allowsAll = (rule: unknown): boolean => isUnconditionalAllow(rule) && findInvalidInRule(rule).length === 0;
-    const denies = deny !== undefined && rules.some((rule) => (rule as JsonObject)["action"] && mayDeny(rule));
+    const allowsAll = (rule: unknown): boolean =>
+      isUnconditional(rule) && findInvalidInRule(rule).length === 0 && actionOf(rule) === "allow";
+    const denies = deny !== undefined && rules.some((rule) => !["allow", "accept", "log"].includes(actionOf(rule)));
     const mayBeOpen = syntax.selectNothing !== undefined && doubts.size > 0 && !doubts.has("conditions");
     const isOpen = mayBeOpen && isList && all.slice(denies ? -1 : 0).some(allowsAll);
     policy[list] = rules;
@@ -154,8 +155,7 @@ function readPolicy(syntax: PolicySyntax, input: unknown, findInvalid: FindInval
  */
 function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindInvalid, denyOnly: boolean): unknown[] {
   const isValid = findInvalid(rule).length === 0;
-  // A missing action means allow only in a valid rule. An invalid rule may have lost its action.
-  const action = isValid ? String((rule as JsonObject)["action"] || "allow").toLowerCase() : undefined;
+  const action = isValid ? actionOf(rule) : undefined;
   if (isValid && (!denyOnly || action === "log")) return [rule];
   if (syntax.deny === undefined || action === "allow" || !mayDeny(rule)) return [];
   const denyAll = { action: syntax.deny };
@@ -172,9 +172,13 @@ export function mayDeny(rule: unknown): boolean {
   }
 }
 
-function isUnconditionalAllow(rule: unknown): boolean {
-  if (!isObject(rule) || !Object.keys(rule).every((field) => field === "action" || field === "metadata")) return false;
-  return String(rule["action"] || "allow").toLowerCase() === "allow";
+/** Returns the action of a valid rule in lower case. Only in a valid rule does a missing action mean allow. */
+function actionOf(rule: unknown): string {
+  return ((rule as { action?: string }).action || "allow").toLowerCase();
+}
+
+function isUnconditional(rule: unknown): boolean {
+  return isObject(rule) && Object.keys(rule).every((field) => field === "action" || field === "metadata");
 }
 
 function selectorAt({ selectors }: PolicySyntax, path: FieldPath): FieldPath | undefined {

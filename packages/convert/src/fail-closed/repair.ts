@@ -46,7 +46,7 @@ export const repairClusterInformation: Repair = (fields) => ({
 });
 
 function intendedFlag(value: unknown): boolean | undefined {
-  const word = typeof value === "object" ? "" : String(value);
+  const word = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
   if (/^(true|yes|on|enabled|1)$/i.test(word)) return true;
   return /^(false|no|off|disabled|0)$/i.test(word) ? false : undefined;
 }

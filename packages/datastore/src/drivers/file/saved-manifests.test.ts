@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { formatProblem } from "@bulrush/convert";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
-import type { DatastoreDriver } from "../../api/driver.ts";
+import type { DatastoreDriver, Item } from "../../api/driver.ts";
 import { parseManifest } from "../../manifest/parse.ts";
 import { openDatastore } from "../../open.ts";
 import { SavedManifests } from "./saved-manifests.ts";
@@ -17,11 +17,11 @@ const tier = (name: string, order: number | string): string =>
 
 /** Lists the tiers of the tests as `name order`, with `!` after one whose errors are reported. */
 async function tiersOf(driver: DatastoreDriver): Promise<string[]> {
-  const pages = await Array.fromAsync(
-    driver.list({ kind: "Tier", revision: "0", signal: new AbortController().signal }),
-  );
-  return pages
-    .flatMap(({ items }) => items.filter(({ name }) => name.startsWith("t-")))
+  const all: Item[] = [];
+  for await (const { items } of driver.list({ kind: "Tier", revision: "0", signal: new AbortController().signal }))
+    all.push(...items);
+  return all
+    .filter(({ name }) => name.startsWith("t-"))
     .map(({ name, value, issues }) => `${name.slice(2)} ${Object(value?.spec).order}${issues?.length ? "!" : ""}`);
 }
 
