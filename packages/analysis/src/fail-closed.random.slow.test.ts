@@ -157,7 +157,7 @@ test("a policy with a mistake allows no more, and closes no more, than it could 
       if (without.allows && without.byPolicy && !(endsTier && isBefore(spec["tier"])))
         check("overridesNothing", got.allows);
       const allowsAll = [spec[probe.direction]].flat().some((rule) => JSON.stringify(rule) === '{"action":"Allow"}');
-      if (allowsAll && !isPartlyUsed) check("open", got.allows === without.allows);
+      if (allowsAll && !isPartlyUsed && lost !== "selector") check("open", got.allows === without.allows);
     }
   }
   for (const [bound, count] of Object.entries(checked))

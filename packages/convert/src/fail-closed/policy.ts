@@ -25,7 +25,8 @@ type Doubt = "selector" | "tier" | "order" | "types" | "flag" | "conditions" | "
  * | The whole policy | The policy is first, and denies both directions. | Last, if the format has only allow rules |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
- * In a Calico policy, a direction that ended with an unconditional allow rule isolated no endpoint, and still does not.
+ * In a Calico policy, a direction that ended with an unconditional allow rule isolated no endpoint, and still does not,
+ * unless it has no deny or pass rule and a selector is invalid.
  *
  * A policy that is last isolates its endpoints only from the traffic that no other policy allows.
  *
@@ -47,7 +48,8 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
       isUnconditional(rule) && findInvalidInRule(rule).length === 0 && actionOf(rule) === "allow";
     const denies = deny !== undefined && rules.some((rule) => !["allow", "accept", "log"].includes(actionOf(rule)));
     const mayBeOpen = syntax.selectNothing !== undefined && doubts.size > 0 && !doubts.has("conditions");
-    const isOpen = mayBeOpen && isList && all.slice(denies ? -1 : 0).some(allowsAll);
+    const catchAlls = denies ? all.slice(-1) : doubts.has("selector") ? [] : all;
+    const isOpen = mayBeOpen && isList && catchAlls.some(allowsAll);
     policy[list] = rules;
     return { rules, isOpen, denies, applies: directions[direction] === true && (denies || !isOpen) };
   });
