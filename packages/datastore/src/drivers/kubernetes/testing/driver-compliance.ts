@@ -146,6 +146,7 @@ export function driverCompliance(
       const [added, modified] = events;
       assert.ok(added?.type === "added" && modified?.type === "modified");
       assert.notEqual(added.item.revision, modified.item.revision);
+      assert.deepEqual(modified.encoded?.read(Buffer.from(modified.encoded.bytes)), modified.item);
       stream.close();
       assert.equal(await stream.next(), undefined);
     });
@@ -256,6 +257,7 @@ export function driverCompliance(
       assert.equal(issue?.path.join("."), "metadata.annotations.cni.projectcalico.org/podIPs");
       assert.equal(bad.item.subject?.name, "bad");
       assert.equal(good.item.name, "node--1-k8s-good-eth0");
+      assert.deepEqual(good.encoded?.read(Buffer.from(good.encoded.bytes)), good.item);
       const { ipNetworks } = (good.item.value?.spec ?? {}) as { readonly ipNetworks?: unknown };
       assert.deepEqual(ipNetworks, ["10.65.0.2/32"]);
       const listed = (await listAll(driver, "WorkloadEndpoint")).items;
