@@ -48,8 +48,6 @@ const READ_TIMEOUT_MS = 900_000;
 /** Objects above this size are written with lower concurrency, because each can cost the API server seconds of CPU. */
 const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
-/** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
-const MAX_RELEASE_MS = 20_000;
 /** Each of four writers pauses this long after a rewrite. A directory would otherwise take writes as fast as the CPU allows. */
 const REWRITE_PAUSE_MS = 20;
 /** The memory settings of the launchers in the images. */
@@ -62,6 +60,8 @@ const LAUNCHER_ENV = {
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
   readonly tenant: Writer;
+  /** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
+  maxReleaseMs = 20_000;
   readonly #mode: Mode;
   readonly #cluster: LabCluster;
   readonly #monitor: Monitor;
@@ -135,7 +135,7 @@ export class Fixture {
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (rewriting !== undefined) await this.#rewrite(objects, rewriting);
     // The objects would otherwise be deleted before the agents have received them.
-    const endMs = performance.now() + MAX_RELEASE_MS;
+    const endMs = performance.now() + this.maxReleaseMs;
     while ((await monitor.heldUpdates()) > 0 && performance.now() < endMs)
       await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
     await this.#probe();

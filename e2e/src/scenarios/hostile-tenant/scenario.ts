@@ -53,9 +53,10 @@ export const hostileTenant: Scenario = {
 
     const fullBudget = quick ? [] : fullBudgetAttacks();
     const rewriting = quick ? rewritingAttacks(20, 2000).slice(-1) : rewritingAttacks(200, 15_000);
-    let busyCpus = await countBusyCpus();
+    let busyCpus = quick ? 0 : await countBusyCpus();
     for (const mode of ["no admission", "admission", "directory"] as const) {
       await Fixture.use(mode, async (fixture) => {
+        if (quick) fixture.maxReleaseMs = 500;
         if (!quick || mode === "admission") await fixture.verifyLargePolicies();
         if (mode === "admission") assert.equal((await fixture.run(OWN_TIER)).refused, 1);
         for (const attack of [...singleAttacks(), ...bulkAttacks(quick ? 10 : 200), ...fullBudget, ...rewriting])
@@ -63,7 +64,7 @@ export const hostileTenant: Scenario = {
         if (mode === "no admission") await runGenerated(fixture);
         else record(await fixture.run({ name: `all ${steps} generated objects`, objects: generated }));
       });
-      busyCpus = Math.max(busyCpus, await countBusyCpus());
+      if (!quick) busyCpus = Math.max(busyCpus, await countBusyCpus());
     }
 
     const worst = (figure: "delayMs" | "addressDelayMs" | "growthMB"): Measurement =>
