@@ -67,7 +67,7 @@ export async function tenantWriter(server: KubeServer): Promise<Writer> {
       // No kubelet runs, so the administrator reports the pod's address.
       if (status !== undefined && options?.dryRun !== true) await admin.patch(object, { status }, "status");
     },
-    update: ({ status: _, ...object }) => client.patch(object, object),
+    update: (object) => client.patch(object, object),
     delete: (object) => client.delete(object),
     close: () => client.close(),
   };

@@ -100,7 +100,10 @@ test("a syncer validates only the latest version of an object that it holds, and
   for (let version = 1; version <= 20; version++) s.put(policy("guest", "a", version));
   await s.advance(0);
   assert.equal(s.validations(), before);
-  assert.deepEqual([...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)).sort(), ["a"]);
+  assert.deepEqual(
+    [...s.syncer.heldPaths()].map((path) => path.split("/").at(-1)),
+    ["a"],
+  );
   await s.advance(10_000);
   assert.equal(s.validations(), before + 1);
   assert.deepEqual(s.streamed(), s.expected());

@@ -232,9 +232,9 @@ class WatcherSyncer implements Syncer {
 
   heldPaths(): ReadonlySet<string> {
     return new Set(
-      this.#kinds.flatMap(({ cache, output }) => [
-        ...this.#fairQueue.keys(cache.kind).flatMap((key) => output.pathsOf(key)),
-      ]),
+      this.#kinds.flatMap(({ cache, output }) =>
+        [...this.#fairQueue.keys(cache.kind)].flatMap((key) => output.pathsOf(key)),
+      ),
     );
   }
 
