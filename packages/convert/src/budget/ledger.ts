@@ -1,4 +1,3 @@
-import { deserialize, serialize } from "node:v8";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { compareStrings, must } from "@bulrush/base";
 import type { Issue } from "@bulrush/model";
@@ -19,8 +18,8 @@ import {
 } from "./budget.ts";
 import { placeholderOf } from "./placeholder.ts";
 
-/** Values up to this size, in bytes, are retained without compression. */
-const MAX_PLAIN_BYTES = 2048;
+/** Values up to this JSON length are retained without compression. */
+const MAX_PLAIN_LENGTH = 2048;
 /**
  * A namespace's objects are retained up to this many times its budget of bytes. The others must be read again before
  * they can return, which takes the deletion of nearly that amount, and so cannot happen often.
@@ -316,12 +315,16 @@ function pack(value: RollbackResource | undefined): string {
   const { apiVersion, kind, spec, rollback } = value ?? {};
   const { name, namespace, labels } = value?.metadata ?? {};
   const metadata = { name, namespace, ...(kind === "NetworkSet" && { labels }) };
-  const bytes = serialize({ apiVersion, kind, metadata, spec, rollback });
-  const isPlain = bytes.length <= MAX_PLAIN_BYTES;
-  return (isPlain ? "p" : "z") + (isPlain ? bytes : deflateRawSync(bytes, { level: 1 })).toString("latin1");
+  // The annotations of a converted Kubernetes policy are a Map.
+  const json = JSON.stringify({ apiVersion, kind, metadata, spec, rollback }, (_, part: unknown) =>
+    part instanceof Map ? [...part] : part,
+  );
+  return json.length <= MAX_PLAIN_LENGTH ? json : `z${deflateRawSync(json, { level: 1 }).toString("latin1")}`;
 }
 
 function unpack({ item, packed }: Entry): ConvertedItem {
-  const bytes = Buffer.from(packed.slice(1), "latin1");
-  return { ...item, value: deserialize(packed.startsWith("p") ? bytes : inflateRawSync(bytes)) as RollbackResource };
+  const json = packed.startsWith("z") ? inflateRawSync(Buffer.from(packed.slice(1), "latin1")).toString() : packed;
+  const revive = (name: string, part: unknown): unknown =>
+    name === "annotations" && Array.isArray(part) ? new Map(part as [string, string][]) : part;
+  return { ...item, value: JSON.parse(json, revive) as RollbackResource };
 }

@@ -200,8 +200,7 @@ test("validate prints a namespace's usage, warns from 80% of the budget, and fai
     metadata: { name: "feed", namespace: "shop" },
     spec: { nets: ["10.0.1.0/24", "10.0.2.0/24", "10.0.3.0/24", "10.0.4.0/24"] },
   });
-  const run = (env: Record<string, string>, ...args: string[]) =>
-    runCli(["validate", "-f", "-", ...args], stdin, env);
+  const run = (env: Record<string, string>, ...args: string[]) => runCli(["validate", "-f", "-", ...args], stdin, env);
   const small = await run({ BULRUSH_OBJECT_BUDGET: "1000" });
   assert.doesNotMatch(small.out, /Budget/);
   assert.match(small.err, /warning: BULRUSH_OBJECT_BUDGET was removed .* use BULRUSH_BUDGET/);
