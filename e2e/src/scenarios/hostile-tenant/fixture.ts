@@ -60,6 +60,8 @@ const LAUNCHER_ENV = {
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
   readonly tenant: Writer;
+  /** The longest wait for Typha to release an attack's objects. Some attacks are held for many minutes. */
+  maxReleaseMs = 20_000;
   readonly #mode: Mode;
   readonly #cluster: LabCluster;
   readonly #monitor: Monitor;
@@ -133,7 +135,9 @@ export class Fixture {
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (rewriting !== undefined) await this.#rewrite(objects, rewriting);
     // The objects would otherwise be deleted before the agents have received them.
-    while ((await monitor.heldUpdates()) > 0) await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
+    const endMs = performance.now() + this.maxReleaseMs;
+    while ((await monitor.heldUpdates()) > 0 && performance.now() < endMs)
+      await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
     await this.#probe();
     if (isolates) await monitor.waitUntil("closed", TO_TENANT);
     await this.#writeAll(objects, (object) => this.tenant.delete(object));
