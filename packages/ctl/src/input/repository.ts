@@ -1,4 +1,5 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
+import type { BudgetLedger } from "@bulrush/convert";
 import { printable } from "@bulrush/base";
 import {
   asWorkloadProblem,
@@ -58,8 +59,12 @@ function optionsOf(args: Arguments, { stdin, env }: CommandIo) {
 }
 
 /** Converts the result of `assumeCluster` to the versions in effect now. Problems of a stand-in Pod are reported for its workload. */
-export function convertRepository(repository: Repository, io: CommandIo): ConvertedRepository {
-  const { updates, problems } = asDatastore(convertManifests({ resources: repository.resources, problems: [] }, io));
+export function convertRepository(
+  repository: Repository,
+  io: CommandIo,
+): ConvertedRepository & { readonly ledger: BudgetLedger } {
+  const converted = convertManifests({ resources: repository.resources, problems: [] }, io);
+  const { updates, problems } = asDatastore(converted);
   const workloads = new Map(
     repository.resources.flatMap(({ source, workload }) => (workload ? [[source, workload]] : [])),
   );
@@ -75,6 +80,7 @@ export function convertRepository(repository: Repository, io: CommandIo): Conver
       const resource = resourceInEffect(entry.resource, nowMs) ?? entry.resource;
       return resource === entry.resource ? entry : { ...entry, resource };
     }),
+    ledger: converted.ledger,
     updates: stateInEffect(updates, nowMs),
     notes: [...repository.notes, ...rollbackNotes(updates, nowMs)],
     problems: [...repository.problems, ...attributed],
