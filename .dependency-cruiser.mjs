@@ -9,7 +9,8 @@ const LAYERS = [
   ["convert", "kube", "proto"],
   ["calc", "datastore", "sync-client"],
   ["verdict"],
-  ["analysis", "dataplane", "ipam", "typha"],
+  ["analysis", "dataplane", "ipam"],
+  ["typha"],
   ["agent", "console", "ctl"],
 ];
 
@@ -36,7 +37,7 @@ const FOLDER_LAYERS = {
     ["worker"],
   ],
   datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
-  typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["fleet"], ["admin"]],
+  typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["fleet"], ["admin", "webhook"]],
 };
 
 /** Code without I/O. `.oxlintrc.json` bans clocks, timers and randomness in the same folders. */

@@ -707,6 +707,9 @@ importers:
 
   packages/typha:
     dependencies:
+      '@bulrush/analysis':
+        specifier: workspace:*
+        version: link:../analysis
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base

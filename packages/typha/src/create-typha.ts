@@ -1,6 +1,7 @@
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
+import type { Budgets } from "@bulrush/convert";
 import { createSyncers, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
@@ -41,6 +42,8 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly openServices?: () => Promise<DatastoreWriter>;
   /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
+  /** The budgets of the datastore, for the webhook. */
+  readonly budgets?: Budgets | undefined;
   /** Called once, when the Felix stream is first in sync. */
   readonly onInSync?: () => void;
 }
@@ -70,12 +73,19 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth } = wire(
+  const { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth } = wire(
     config,
     deps,
     stopping.signal,
   );
   let lifecycle: Lifecycle = { name: "created" };
+  let webhook: Promise<HttpServerHandle> | undefined;
+
+  /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
+  async function startWebhook(): Promise<HttpServerHandle> {
+    const { serveWebhook } = await import("./webhook/webhook-server.ts");
+    return serveWebhook({ ...deps, config, cache: felix });
+  }
 
   function serveAdmin(): HttpServerHandle | undefined {
     if (config.AdminPort === 0) return undefined;
@@ -105,6 +115,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     for (const pipeline of pipelines) await pipeline.stop();
     await datastore.close();
     await admin?.close();
+    await (await webhook)?.close();
     auth.close();
     adminListening.resolve(undefined);
     health.close();
@@ -121,6 +132,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       history.start(() => fleet.measure());
       health.report();
       void datastore.open(stopping.signal);
+      if (config.WebhookCertFile !== "") webhook = startWebhook();
       const admin = serveAdmin();
       void Promise.resolve(admin?.listening).then(adminListening.resolve);
       lifecycle = { name: "running", admin };
@@ -273,5 +285,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     streams: () => server.sessions().length,
   });
 
-  return { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth };
+  return { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth };
 }

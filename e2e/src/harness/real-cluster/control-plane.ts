@@ -55,6 +55,8 @@ export async function startControlPlane(sandbox: Sandbox): Promise<void> {
     "--authorization-mode=Node,RBAC",
     "--enable-admission-plugins=NodeRestriction",
     "--allow-privileged",
+    // This host has no kube-proxy, so webhooks are called at the endpoints of their Services.
+    "--enable-aggregator-routing",
   ]);
   await waitFor("the API server", () => sandbox.shell("kubectl get --raw /readyz"), CLUSTER_WAIT);
   const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];

@@ -14,6 +14,7 @@ import {
 import { explainMismatch, parseSelector } from "@bulrush/selector";
 
 type Labels = ReadonlyMap<string, string>;
+type KeyValue = Pick<Update, "key" | "value">;
 
 /** A workload endpoint, host endpoint or network set that a selector can match. */
 interface Member {
@@ -23,8 +24,18 @@ interface Member {
   readonly ports: readonly { readonly name: string; readonly protocol: string }[];
 }
 
+/** The stored objects that resources are linted against. They get no warnings themselves. */
+export interface StoredObjects {
+  /** The namespace to which the endpoints, sets and policies are limited, or "" for the whole cluster. */
+  readonly namespace: string;
+  /** The objects in v1 form, without those that the resources replace. */
+  readonly values: readonly KeyValue[];
+}
+
 /** The endpoints, network sets and tiers that policies are linted against. */
 export interface LintInventory {
+  /** Where the members come from, for messages. */
+  readonly place: "the manifests" | "the namespace" | "the cluster";
   /** Endpoints and network sets. Includes every pod without hostNetwork, even if it is unscheduled or completed. */
   readonly members: readonly Member[];
   readonly hostNetwork: readonly Member[];
@@ -33,7 +44,7 @@ export interface LintInventory {
   /** Whether every pod's Namespace is in the manifests, so that namespace selectors can be checked. */
   readonly hasAllNamespaces: boolean;
   readonly tiers: ReadonlyMap<string, Tier>;
-  /** Whether the manifests define any Tier. */
+  /** Whether the manifests define any Tier, or the stored tiers are known. */
   readonly definesTiers: boolean;
   /** Returns the indexes in `members` that a selector matches, or undefined for an invalid selector. */
   select(selector: string): ReadonlySet<number> | undefined;
@@ -46,8 +57,13 @@ export interface LintInventory {
   matchesHostNetwork(selector: string): boolean;
 }
 
-/** Collects and indexes the endpoints, network sets and tiers in the manifests. */
-export function buildInventory(resources: readonly ManifestResource[], updates: readonly Update[]): LintInventory {
+/** Collects and indexes the endpoints, network sets and tiers in the manifests and among the stored objects. */
+export function buildInventory(
+  resources: readonly ManifestResource[],
+  converted: readonly Update[],
+  stored?: StoredObjects,
+): LintInventory {
+  const updates = [...converted, ...(stored?.values ?? [])];
   const profiles = new Map<string, ProfileLabels>();
   const tiers = new Map<string, Tier>();
   for (const { key, value } of updates) {
@@ -55,7 +71,7 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
     else if (key.type === "Tier") tiers.set(key.name, value as Tier);
   }
   const members: Member[] = [];
-  const add = (list: Member[], { key, value }: Update): void => {
+  const add = (list: Member[], { key, value }: KeyValue): void => {
     if (value === undefined) return;
     if (key.type === "WorkloadEndpoint") list.push(endpoint("workload", value as WorkloadEndpoint, profiles));
     else if (key.type === "HostEndpoint") list.push(endpoint("host", value as HostEndpoint, profiles));
@@ -67,7 +83,7 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
   const pods = resources
     .map(({ resource }) => resource)
     .filter(({ apiVersion, kind }) => apiVersion === "v1" && kind === "Pod");
-  const isKubernetesPod = ({ key }: Update): boolean => key.type === "WorkloadEndpoint" && key.orchestrator === "k8s";
+  const isKubernetesPod = ({ key }: KeyValue): boolean => key.type === "WorkloadEndpoint" && key.orchestrator === "k8s";
   for (const update of updates) if (pods.length === 0 || !isKubernetesPod(update)) add(members, update);
   const hostNetwork: Member[] = [];
   for (const [list, isHostNetwork] of [
@@ -82,14 +98,15 @@ export function buildInventory(resources: readonly ManifestResource[], updates: 
   );
   const selectHostNetwork = labelMatcher(hostNetwork.map(({ labels }) => labels));
   return {
+    place: stored === undefined ? "the manifests" : stored.namespace === "" ? "the cluster" : "the namespace",
     members,
     hostNetwork,
     hasEndpoints: hostNetwork.length > 0 || members.some(({ kind }) => kind !== "set"),
-    hasAllNamespaces: pods.every(
+    hasAllNamespaces: !stored?.namespace && pods.every(
       ({ metadata: { namespace = "default" } }) => namespace === "default" || namespaces.has(namespace),
     ),
     tiers,
-    definesTiers: resources.some(({ resource }) => resource.kind === "Tier"),
+    definesTiers: stored !== undefined || resources.some(({ resource }) => resource.kind === "Tier"),
     select: labelMatcher(members.map(({ labels }) => labels)),
     hasEndpointsInScope: scopeCheck(members),
     matchesHostNetwork: (selector) => (selectHostNetwork(selector)?.size ?? 0) > 0,

@@ -1,5 +1,5 @@
 import type { ManifestResource } from "@bulrush/convert";
-import type { Update } from "@bulrush/model";
+import type { Policy, Update } from "@bulrush/model";
 import { compatibilityWarnings } from "./checks/compatibility.ts";
 import { hostWarnings } from "./checks/hosts.ts";
 import { namespaceWarnings } from "./checks/namespaces.ts";
@@ -14,7 +14,7 @@ import { shadowWarnings } from "./checks/shadows.ts";
 import { tierWarnings } from "./checks/tiers.ts";
 import type { LintContext } from "./context.ts";
 import { policyViews } from "./policy-view.ts";
-import { buildInventory } from "./inventory.ts";
+import { buildInventory, type StoredObjects } from "./inventory.ts";
 import type { Warning } from "./warning.ts";
 
 const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
@@ -38,13 +38,21 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
  *
  * @param resources Valid resources only, so that errors are not repeated as warnings.
  * @param updates The v1 key-value pairs converted from all resources.
+ * @param stored The objects of a running cluster, to which the resources are about to be added.
  * @returns Warnings in the order of `resources`.
  */
-export function lint(resources: readonly ManifestResource[], updates: readonly Update[]): readonly Warning[] {
+export function lint(resources: readonly ManifestResource[], updates: readonly Update[], stored?: StoredObjects): readonly Warning[] {
+  const policies = policyViews(resources, updates);
+  const values = stored?.values ?? [];
+  const storedPolicies = values.flatMap(({ key, value }) =>
+    key.type === "Policy" ? { key, v1: value as Policy, isStaged: key.kind.startsWith("Staged") } : [],
+  );
   const context: LintContext = {
     resources,
-    policies: policyViews(resources, updates),
-    inventory: buildInventory(resources, updates),
+    policies,
+    knownPolicies: [...policies, ...storedPolicies],
+    stored: values,
+    inventory: buildInventory(resources, updates, stored),
   };
   const order = new Map(resources.map((entry, i) => [entry, i]));
   const warnings = CHECKS.flatMap((check) => [...check(context)]);

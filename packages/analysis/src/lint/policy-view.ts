@@ -32,15 +32,19 @@ export interface DirectionView {
   readonly rules: readonly RuleView[];
 }
 
-/** A policy in manifest form and in converted v1 form. */
-export interface PolicyView {
-  readonly entry: ManifestResource;
+/** A policy in v1 form, from a manifest or from the datastore. */
+export interface KnownPolicy {
   readonly key: PolicyKey;
   readonly v1: Policy;
+  readonly isStaged: boolean;
+}
+
+/** A policy in manifest form and in converted v1 form. */
+export interface PolicyView extends KnownPolicy {
+  readonly entry: ManifestResource;
   readonly spec: JsonObject;
   /** Whether the policy uses Calico rules, which convert one-to-one to v1 rules. */
   readonly isCalico: boolean;
-  readonly isStaged: boolean;
   readonly directions: readonly DirectionView[];
 }
 
@@ -100,7 +104,7 @@ export function listOf(value: unknown, name: string): readonly unknown[] {
 }
 
 /** Returns the converted rules of a direction, or none if the policy's types exclude it. */
-export function activeRules({ v1 }: PolicyView, direction: Direction): readonly Rule[] {
+export function activeRules({ v1 }: KnownPolicy, direction: Direction): readonly Rule[] {
   const types = v1.types ?? [];
   if (types.length > 0 && !types.includes(direction)) return [];
   return direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;

@@ -19,7 +19,8 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
 /** Validates the node selector and the completeness of the TLS settings. Returns error messages. */
 function typhaRules(config: TyphaConfig): readonly string[] {
   const selector = tryParseSelector(config.AgentNodeSelector);
-  return [...tlsRules(config), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
+  const { WebhookCertFile, WebhookKeyFile } = config;
+  return [...tlsRules(config), ...incompleteTls({ WebhookCertFile, WebhookKeyFile }), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
 }
 
 function tlsRules({ ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN }: TyphaConfig): string[] {

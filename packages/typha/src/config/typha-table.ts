@@ -111,6 +111,16 @@ export const TYPHA_TABLE = {
     doc: "Address of the admin API. A non-loopback address requires the server's TLS settings and a client certificate signed by `CAFile`.",
   },
   AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0 disables it." },
+  WebhookPort: { type: port(), default: 5475, doc: "Port of the validating webhook, on `ServerHost`." },
+  WebhookCertFile: {
+    type: text("path"),
+    doc: "Certificate of the validating webhook, which is served only if this is set. Typha waits for a missing file.",
+  },
+  WebhookKeyFile: { type: text("path"), doc: "Key of the webhook's certificate." },
+  WebhookTokenFile: {
+    type: text("path"),
+    doc: "File with the secret that callers must present in the path `/validate/TOKEN`. Without this file, the webhook accepts any caller and checks each object alone, without the cluster's state.",
+  },
   AgentNodeSelector: {
     type: text(),
     default: "kubernetes.io/os != 'windows'",

@@ -121,6 +121,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     isInCluster:
       datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in options.env),
     serverName: config.ReplicaName || hostname(),
+    budgets: datastore.budgets,
     onInSync: tuneForSteadyState,
   });
   shutdown.onStop("typha", () => typha.stop());

@@ -2,19 +2,19 @@ import type { ManifestResource } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import type { LintContext } from "../context.ts";
-import { type Direction, DIRECTIONS, type PolicyView } from "../policy-view.ts";
+import { type Direction, DIRECTIONS, type KnownPolicy } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about host endpoint configurations that can lock out operators or agents. */
-export function* hostWarnings({ resources, policies }: LintContext): Iterable<Warning> {
+export function* hostWarnings({ resources, knownPolicies, inventory }: LintContext): Iterable<Warning> {
   const endpoints = resources.filter(({ resource }) => resource.kind === "HostEndpoint");
-  if (endpoints.length === 0) return;
-  for (const entry of endpoints) yield* closedWarnings(entry, policies);
+  if (!inventory.members.some(({ kind }) => kind === "host")) return;
+  for (const entry of endpoints) yield* closedWarnings(entry, knownPolicies);
   for (const entry of resources) if (entry.resource.kind === "FelixConfiguration") yield* failsafeWarnings(entry);
 }
 
 /** Warns if a host endpoint has no profile and no policy for a direction, which denies that direction by default. */
-function* closedWarnings(entry: ManifestResource, policies: readonly PolicyView[]): Iterable<Warning> {
+function* closedWarnings(entry: ManifestResource, policies: readonly KnownPolicy[]): Iterable<Warning> {
   const { spec, metadata } = entry.resource;
   const profiles = isObject(spec) ? spec["profiles"] : undefined;
   if (Array.isArray(profiles) && profiles.length > 0) return;
@@ -32,7 +32,7 @@ function* closedWarnings(entry: ManifestResource, policies: readonly PolicyView[
   yield { code: "closed-host-endpoint", entry, path: ["spec"], message };
 }
 
-function coversDirection({ v1 }: PolicyView, direction: Direction): boolean {
+function coversDirection({ v1 }: KnownPolicy, direction: Direction): boolean {
   const types = v1.types ?? [];
   return types.length === 0 || types.includes(direction);
 }

@@ -10,9 +10,17 @@ interface Pool<Entry> {
 }
 
 /** Warns about overlapping IP pools, which `apply` and Calico's API reject. */
-export function* poolWarnings({ resources }: LintContext): Iterable<Warning> {
+export function* poolWarnings({ resources, stored }: LintContext): Iterable<Warning> {
   for (const [inner, outer] of overlappingPools(resources))
     yield { code: "overlapping-pools", entry: inner.entry, path: ["spec", "cidr"], message: overlapMessage(outer) };
+  const storedCidrs = stored.flatMap(({ key }) => (key.type === "IPPool" && parseCidr(key.cidr)) || []);
+  for (const entry of storedCidrs.length > 0 ? resources : []) {
+    const cidr = poolCidr(entry.resource);
+    const other = cidr && storedCidrs.find((pool) => containsCidr(pool, cidr) || containsCidr(cidr, pool));
+    if (other === undefined) continue;
+    const message = `This pool overlaps the IPPool for ${formatCidr(other)}, so addresses may be allocated twice`;
+    yield { code: "overlapping-pools", entry, path: ["spec", "cidr"], message };
+  }
 }
 
 export function overlapMessage({ entry, cidr }: Pool<{ readonly resource: Resource }>): string {

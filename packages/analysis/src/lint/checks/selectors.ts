@@ -69,7 +69,7 @@ function* emptyMatchWarnings(
   const hint = otherNamespacesHint(selector, key.namespace, withSets, inventory);
   // A policy in "default" that would match elsewhere probably lacks its namespace.
   if (!inventory.hasEndpointsInScope(selector) && (key.namespace !== "default" || hint === "")) return;
-  const message = `The selector matches nothing in the manifests, so ${effect}${hint}`;
+  const message = `The selector matches nothing in ${inventory.place}, so ${effect}${hint}`;
   yield { code: "selector-matches-nothing", entry, path, message };
 }
 

@@ -1,4 +1,4 @@
-import { type FieldPath, isClusterKind, isObject, isWithin, NAMESPACE_LABEL } from "@bulrush/model";
+import { type FieldPath, isClusterKind, isObject, isWithin, NAMESPACE_LABEL, type Resource, type WorkloadEndpoint } from "@bulrush/model";
 import { labelMatcher } from "@bulrush/calc";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
@@ -7,10 +7,15 @@ import { listOf, type PolicyView, type RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about rules that use a Service's port instead of its targetPort. Policy is evaluated after Service DNAT. */
-export function* servicePortWarnings({ policies, resources }: LintContext): Iterable<Warning> {
+export function* servicePortWarnings({ policies, resources, stored }: LintContext): Iterable<Warning> {
   const pods = resources.filter(({ resource }) => resource.kind === "Pod" && resource.apiVersion === "v1").map(podOf);
+  const services = resources.map(({ resource }) => resource);
+  for (const { key, value } of stored) {
+    if (key.type === "WorkloadEndpoint") pods.push(storedPod(value as WorkloadEndpoint));
+    else if (key.type === "Resource") services.push(value as Resource);
+  }
   const translations = Map.groupBy(
-    resources.flatMap((entry) => translationsOf(entry, pods)),
+    services.flatMap((service) => translationsOf(service, pods)),
     ({ port }) => port,
   );
   if (translations.size === 0) return;
@@ -74,7 +79,13 @@ function podOf({ resource: { metadata, spec } }: ManifestResource): Pod {
   };
 }
 
-function translationsOf({ resource }: ManifestResource, pods: readonly Pod[]): readonly Translation[] {
+/** An endpoint has only the ports that have a name. */
+function storedPod({ labels, ports = [] }: WorkloadEndpoint): Pod {
+  const byName = new Map(ports.map(({ name, port }) => [name, port]));
+  return { namespace: labels.get(NAMESPACE_LABEL) ?? "", labels, ports: [...byName.values()], byName };
+}
+
+function translationsOf(resource: Resource, pods: readonly Pod[]): readonly Translation[] {
   const { kind, metadata, spec } = resource;
   const selector = isObject(spec) ? spec["selector"] : undefined;
   if (kind !== "Service" || !isObject(selector) || Object.keys(selector).length === 0) return [];

@@ -1,20 +1,20 @@
 import { compareStrings } from "@bulrush/base";
 import { compareOrders } from "@bulrush/calc";
-import { objectName } from "@bulrush/model";
+import { KIND_BY_KEY, objectName } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
-import { actionOf, activeRules, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
+import { actionOf, activeRules, type Direction, DIRECTIONS, isUnconditional, type KnownPolicy } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about policies that are never evaluated because an earlier policy in the tier matches all traffic. */
-export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
+export function* shadowWarnings({ policies, knownPolicies, inventory }: LintContext): Iterable<Warning> {
   const enforced = policies.filter(({ isStaged }) => !isStaged);
-  for (const tier of Map.groupBy(enforced, ({ v1 }) => v1.tier).values()) {
-    const ordered = tier.toSorted(comparePolicies);
+  for (const [tier, members] of Map.groupBy(enforced, ({ v1 }) => v1.tier)) {
+    const ordered = knownPolicies.filter(({ isStaged, v1 }) => !isStaged && v1.tier === tier).sort(comparePolicies);
     const deciders = new Map(
       DIRECTIONS.map((direction) => [direction, ordered.filter((policy) => decidesAll(policy, direction))]),
     );
-    for (const policy of ordered) {
+    for (const policy of members) {
       if (!policy.directions.some(({ isInTypes, rules }) => isInTypes && rules.length > 0)) continue;
       // A direction without rules counts too, because it subjects the endpoints to the tier's default action.
       const directions = policy.directions.filter(({ isInTypes }) => isInTypes);
@@ -27,8 +27,7 @@ export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<
       });
       const earlier = first[0];
       if (earlier === undefined || first.includes(undefined)) continue;
-      const { kind, metadata } = earlier.entry.resource;
-      const name = objectName({ ...metadata, kind });
+      const name = objectName({ ...earlier.key, kind: KIND_BY_KEY[earlier.key.kind].kind });
       const message = `This policy is never evaluated: ${name} comes earlier in the tier, selects the same endpoints and matches all traffic`;
       yield {
         code: "shadowed-policy",
@@ -41,22 +40,22 @@ export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<
 }
 
 /** Compares policies in evaluation order: by ascending `order` (unset last), then by name, namespace and kind. */
-function comparePolicies(a: PolicyView, b: PolicyView): number {
-  const text = ({ key }: PolicyView): string => `${key.name}/${key.namespace}/${key.kind}`;
+function comparePolicies(a: KnownPolicy, b: KnownPolicy): number {
+  const text = ({ key }: KnownPolicy): string => `${key.name}/${key.namespace}/${key.kind}`;
   return compareOrders(a.v1.order, b.v1.order) || compareStrings(text(a), text(b));
 }
 
-function decidesAll(policy: PolicyView, direction: Direction): boolean {
+function decidesAll(policy: KnownPolicy, direction: Direction): boolean {
   return activeRules(policy, direction).some((rule) => actionOf(rule) !== "log" && isUnconditional(rule));
 }
 
 /** Returns whether both policies are Kubernetes NetworkPolicies, which are additive and cannot shadow each other. */
-function areAdditive(a: PolicyView, b: PolicyView): boolean {
+function areAdditive(a: KnownPolicy, b: KnownPolicy): boolean {
   return a.key.kind === "KubernetesNetworkPolicy" && b.key.kind === "KubernetesNetworkPolicy";
 }
 
 /** Returns whether two policies have the same doNotTrack, preDNAT and applyOnForward flags, and so share a chain. */
-function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
+function isSameStage({ v1: a }: KnownPolicy, { v1: b }: KnownPolicy): boolean {
   return (
     (a.untracked ?? false) === (b.untracked ?? false) &&
     (a.pre_dnat ?? false) === (b.pre_dnat ?? false) &&
@@ -68,7 +67,7 @@ function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
  * Returns whether the policy `earlier` selects every endpoint that `policy` selects. Compares the selector text first,
  * and then the endpoints that each selector matches in the manifests.
  */
-function covers(earlier: PolicyView, policy: PolicyView, inventory: LintInventory): boolean {
+function covers(earlier: KnownPolicy, policy: KnownPolicy, inventory: LintInventory): boolean {
   if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;
   const [covered, selected] = [inventory.select(earlier.v1.selector), inventory.select(policy.v1.selector)];
   if (!inventory.hasEndpoints || covered === undefined || selected === undefined || selected.size === 0) return false;

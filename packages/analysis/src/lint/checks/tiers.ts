@@ -5,6 +5,7 @@ import {
   type Direction,
   type DirectionView,
   isUnconditional,
+  type KnownPolicy,
   type PolicyView,
 } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -18,7 +19,8 @@ export function* tierWarnings(context: LintContext): Iterable<Warning> {
     if (tier === undefined) {
       // Manifests without endpoints or tiers are probably partial, so the tier may be defined elsewhere.
       if (!inventory.hasEndpoints && !inventory.definesTiers) continue;
-      const message = `Tier "${v1.tier}" is not in the manifests; without it, the policy is still enforced, after all other tiers, and denies the traffic that it does not allow or pass`;
+      const absence = inventory.place === "the manifests" ? "is not in the manifests" : "does not exist";
+      const message = `Tier "${v1.tier}" ${absence}; without it, the policy is still enforced, after all other tiers, and denies the traffic that it does not allow or pass`;
       yield { code: "missing-tier", entry, path: ["spec", "tier"], message };
       continue;
     }
@@ -46,9 +48,9 @@ function isSelectiveDenyOnly({ isInTypes, rules }: DirectionView): boolean {
 function isAllowedByOtherPolicies(
   policy: PolicyView,
   direction: Direction,
-  { policies, inventory }: LintContext,
+  { knownPolicies, inventory }: LintContext,
 ): boolean {
-  const others = policies.filter(
+  const others = knownPolicies.filter(
     (other) =>
       other !== policy &&
       !other.isStaged &&
@@ -63,6 +65,6 @@ function isAllowedByOtherPolicies(
   return [...selected].every((member) => otherSelections.some((matched) => matched?.has(member) === true));
 }
 
-function allowsOrPasses(policy: PolicyView, direction: Direction): boolean {
+function allowsOrPasses(policy: KnownPolicy, direction: Direction): boolean {
   return activeRules(policy, direction).some((rule) => actionOf(rule) === "allow" || actionOf(rule) === "pass");
 }
