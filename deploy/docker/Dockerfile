@@ -45,7 +45,7 @@ COPY --from=build /out .
 FROM runtime AS typha
 ENV TYPHA_CONSOLEDIR=/opt/bulrush/console
 USER 10001:10001
-EXPOSE 5473
+EXPOSE 5473 5475
 ENTRYPOINT ["bulrush-typha"]
 
 # The agent runs as root because it writes to host paths. The chart grants its capabilities.

@@ -1,6 +1,6 @@
 # Restricts access to Bulrush's host ports. See docs/reference/rbac.md#host-ports.
 
-# List the nodes' CIDRs here.
+# List the CIDRs of the nodes here, and of the API servers if they run elsewhere.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:
@@ -42,7 +42,7 @@ spec:
   types:
     - Ingress
   ingress:
-    # Allow agents and other Typha replicas to reach the sync port.
+    # Allow agents and other Typha replicas to reach the sync port, and API servers to reach the webhook.
     - action: Allow
       protocol: TCP
       source:
@@ -50,6 +50,7 @@ spec:
       destination:
         ports:
           - 5473
+          - 5475
     # Allow scrapers to reach the metrics ports of Typha and the agent.
     - action: Allow
       protocol: TCP
@@ -65,6 +66,7 @@ spec:
       destination:
         ports:
           - 5473
+          - 5475
           - 9091
           - 9093
           - 9097:9099

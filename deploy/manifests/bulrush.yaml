@@ -218,6 +218,10 @@ spec:
       port: 5473
       protocol: TCP
       targetPort: calico-typha
+    - name: webhook
+      port: 5475
+      protocol: TCP
+      targetPort: webhook
 ---
 # Source: bulrush/templates/typha/deployment.yaml
 apiVersion: apps/v1
@@ -357,9 +361,20 @@ spec:
                   key: uri-san
                   name: node-certs
                   optional: true
+            - name: TYPHA_WEBHOOKPORT
+              value: "5475"
+            - name: TYPHA_WEBHOOKCERTFILE
+              value: /etc/bulrush/webhook/tls.crt
+            - name: TYPHA_WEBHOOKKEYFILE
+              value: /etc/bulrush/webhook/tls.key
+            - name: TYPHA_WEBHOOKTOKENFILE
+              value: /etc/bulrush/webhook/token
           ports:
             - name: calico-typha
               containerPort: 5473
+              protocol: TCP
+            - name: webhook
+              containerPort: 5475
               protocol: TCP
           livenessProbe:
             httpGet:
@@ -385,6 +400,7 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
+            - {name: webhook, mountPath: /etc/bulrush/webhook, readOnly: true}
       volumes:
         - name: tls
           projected:
@@ -404,6 +420,13 @@ spec:
             sources:
               # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
               - serviceAccountToken: {path: token, audience: bulrush-admin, expirationSeconds: 86400}
+        - name: webhook
+          projected:
+            defaultMode: 288 # 0440
+            # Typha starts without these Secrets, and serves the webhook once it has the certificate.
+            sources:
+              - secret: {name: typha-webhook-certs, optional: true}
+              - secret: {name: typha-webhook-token, optional: true}
 ---
 # Source: bulrush/templates/agent/rbac.yaml
 apiVersion: v1

@@ -45,6 +45,17 @@ testTimeoutSeconds: 120
 admissionPolicies:
   enabled: true
 
+# Refuse invalid policies when they are written. Off while migration.enabled is true.
+# See docs/reference/admission.md#validating-webhook.
+webhook:
+  enabled: true
+  # Host port of Typha that the API server calls.
+  port: 5475
+  # The secret that identifies the API server: lowercase letters and digits. Generated if empty.
+  token: ""
+  # PEM. If set, you provide the Secrets typha-webhook-certs and typha-webhook-token.
+  caBundle: ""
+
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
   install: true

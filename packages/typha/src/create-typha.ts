@@ -73,11 +73,8 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth } = wire(
-    config,
-    deps,
-    stopping.signal,
-  );
+  const { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth } =
+    wire(config, deps, stopping.signal);
   let lifecycle: Lifecycle = { name: "created" };
   let webhook: Promise<HttpServerHandle> | undefined;
 

@@ -166,6 +166,11 @@ readinessProbe:
 {{ if and .Values.nodeIdentity.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
+{{/* Non-empty if Typha serves the validating webhook. During a migration, every write that Calico accepts must succeed. */}}
+{{- define "bulrush.webhook.enabled" -}}
+{{ if and .Values.webhook.enabled (not .Values.migration.enabled) }}true{{ end }}
+{{- end }}
+
 {{/* The volume with a ServiceAccount token that only Typha accepts. Argument: the audience. */}}
 {{- define "bulrush.tokenVolume" -}}
 - name: token

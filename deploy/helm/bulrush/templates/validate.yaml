@@ -44,7 +44,7 @@
     {{- end }}
   {{- end }}
 {{- end }}
-{{- range $field := list "typha.port" "typha.healthPort" "monitoring.typhaPort" "monitoring.agentPort" }}
+{{- range $field := list "typha.port" "typha.healthPort" "webhook.port" "monitoring.typhaPort" "monitoring.agentPort" }}
   {{- $path := splitList "." $field }}
   {{- $port := index $.Values (first $path) (last $path) | toString }}
   {{- with get $hostPorts $port }}

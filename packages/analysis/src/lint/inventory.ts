@@ -102,9 +102,9 @@ export function buildInventory(
     members,
     hostNetwork,
     hasEndpoints: hostNetwork.length > 0 || members.some(({ kind }) => kind !== "set"),
-    hasAllNamespaces: !stored?.namespace && pods.every(
-      ({ metadata: { namespace = "default" } }) => namespace === "default" || namespaces.has(namespace),
-    ),
+    hasAllNamespaces:
+      !stored?.namespace &&
+      pods.every(({ metadata: { namespace = "default" } }) => namespace === "default" || namespaces.has(namespace)),
     tiers,
     definesTiers: stored !== undefined || resources.some(({ resource }) => resource.kind === "Tier"),
     select: labelMatcher(members.map(({ labels }) => labels)),

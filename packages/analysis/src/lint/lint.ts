@@ -41,7 +41,11 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
  * @param stored The objects of a running cluster, to which the resources are about to be added.
  * @returns Warnings in the order of `resources`.
  */
-export function lint(resources: readonly ManifestResource[], updates: readonly Update[], stored?: StoredObjects): readonly Warning[] {
+export function lint(
+  resources: readonly ManifestResource[],
+  updates: readonly Update[],
+  stored?: StoredObjects,
+): readonly Warning[] {
   const policies = policyViews(resources, updates);
   const values = stored?.values ?? [];
   const storedPolicies = values.flatMap(({ key, value }) =>

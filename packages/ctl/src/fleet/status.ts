@@ -5,7 +5,7 @@ import type { CommandIo, Output } from "../cli/io.ts";
 import { findInstallation, type Installation } from "../cluster/installation.ts";
 import { usageError } from "../errors.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
-import { probePolicy, readProbePods } from "../install/probe-policy.ts";
+import { probePolicy, probeWebhook, readProbePods } from "../install/probe-policy.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS } from "./admin-client.ts";
@@ -17,6 +17,8 @@ const MAX_SHOWN_PER_KIND = 3;
 const DEFAULT_TIMEOUT_SECONDS = 120;
 /** The probe pods start while the fleet is checked, and their image is the agent's, so they need no pull. */
 const MAX_PROBE_MS = 60_000;
+/** Allows for the Service's endpoints to follow a Typha that has just become ready. */
+const MAX_WEBHOOK_PROBE_MS = 15_000;
 const DAY_MS = 86_400_000;
 
 export const status: Command = withOutputFormat({
@@ -35,7 +37,7 @@ export const status: Command = withOutputFormat({
     timeoutOption("Implies --wait. Time to wait", DEFAULT_TIMEOUT_SECONDS),
     {
       name: "probe",
-      doc: `Like --wait, but test the installation: require up-to-date agents, treat the problems of single objects as warnings, and wait up to ${MAX_PROBE_MS / 1000} more seconds to see one connection allowed and one denied. Needs the pods and policies that helm test creates.`,
+      doc: `Like --wait, but test the installation: require up-to-date agents, treat the problems of single objects as warnings, check that the webhook refuses an invalid policy, and wait up to ${MAX_PROBE_MS / 1000} more seconds to see one connection allowed and one denied. Needs the pods and policies that helm test creates.`,
     },
   ],
   formats: FORMATS,
@@ -84,8 +86,12 @@ async function probe(
   timeoutMs: number,
   io: CommandIo,
 ): Promise<FleetProblem[]> {
+  const waitMs = Math.min(timeoutMs, MAX_PROBE_MS);
   const messages = isHealthy
-    ? await probePolicy(installation, io, Math.min(timeoutMs, MAX_PROBE_MS))
+    ? [
+        ...(await probeWebhook(installation, io, Math.min(waitMs, MAX_WEBHOOK_PROBE_MS))),
+        ...(await probePolicy(installation, io, waitMs)),
+      ]
     : await readProbePods(installation).then(
         ({ pending }) => pending,
         (error: unknown) => [messageOf(error)],

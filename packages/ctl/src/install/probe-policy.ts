@@ -65,6 +65,39 @@ export async function probePolicy(
   });
 }
 
+/**
+ * Checks with a dry run that the webhook refuses a misspelled field, because an API server ignores a webhook that it
+ * cannot call. Returns the problems that remain at the timeout; empty on success or if the chart has no webhook.
+ */
+export function probeWebhook(
+  { namespace, transport }: Installation,
+  io: CommandIo,
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  const api = new KubeClient(transport).makeApiClient(NetworkingV1Api);
+  const applied = JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { ingres: [] } });
+  const body = [
+    { op: "add", path: "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration", value: applied },
+  ];
+  return waitFor(io, timeoutMs, async (): Promise<Progress> => {
+    const dryRun = api.patchNamespacedNetworkPolicy({ namespace, name: PROBE, dryRun: "All", body });
+    const admitted = await request(
+      `patch NetworkPolicy ${namespace}/${PROBE}`,
+      dryRun.catch((error: unknown) => {
+        if (!messageOf(error).includes('"validate.bulrush.io" denied')) throw error;
+      }),
+    );
+    if (!admitted) return { summary: "The webhook refused an invalid policy", pending: [] };
+    if (!admitted.metadata?.labels?.["bulrush.io/webhook"]) return { summary: "The webhook is off", pending: [] };
+    return {
+      summary: "Waiting for the webhook to refuse an invalid policy",
+      pending: [
+        "The API server admitted an invalid policy, so it cannot reach Typha's webhook, does not trust its certificate or has the wrong token. See docs/reference/admission.md#verify-the-webhook",
+      ],
+    };
+  });
+}
+
 function allowedFailed(path: string, reason: string): Progress {
   return {
     summary: "Waiting for the probe pods to connect",

@@ -20,7 +20,11 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
 function typhaRules(config: TyphaConfig): readonly string[] {
   const selector = tryParseSelector(config.AgentNodeSelector);
   const { WebhookCertFile, WebhookKeyFile } = config;
-  return [...tlsRules(config), ...incompleteTls({ WebhookCertFile, WebhookKeyFile }), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
+  return [
+    ...tlsRules(config),
+    ...incompleteTls({ WebhookCertFile, WebhookKeyFile }),
+    ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`]),
+  ];
 }
 
 function tlsRules({ ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN }: TyphaConfig): string[] {

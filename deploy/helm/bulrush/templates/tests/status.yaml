@@ -18,6 +18,11 @@
   resources: [networkpolicies]
   resourceNames: [bulrush-probe-control]
   verbs: [delete]
+# For a dry run that the webhook must refuse.
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  resourceNames: [bulrush-probe]
+  verbs: [patch]
 {{- end }}
 
 {{- /* A NetworkPolicy that lets the probe pods connect to each other on one port. Arguments: root, name, port. */}}
@@ -27,6 +32,9 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   {{- include "bulrush.metadata" (list (first .) (index . 1) "bulrush-probe") | nindent 2 }}
+    {{- if include "bulrush.webhook.enabled" (first .) }}
+    bulrush.io/webhook: expected
+    {{- end }}
 spec:
   podSelector: {{ toJson $probes }}
   # Both directions, so that the port stays denied in a namespace whose own policies allow one of them.

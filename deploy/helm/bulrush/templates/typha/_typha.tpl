@@ -97,6 +97,12 @@ would put an evicted replica back on the node that is being drained, and leave a
   valueFrom:
     secretKeyRef: {name: node-certs, key: uri-san, optional: true}
 {{- end }}
+{{- if include "bulrush.webhook.enabled" . }}
+- {name: TYPHA_WEBHOOKPORT, value: {{ .Values.webhook.port | quote }}}
+- {name: TYPHA_WEBHOOKCERTFILE, value: /etc/bulrush/webhook/tls.crt}
+- {name: TYPHA_WEBHOOKKEYFILE, value: /etc/bulrush/webhook/tls.key}
+- {name: TYPHA_WEBHOOKTOKENFILE, value: /etc/bulrush/webhook/token}
+{{- end }}
 {{- if .Values.monitoring.enabled }}
 - {name: TYPHA_PROMETHEUSMETRICSENABLED, value: "true"}
 - {name: TYPHA_PROMETHEUSMETRICSPORT, value: {{ .Values.monitoring.typhaPort | quote }}}

@@ -1,4 +1,5 @@
 {{- $typha := .Values.typha }}
+{{- $hasWebhook := include "bulrush.webhook.enabled" . }}
 {{- $replicas := include "bulrush.typha.replicas" . | int -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -52,6 +53,11 @@ spec:
             - name: calico-typha
               containerPort: {{ $typha.port }}
               protocol: TCP
+            {{- if $hasWebhook }}
+            - name: webhook
+              containerPort: {{ .Values.webhook.port }}
+              protocol: TCP
+            {{- end }}
             {{- if .Values.monitoring.enabled }}
             - name: metrics
               containerPort: {{ .Values.monitoring.typhaPort }}
@@ -63,10 +69,22 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
+            {{- if $hasWebhook }}
+            - {name: webhook, mountPath: /etc/bulrush/webhook, readOnly: true}
+            {{- end }}
       {{- /* No emptyDir: it would make "kubectl drain" refuse the node without an extra flag. */}}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
         {{- include "bulrush.tokenVolume" "bulrush-admin" | nindent 8 }}
+        {{- if $hasWebhook }}
+        - name: webhook
+          projected:
+            defaultMode: 288 # 0440
+            # Typha starts without these Secrets, and serves the webhook once it has the certificate.
+            sources:
+              - secret: {name: typha-webhook-certs, optional: true}
+              - secret: {name: typha-webhook-token, optional: true}
+        {{- end }}
 {{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
 ---
 apiVersion: policy/v1

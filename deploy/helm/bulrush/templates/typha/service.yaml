@@ -11,3 +11,9 @@ spec:
       port: {{ .Values.typha.port }}
       protocol: TCP
       targetPort: calico-typha
+    {{- if include "bulrush.webhook.enabled" . }}
+    - name: webhook
+      port: {{ .Values.webhook.port }}
+      protocol: TCP
+      targetPort: webhook
+    {{- end }}

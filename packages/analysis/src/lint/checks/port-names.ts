@@ -33,7 +33,9 @@ export function* portNameWarnings({ policies, inventory }: LintContext): Iterabl
         )
           continue;
         const kind = port.protocol === "" ? "" : ` ${port.protocol.toUpperCase()}`;
-        const reason = has(inventory.hostNetwork, port) ? "only host-network pods have" : `no pod in ${inventory.place} has`;
+        const reason = has(inventory.hostNetwork, port)
+          ? "only host-network pods have"
+          : `no pod in ${inventory.place} has`;
         const message = `The named port matches no traffic: ${reason} a${kind} port named "${port.name}"`;
         yield { code: "unknown-port-name", entry: policy.entry, path: port.path, message };
       }

@@ -1,4 +1,12 @@
-import { type FieldPath, isClusterKind, isObject, isWithin, NAMESPACE_LABEL, type Resource, type WorkloadEndpoint } from "@bulrush/model";
+import {
+  type FieldPath,
+  isClusterKind,
+  isObject,
+  isWithin,
+  NAMESPACE_LABEL,
+  type Resource,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
 import { labelMatcher } from "@bulrush/calc";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";

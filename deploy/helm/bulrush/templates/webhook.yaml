@@ -1,0 +1,117 @@
+{{- /*
+The webhook has a certificate of its own. Typha's may lack the Service's DNS name, which the API server requires, and
+its CA may be rotated without Helm.
+*/ -}}
+{{- if include "bulrush.webhook.enabled" . }}
+{{- $webhook := .Values.webhook }}
+{{- $dnsName := printf "calico-typha.%s.svc" .Release.Namespace }}
+{{- $caBundle := b64enc ($webhook.caBundle | default "") }}
+{{- $token := $webhook.token }}
+{{- $isInjected := and (not $caBundle) (eq .Values.certs.from "cert-manager") }}
+{{- if not $caBundle }}
+{{- $token = $token | default (lookup "v1" "Secret" .Release.Namespace "typha-webhook-token" | dig "data" "token" "" | b64dec) }}
+{{- if $isInjected }}
+{{- /* "helm template" cannot keep a generated token, and its output must be stable in this mode. */}}
+{{- if and (not $token) (lookup "v1" "Namespace" "" "kube-system") }}{{ $token = randAlphaNum 40 | lower }}{{ end }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "bulrush.metadata" (list . "typha-webhook-certs" "calico-typha") | nindent 2 }}
+spec:
+  dnsNames: [{{ quote $dnsName }}]
+  secretName: typha-webhook-certs
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+  usages: [digital signature, server auth]
+  issuerRef:
+    kind: Issuer
+    name: bulrush-ca
+{{- else }}
+{{- $data := lookup "v1" "Secret" .Release.Namespace "typha-webhook-certs" | dig "data" dict }}
+{{- if not (get $data "ca.crt") }}
+  {{- $ca := genCAWithKey "bulrush-webhook-ca" 3650 (genPrivateKey "ecdsa") }}
+  {{- $issued := genSignedCertWithKey "typha-webhook" nil (list $dnsName) 3650 $ca (genPrivateKey "ecdsa") }}
+  {{- $data = dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) }}
+{{- end }}
+{{- $caBundle = get $data "ca.crt" }}
+{{- $token = $token | default (randAlphaNum 40 | lower) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "bulrush.metadata" (list . "typha-webhook-certs" "calico-typha") | nindent 2 }}
+type: kubernetes.io/tls
+data:
+  {{- toYaml $data | nindent 2 }}
+{{- end }}
+{{- with $token }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "bulrush.metadata" (list $ "typha-webhook-token" "calico-typha") | nindent 2 }}
+data:
+  token: {{ b64enc . | quote }}
+{{- end }}
+{{- end }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: bulrush
+  labels:
+    {{- include "bulrush.labels" (list . "calico-typha") | nindent 4 }}
+  {{- if $isInjected }}
+  annotations:
+    cert-manager.io/inject-ca-from: {{ printf "%s/typha-webhook-certs" .Release.Namespace | quote }}
+  {{- end }}
+webhooks:
+  - name: validate.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    clientConfig:
+      service: {namespace: {{ quote .Release.Namespace }}, name: calico-typha, port: {{ $webhook.port }}, path: /validate{{ with $token }}/{{ . }}{{ end }}}
+      {{- with $caBundle }}
+      caBundle: {{ . }}
+      {{- end }}
+    matchConditions:
+      {{- /* A newer Calico may write new fields. */}}
+      - name: not-a-component
+        expression: >-
+          !request.userInfo.username.matches('^system:serviceaccount:({{ .Release.Namespace }}:bulrush-(agent|initialize)|' +
+          '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+    rules:
+      - apiGroups: [networking.k8s.io]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies]
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha1, v1alpha2, v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - globalnetworkpolicies
+          - globalnetworksets
+          - hostendpoints
+          - ippools
+          - networkpolicies
+          - networksets
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+          - tiers
+{{- end }}

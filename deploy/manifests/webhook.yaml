@@ -1,0 +1,54 @@
+# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
+---
+# Source: bulrush/templates/webhook.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: bulrush
+  labels:
+    k8s-app: calico-typha
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/version: "0.1.0"
+webhooks:
+  - name: validate.bulrush.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    clientConfig:
+      service: {namespace: "kube-system", name: calico-typha, port: 5475, path: /validate/tokenplaceholder}
+      caBundle: cGxhY2Vob2xkZXI=
+    matchConditions:
+      - name: not-a-component
+        expression: >-
+          !request.userInfo.username.matches('^system:serviceaccount:(kube-system:bulrush-(agent|initialize)|' +
+          '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+    rules:
+      - apiGroups: [networking.k8s.io]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies]
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha1, v1alpha2, v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - globalnetworkpolicies
+          - globalnetworksets
+          - hostendpoints
+          - ippools
+          - networkpolicies
+          - networksets
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+          - tiers

@@ -1,0 +1,135 @@
+/** Decides admission requests. See docs/reference/admission.md#validating-webhook. */
+import { lint, readSubmitted } from "@bulrush/analysis/lint";
+import { printable, truncate } from "@bulrush/base";
+import { type Budgets, checkRollback, convertResources, type ManifestResource, type Problem } from "@bulrush/convert";
+import {
+  formatIssue,
+  type Issue,
+  type JsonObject,
+  policyKeyOf,
+  sameValue,
+  type Update,
+  validateResource,
+} from "@bulrush/model";
+import * as v from "valibot";
+import type { StoredIndex } from "./stored-index.ts";
+
+const strings = v.optional(v.custom<Readonly<Record<string, string>>>(() => true));
+/** Omits the metadata that the API server manages, which a newer server may extend. */
+const submitted = v.looseObject({
+  metadata: v.object({ name: v.string(), namespace: v.optional(v.string()), labels: strings, annotations: strings }),
+});
+type Submitted = v.InferOutput<typeof submitted>;
+
+/** The fields that Typha reads of an AdmissionReview in `admission.k8s.io/v1`. A deletion has no `object`. */
+const admissionRequest = v.object({ uid: v.string(), object: v.nullish(submitted), oldObject: v.nullish(submitted) });
+type AdmissionRequest = v.InferOutput<typeof admissionRequest>;
+export const admissionReview = v.pipe(v.string(), v.parseJson(), v.object({ request: admissionRequest }));
+
+export interface AdmissionResponse {
+  readonly uid: string;
+  readonly allowed: boolean;
+  readonly status?: { readonly code: number; readonly message: string };
+  readonly warnings: readonly string[];
+}
+
+export interface ReviewContext {
+  readonly nowMs: number;
+  readonly budgets: Budgets | undefined;
+  /** The cluster's state. Without it, the object is checked alone. */
+  readonly stored: StoredIndex | undefined;
+}
+
+/** An API server may truncate a warning after 256 characters, and drops the warnings beyond 4,096 in total. */
+const MAX_WARNING_LENGTH = 256;
+const MAX_ERROR_LENGTH = 1000;
+const MAX_MESSAGES = 10;
+/** Maximum size of the spec of a policy to lint, because some checks take quadratic time. */
+const MAX_LINTED_BYTES = 32 * 1024;
+const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+
+/** Refuses an object that `bulrushctl validate` reports as invalid, and returns its warnings. */
+export function review(request: AdmissionRequest, context: ReviewContext): AdmissionResponse {
+  const problems = findProblems(request, context);
+  const [errors = [], warnings = []] = ["error", "warning"].map((wanted) =>
+    problems.filter(({ severity }) => severity === wanted),
+  );
+  return {
+    uid: request.uid,
+    allowed: errors.length === 0,
+    ...(errors.length > 0 && { status: { code: 403, message: format(errors, MAX_ERROR_LENGTH).join("\n") } }),
+    warnings: format(warnings, MAX_WARNING_LENGTH),
+  };
+}
+
+function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewContext): readonly Problem[] {
+  if (!object) return [];
+  // Such a write changes only finalizers, owners or the status.
+  if (oldObject && sameValue({ ...object, status: 0 }, { ...oldObject, status: 0 })) return [];
+  const { nowMs, budgets, stored } = context;
+  const written = validate(object, budgets);
+  const { entry } = written;
+  if (entry === undefined) return written.problems;
+  const old = oldObject ? read(oldObject).resources[0]?.resource : undefined;
+  const rollback = checkRollback(old, entry.resource, nowMs);
+  const isSameContent = oldObject && sameValue(contentOf(object), contentOf(oldObject));
+  if (written.problems.some(isError) && isSameContent && validate(oldObject, budgets).problems.some(isError))
+    return [...rollback, ...written.problems.map(asWarning)];
+  const problems = [...written.problems, ...rollback, ...droppedFields(object, oldObject)];
+  const isTooLarge = policyKeyOf(entry.resource) && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
+  if (problems.some(isError) || isTooLarge) return problems;
+  const findings = lint([entry], written.updates, stored?.around(entry.resource, written.updates, old));
+  return [...problems, ...findings.map(asWarning)];
+}
+
+function read(value: Submitted): ReturnType<typeof readSubmitted> {
+  return readSubmitted({ value, position: { file: "", document: 0, line: 0 }, lineOf: () => 0 }, undefined);
+}
+
+function validate(
+  object: Submitted,
+  budgets: Budgets | undefined,
+): { entry: ManifestResource | undefined; updates: readonly Update[]; problems: readonly Problem[] } {
+  const { resources, problems } = read(object);
+  const converted = convertResources(resources, { budgets });
+  return { entry: resources[0], updates: converted.updates, problems: [...problems, ...converted.problems] };
+}
+
+function contentOf({ metadata: _metadata, status: _status, ...content }: Submitted): JsonObject {
+  return content;
+}
+
+/**
+ * Returns the fields that the API server dropped from a Kubernetes NetworkPolicy before admission, as it does with
+ * `kubectl apply --validate=false`. They remain in kubectl's annotation.
+ */
+function droppedFields(object: Submitted, oldObject: Submitted | null | undefined): readonly Issue[] {
+  const text = object.metadata.annotations?.[LAST_APPLIED];
+  const isNew = text !== undefined && text !== oldObject?.metadata.annotations?.[LAST_APPLIED];
+  if (object["apiVersion"] !== "networking.k8s.io/v1" || !isNew) return [];
+  let applied: unknown;
+  try {
+    applied = JSON.parse(text);
+  } catch {
+    return [];
+  }
+  return validateResource(applied, 100)
+    .filter(({ message }) => /^(?:Unknown field|This field does not belong)/.test(message))
+    .map((issue) => ({ ...issue, message: `${issue.message} (in the annotation ${LAST_APPLIED})` }));
+}
+
+function isError({ severity }: Problem): boolean {
+  return severity === "error";
+}
+
+function asWarning({ path = [], message }: Pick<Problem, "path" | "message">): Problem {
+  return { severity: "warning", path, message };
+}
+
+function format(problems: readonly Problem[], maxLength: number): string[] {
+  const lines = problems
+    .slice(0, MAX_MESSAGES)
+    .map(({ path = [], ...problem }) => truncate(printable(formatIssue({ ...problem, path })), maxLength - 3));
+  const omitted = problems.length - lines.length;
+  return omitted > 0 ? [...lines, `${omitted} more; run bulrushctl validate to list them`] : lines;
+}

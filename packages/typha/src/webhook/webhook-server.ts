@@ -1,0 +1,116 @@
+import { hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { type Clock, hasCode } from "@bulrush/base";
+import type { Budgets } from "@bulrush/convert";
+import { type HttpServerHandle, type Logger, type Metrics, serveHttp } from "@bulrush/service";
+import * as v from "valibot";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
+import { createHttpApp, requestListener } from "../server/http-app.ts";
+import { ReviewQueue } from "./review-queue.ts";
+import { admissionReview, review } from "./review.ts";
+import { StoredIndex } from "./stored-index.ts";
+
+export interface WebhookOptions {
+  readonly config: TyphaConfig;
+  /** The cache of the Felix stream. */
+  readonly cache: SnapshotCache;
+  readonly budgets?: Budgets | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+const MAX_CONNECTIONS = 128;
+/** Fits two versions of the largest object that an API server accepts. */
+const MAX_BODY_BYTES = 7 * 1024 * 1024;
+/** The limit if no token is configured, so that anyone can call. */
+const MAX_ANONYMOUS_BODY_BYTES = 512 * 1024;
+/** Maximum total size of the requests in progress that are larger than `SMALL_BODY_BYTES`. */
+const MAX_BUFFERED_BYTES = 16 * 1024 * 1024;
+const SMALL_BODY_BYTES = 64 * 1024;
+
+/**
+ * Serves the validating webhook at `POST /validate/TOKEN`. Every status but 200 makes the API server admit the object.
+ *
+ * API servers rarely present a client certificate, so the token identifies them. Without a token file, the answers do
+ * not use the cluster's state, which would otherwise be open to anyone who can reach the port.
+ */
+export function serveWebhook({ config, cache, budgets, clock, logger, metrics }: WebhookOptions): HttpServerHandle {
+  const index = new StoredIndex(cache);
+  const queue = new ReviewQueue(clock, yieldToEventLoop);
+  const results = metrics.counterFamily({
+    name: "bulrush_typha_admission_reviews",
+    help: "Requests to the validating webhook, by result",
+    labels: ["result"],
+  });
+  const count = (result: "allowed" | "denied" | "unauthorized" | "overload"): void => results.with({ result }).inc();
+  let bufferedBytes = 0;
+
+  const app = createHttpApp(logger);
+  // Parsing takes time too, so it waits for the request's turn.
+  app.addContentTypeParser("application/json", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
+  app.decorateRequest("isAuthenticated", false);
+  app.addHook("onRequest", async (request, reply) => {
+    const token = readToken(config.WebhookTokenFile);
+    const [path = ""] = request.url.split("?");
+    // Comparing digests keeps the time of the comparison independent of the token.
+    if (token !== undefined && hash("sha256", path) !== hash("sha256", `/validate/${token}`)) {
+      count("unauthorized");
+      return reply
+        .code(403)
+        .header("connection", "close")
+        .send({ error: "The path does not have the webhook's token" });
+    }
+    request.setDecorator("isAuthenticated", token !== undefined);
+    const bytes = Number(request.headers["content-length"] ?? MAX_BODY_BYTES);
+    if (bytes <= SMALL_BODY_BYTES) return undefined;
+    if (bufferedBytes + bytes > MAX_BUFFERED_BYTES || (token === undefined && bytes > MAX_ANONYMOUS_BODY_BYTES)) {
+      count("overload");
+      return reply.code(503).header("connection", "close").send({ error: "No capacity for a request of this size" });
+    }
+    bufferedBytes += bytes;
+    reply.raw.once("close", () => (bufferedBytes -= bytes));
+    return undefined;
+  });
+  app.post("/validate*", { bodyLimit: MAX_BODY_BYTES }, (request, reply) => {
+    const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
+    // An API server writes the namespace before the objects. A wrong match only affects the order of requests.
+    const [, namespace = ""] = /"namespace":"([^"]*)"/.exec(body.toString("latin1", 0, 1024)) ?? [];
+    const cancel = queue.add(namespace, () => {
+      try {
+        const parsed = v.safeParse(admissionReview, body.toString());
+        if (!parsed.success) return void reply.code(400).send({ error: "Expected an AdmissionReview" });
+        const stored = request.getDecorator("isAuthenticated") && cache.wasInSync ? index : undefined;
+        const response = review(parsed.output.request, { nowMs: clock.nowMs(), budgets, stored });
+        count(response.allowed ? "allowed" : "denied");
+        void reply.send({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response });
+      } catch (error) {
+        void reply.send(error);
+      }
+    });
+    reply.raw.once("close", () => cancel() && count("overload"));
+  });
+
+  return serveHttp({
+    name: "webhook",
+    host: config.ServerHost,
+    port: config.WebhookPort,
+    tls: { keyFile: config.WebhookKeyFile, certFile: config.WebhookCertFile, caFile: "", clientAuth: "NoClientCert" },
+    maxConnections: MAX_CONNECTIONS,
+    handler: requestListener(app),
+    clock,
+    logger,
+  });
+}
+
+/** Reads the file for each request, so that a new token needs no restart. Throws if it exists but is unreadable. */
+function readToken(file: string): string | undefined {
+  try {
+    return readFileSync(file, "utf8").trim() || undefined;
+  } catch (error) {
+    if (hasCode(error, "ENOENT")) return undefined;
+    throw error;
+  }
+}
