@@ -6,13 +6,14 @@ import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { processesBench, scaleBench } from "./processes/bench.ts";
+import { processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
   processesBench,
   scaleBench,
+  webhookBench,
   ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,

@@ -66,3 +66,9 @@ export const scaleBench: Bench = onTestbed(
   ["tenth", "third", "full"],
   "memory, CPU and latency of the shipped Typha and agent with up to 5,000 nodes and 150,000 pods",
 );
+
+export const webhookBench: Bench = onTestbed(
+  "webhook",
+  ["large"],
+  "response time of the shipped Typha's validating webhook with 15,000 pods, under pod churn",
+);

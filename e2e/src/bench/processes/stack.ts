@@ -139,9 +139,12 @@ export class Stack {
   }
 
   /** Starts or restarts a process and waits until it is ready. An agent starts without rules or saved state. */
-  async start(role: Role): Promise<void> {
+  async start(role: Role, env: Env = {}): Promise<void> {
     await this.#running.get(role)?.stop("SIGKILL");
-    const options = { env: { NODE_ENV: "production", ...this.#env[role] }, logFile: `/run/${this.name}-${role}.log` };
+    const options = {
+      env: { NODE_ENV: "production", ...this.#env[role], ...env },
+      logFile: `/run/${this.name}-${role}.log`,
+    };
     if (role === "agent") {
       this.#nft("flush ruleset");
       rmSync(join("/run", this.name), { recursive: true, force: true });

@@ -39,7 +39,7 @@ export interface Progress {
  * @returns The conditions that are still pending; empty on success.
  */
 export async function waitFor(
-  io: CommandIo,
+  io: Pick<CommandIo, "out">,
   timeoutMs: number,
   observe: () => Promise<Progress>,
 ): Promise<readonly string[]> {

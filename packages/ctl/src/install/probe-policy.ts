@@ -71,7 +71,7 @@ export async function probePolicy(
  */
 export function probeWebhook(
   { namespace, transport }: Installation,
-  io: CommandIo,
+  io: Pick<CommandIo, "out">,
   timeoutMs: number,
 ): Promise<readonly string[]> {
   const api = new KubeClient(transport).makeApiClient(NetworkingV1Api);

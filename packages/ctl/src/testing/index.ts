@@ -1,1 +1,2 @@
 export { type CliResult, runCli } from "./run-cli.ts";
+export { probeWebhook } from "../install/probe-policy.ts";

@@ -1,0 +1,258 @@
+/** Tests the validating webhook with a real Typha and API server, registered by the script and by the chart. */
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { probeWebhook, runCli } from "@bulrush/ctl/testing";
+import { openTransport } from "@bulrush/kube";
+import { isObject, KINDS } from "@bulrush/model";
+import { freePorts, waitFor } from "@bulrush/testkit";
+import type { V1ValidatingWebhook } from "@kubernetes/client-node";
+import { execa } from "execa";
+import fc from "fast-check";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { CRDS, REPOSITORY } from "../../harness/paths.ts";
+import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { TyphaProcess } from "../../harness/typha-process.ts";
+import { prepareWebhook } from "../../harness/webhook.ts";
+import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./chart.ts";
+
+const REGISTRATION = "ValidatingWebhookConfiguration";
+const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
+const DNS_NAME = "calico-typha.kube-system.svc";
+const EDGE_CASES: readonly unknown[] = [null, "", [], {}, true, 0, 70_000, "(((", "10.0.0.1/8", [null], { a: 1 }];
+
+function webhookOf(objects: readonly KubeObject[]): V1ValidatingWebhook {
+  return (find(objects, REGISTRATION, "bulrush")["webhooks"] as V1ValidatingWebhook[])[0] ?? assert.fail();
+}
+
+function isCovered({ rules = [] }: V1ValidatingWebhook, apiVersion: string, plural: string): boolean {
+  const [version = "", group = ""] = apiVersion.split("/").reverse();
+  return rules.some(
+    (rule) =>
+      rule.apiGroups?.includes(group) && rule.apiVersions?.includes(version) && rule.resources?.includes(plural),
+  );
+}
+
+const globalPolicy = (spec: string, metadata = ""): string =>
+  `{apiVersion: crd.projectcalico.org/v1, kind: GlobalNetworkPolicy, metadata: {name: g, ${metadata}}, spec: {${spec}}}`;
+
+/** Returns a copy of `value` in which the nested value at position `counter.left` is replaced or its name misspelled. */
+function corrupt(value: unknown, counter: { left: number }, edgeCase: number): unknown {
+  if (Array.isArray(value)) return value.map((item) => corrupt(item, counter, edgeCase));
+  if (!isObject(value)) return value;
+  const entries = Object.entries(value).map(([name, part]) => {
+    if (counter.left-- !== 0) return [name, corrupt(part, counter, edgeCase)];
+    return edgeCase < EDGE_CASES.length ? [name, EDGE_CASES[edgeCase]] : [`${name}x`, part];
+  });
+  return Object.fromEntries(entries);
+}
+
+test("every certificate mode gives the API server a certificate for the Service, and Typha's token", async () => {
+  const [identities, secrets] = await Promise.all(
+    ["make-secrets.sh", "make-webhook.sh"].map(async (name) =>
+      parseObjects((await execa(join(DEPLOY, "certificates", name))).stdout),
+    ),
+  );
+  const [cert, key] = Object.values(dataOf(find(identities ?? [], "Secret", "typha-certs"))).map(atob);
+  const values = { from: "values", typha: { cert, key, caBundle: cert }, node: { cert, key } };
+  const modes = [[], ["--set=certs.from=existing"], [`--set-json=certs=${JSON.stringify(values)}`]];
+  for (const objects of [secrets ?? [], ...(await Promise.all(modes.map((args) => render(args))))]) {
+    const { caBundle = "", service } = webhookOf(objects).clientConfig;
+    const certificate = new X509Certificate(
+      atob(dataOf(find(objects, "Secret", "typha-webhook-certs"))["tls.crt"] ?? ""),
+    );
+    assert.ok(certificate.checkHost(DNS_NAME) && certificate.verify(new X509Certificate(atob(caBundle)).publicKey));
+    assert.equal(
+      service?.path,
+      `/validate/${atob(dataOf(find(objects, "Secret", "typha-webhook-token"))["token"] ?? "")}`,
+    );
+  }
+  const managed = await render(["--set=certs.from=cert-manager"]);
+  assert.partialDeepStrictEqual(find(managed, "Certificate", "typha-webhook-certs")["spec"], { dnsNames: [DNS_NAME] });
+  assert.deepEqual(find(managed, REGISTRATION, "bulrush").metadata["annotations"], {
+    "cert-manager.io/inject-ca-from": "kube-system/typha-webhook-certs",
+  });
+  for (const args of [MIGRATION, ["--set=webhook.enabled=false"]])
+    assert.doesNotMatch(JSON.stringify(await render(args)), /webhook/i);
+});
+
+describe("validating webhook", { skip: skipWithoutKube() }, () => {
+  let kube: KubeServer;
+  let typha: TyphaProcess;
+  let webhook: Awaited<ReturnType<typeof prepareWebhook>>;
+  let port = 0;
+
+  async function run(tool: () => Promise<string>, args: readonly string[], input = ""): Promise<string> {
+    const env = { KUBECONFIG: kube.kubeconfig, KUBECACHEDIR: kube.directory };
+    return (await execa(await tool(), args, { env, input, all: true })).all;
+  }
+  const apply = (manifest: string, ...flags: string[]): Promise<string> =>
+    run(kubectlBinary, ["apply", "-f", "-", ...flags], manifest);
+
+  before(async () => {
+    kube = await KubeServer.start();
+    await kube.admin.installCrds(join(CRDS, "crd.projectcalico.org"));
+    await apply(globalPolicy("selecter: all()", "finalizers: [example.com/a]"));
+    [port = 0] = await freePorts(1);
+    webhook = await prepareWebhook(port);
+    typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfig, env: webhook.env });
+    await typha.until("Typha is ready", async () => (await typha.readiness()).ready);
+    await kube.admin.apply(webhook.registration);
+    await typha.until("the webhook is called", () =>
+      assert.rejects(apply(globalPolicy("a: 1"), "--dry-run=server"), DENIED),
+    );
+  });
+  after(async () => {
+    await typha.stop();
+    await kube.stop();
+  });
+
+  test("an invalid stored policy can be labeled, deleted and freed of its finalizer", async () => {
+    assert.match(await run(kubectlBinary, ["label", "gnp/g", "a=b"]), /Warning: spec.selecter: Unknown field/);
+    await run(kubectlBinary, ["delete", "gnp/g", "--wait=false"]);
+    await run(kubectlBinary, ["patch", "gnp/g", "--type=merge", '--patch={"metadata":{"finalizers":null}}']);
+    assert.deepEqual(await kube.admin.list("crd.projectcalico.org/v1", "GlobalNetworkPolicy"), []);
+  });
+
+  test("kubectl shows the field and the reason of each typo that would cut off every pod", async () => {
+    await apply(globalPolicy(`selector: "app == 'db'"`));
+    for (const [spec, reason] of [
+      [`selecter: "app == 'db'"`, /spec.selecter: Unknown field; did you mean "selector"/],
+      [`selector: "app = 'db'"`, /denied the request: spec.selector: /],
+      [
+        "types: [Egress], egress: [{action: Deny, destination: {domains: [a.example.com]}}]",
+        /spec.egress\[0\].*domains/,
+      ],
+      ["description: text, ingress: [{action: Allow}]", /spec.description: Unknown field/],
+    ] as const)
+      await assert.rejects(apply(globalPolicy(spec), "--validate=false"), reason);
+  });
+
+  test("refuses a field that the API server dropped from a Kubernetes NetworkPolicy, and warns in a dry run", async () => {
+    const policy = (spec: string): string =>
+      `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {podSelector: {}, ${spec}}}`;
+    await assert.rejects(
+      apply(policy("ingress: [{form: [{podSelector: {}}]}]"), "--validate=false"),
+      /ingress\[0\].form: Unknown field/,
+    );
+    assert.match(
+      await apply(policy("policyTypes: [Ingress, Egress], ingress: [{}]"), "--dry-run=server"),
+      /Warning: spec.policyTypes: Egress is in/,
+    );
+    assert.match(
+      await apply(globalPolicy("tier: missing"), "--dry-run=server"),
+      /Warning: spec.tier: Tier "missing" does not exist/,
+    );
+  });
+
+  test("covers every policy kind in every version, and no kind that machines write", () => {
+    const registered = webhookOf([webhook.registration]);
+    for (const { kind, plural, apiVersion, apiVersions = [apiVersion] } of KINDS)
+      for (const version of apiVersion === "projectcalico.org/v3"
+        ? [apiVersion, "crd.projectcalico.org/v1"]
+        : apiVersions)
+        assert.equal(
+          isCovered(registered, version, plural),
+          /NetworkPolicy|NetworkSet|^BGP|^(Tier|HostEndpoint|IPPool|FelixConfiguration)$/.test(kind),
+          `${version} ${kind}`,
+        );
+  });
+
+  test("the webhook refuses exactly the objects that bulrushctl validate calls invalid, for the same reasons", async () => {
+    const file = join(REPOSITORY, "packages/datastore/testdata/every-field.json");
+    const examples = (JSON.parse(readFileSync(file, "utf8")) as KubeObject[]).filter(({ apiVersion, kind }) =>
+      KINDS.some((info) => info.kind === kind && isCovered(webhookOf([webhook.registration]), apiVersion, info.plural)),
+    );
+    const verdicts = new Set<boolean>();
+    await fc.assert(
+      fc.asyncProperty(
+        fc.constantFrom(...examples),
+        fc.nat(1000),
+        fc.nat(EDGE_CASES.length + 3),
+        async (example, position, edgeCase) => {
+          const counter = { left: -1 };
+          corrupt(example["spec"], counter, 0);
+          const { name, namespace, labels } = example.metadata;
+          const spec = corrupt(example["spec"], { left: position % -counter.left }, edgeCase);
+          const object = { ...example, metadata: { name: name ?? "", ...(namespace && { namespace }), labels }, spec };
+          const { code, out } = await runCli(["validate", "-f", "-", "-o", "json"], JSON.stringify(object));
+          const [result] = JSON.parse(out) as { errors: { path: string; message: string }[] }[];
+          const expected = result?.errors.map(({ path, message }) => (path ? `${path}: ${message}` : message)) ?? [];
+          const { allowed, status } = await webhook.review(object);
+          assert.equal(allowed, code === 0);
+          if (expected.length <= 10) assert.deepEqual(status?.message.split("\n").sort() ?? [], expected.sort());
+          verdicts.add(allowed);
+        },
+      ),
+      { numRuns: process.env["BULRUSH_LONG_TESTS"] === "1" ? 5000 : 300 },
+    );
+    assert.equal(verdicts.size, 2);
+  });
+
+  test("a caller without the token learns nothing about the cluster", async () => {
+    const [object] = parseObjects(globalPolicy("tier: missing"));
+    const body = JSON.stringify({ request: { uid: "1", object } });
+    assert.match((await webhook.post(body)).body, /does not exist/);
+    // The refusal does not wait for the body.
+    for (const path of ["/validate", "/validate/", "/validate/wrong", "/"])
+      assert.equal((await webhook.post("", path, 1000)).status, 403);
+    assert.equal((await webhook.post("{")).status, 400);
+    assert.equal((await webhook.post("", undefined, 8 * 2 ** 20)).status, 413);
+    rmSync(join(webhook.directory, "token"));
+    assert.match((await webhook.post(body, "/validate")).body, /"allowed":true,"warnings":\[\]/);
+    assert.equal((await webhook.post("", "/validate", 2 ** 20)).status, 503);
+  });
+
+  test("Helm keeps the webhook's Secrets, and its test detects a certificate that the API server does not trust", async () => {
+    await kube.admin.delete(webhook.registration);
+    const upgrade = async (): Promise<Readonly<Record<string, string>>> => {
+      await run(helmBinary, [
+        "upgrade",
+        "--install",
+        "bulrush",
+        CHART,
+        "-n=kube-system",
+        "--no-hooks",
+        `--set=webhook.port=${port},admissionPolicies.enabled=false`,
+      ]);
+      const secrets = await kube.admin.list("v1", "Secret");
+      return {
+        ...dataOf(find(secrets, "Secret", "typha-webhook-certs")),
+        ...dataOf(find(secrets, "Secret", "typha-webhook-token")),
+      };
+    };
+    const files = await upgrade();
+    assert.deepEqual(await upgrade(), files);
+    // This replaces kube-proxy. The API server still verifies the Service's own DNS name.
+    const service = { apiVersion: "v1", kind: "Service", metadata: { name: "calico-typha", namespace: "kube-system" } };
+    await kube.admin.patch(service, { spec: { type: "ExternalName", externalName: "127.0.0.1" } });
+    const hooks = (await render()).filter(
+      ({ kind, metadata: { name = "" } }) => /^bulrush-(test|probe)$/.test(name) && !/Pod|ReplicaSet/.test(kind),
+    );
+    for (const object of hooks) await kube.admin.apply(object);
+    const kubeconfig = [kube.kubeconfigFor("test", await kube.admin.createToken("kube-system", "bulrush-test"))];
+    const transport = await openTransport({ kubeconfig }, systemClock());
+    const out = {
+      terminal: false,
+      style: (_: unknown, text: string) => text,
+      write: () => Promise.resolve(),
+      flush: () => Promise.resolve(),
+    };
+    const probe = (): Promise<readonly string[]> => probeWebhook({ namespace: "kube-system", transport }, { out }, 0);
+
+    await waitFor(async () => assert.match((await probe()).join(), /admitted an invalid policy/));
+    for (const [name, data] of Object.entries(files)) writeFileSync(join(webhook.directory, name), atob(data));
+    await waitFor(async () => assert.deepEqual(await probe(), []));
+    transport.close();
+  });
+
+  test("writes succeed while Typha is down", async () => {
+    await typha.stop();
+    await apply(globalPolicy(`selector: "app = 'db'"`));
+  });
+});

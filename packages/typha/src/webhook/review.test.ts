@@ -1,0 +1,188 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { lint } from "@bulrush/analysis/lint";
+import { convertResources, DEFAULT_BUDGETS } from "@bulrush/convert";
+import { applyDefaults, formatIssue, type Resource } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
+import fc from "fast-check";
+import * as v from "valibot";
+import { testPipeline } from "../testing/pipeline.ts";
+import { ReviewQueue } from "./review-queue.ts";
+import { type AdmissionResponse, admissionReview, review } from "./review.ts";
+import { StoredIndex } from "./stored-index.ts";
+
+const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
+
+function object(kind: string, id: string, spec: object, metadata: object = {}): Resource {
+  const [name = "", namespace] = id.split("/").reverse();
+  const apiVersion = ["Pod", "Namespace", "Service"].includes(kind) ? "v1" : "projectcalico.org/v3";
+  return applyDefaults({ apiVersion, kind, metadata: { name, ...(namespace && { namespace }), ...metadata }, spec });
+}
+
+function pod(id: string, app: string, port = "http"): Resource {
+  const spec = { nodeName: "n", containers: [{ name: "c", ports: [{ name: port, containerPort: 8080 }] }] };
+  const labels = { app, pod: id.replace("/", "-") };
+  return { ...object("Pod", id, spec, { labels }), status: { podIP: "10.0.0.1" } };
+}
+
+/** Returns an index that was created before the resources arrived. */
+function indexOf(resources: readonly Resource[]): StoredIndex {
+  const { cache } = testPipeline();
+  const index = new StoredIndex(cache);
+  cache.publish({ updates: convertResources(resources).updates, nowMs: 0 });
+  return index;
+}
+
+function admit(written: Resource | null, oldObject: Resource | null = null, stored?: StoredIndex): AdmissionResponse {
+  const { request } = v.parse(admissionReview, JSON.stringify({ request: { uid: "1", object: written, oldObject } }));
+  return review(request, { nowMs: NOW_MS, budgets: DEFAULT_BUDGETS, stored });
+}
+
+const withMetadata = (resource: Resource, metadata: object): Resource => ({
+  ...resource,
+  metadata: { ...resource.metadata, ...metadata },
+});
+
+test("refuses an invalid object with the field and the reason, but not its deletion or an edit of its metadata", () => {
+  const invalid = object("GlobalNetworkPolicy", "g", { selecter: "all()" }, { finalizers: ["a/b"] });
+  const message = 'spec.selecter: Unknown field; did you mean "selector"?';
+  assert.deepEqual(admit(invalid), { uid: "1", allowed: false, status: { code: 403, message }, warnings: [] });
+  assert.equal(admit(invalid, object("GlobalNetworkPolicy", "g", {})).allowed, false);
+  assert.equal(admit({ ...invalid, spec: { selecter: "has(a)" } }, invalid).allowed, false);
+  assert.equal(admit(null, invalid).allowed, true);
+  assert.equal(admit(withMetadata(invalid, { finalizers: [] }), invalid).allowed, true);
+  assert.deepEqual(admit(withMetadata(invalid, { labels: { a: "b" } }), invalid).warnings, [message]);
+  assert.equal(admit(withMetadata(invalid, { labels: { a: "b" } }), invalid).allowed, true);
+});
+
+test("refuses a previous spec that is not the version being replaced, also on an invalid policy", () => {
+  for (const spec of [{ selector: "has(a)" }, { selecter: "has(a)" }]) {
+    const stored = object("GlobalNetworkPolicy", "g", spec);
+    const annotations = { "bulrush.io/confirm-by": "2030-01-01T00:05:00Z", "bulrush.io/previous-spec": '{"order":1}' };
+    assert.match(admit(withMetadata(stored, { annotations }), stored).status?.message ?? "", /Must equal the spec/);
+  }
+});
+
+test("keeps warnings within the API server's limits", () => {
+  const nets = Array.from({ length: 100 }, (_, i) => `10.0.${i}.1/24`);
+  const settings = Object.fromEntries(nets.map((_, i) => [`${"x".repeat(300)}\n${i}`, true]));
+  for (const written of [object("GlobalNetworkSet", "s", { nets }), object("FelixConfiguration", "f", settings)]) {
+    const { warnings } = admit(written);
+    assert.match(warnings.at(-1) ?? "", /^90 more/);
+    assert.ok(warnings.join("").length <= 4096 && warnings.every((text) => /^.{1,256}$/.test(text)));
+  }
+});
+
+test("warns about what the stored objects show", () => {
+  const rule = { action: "Allow", protocol: "TCP" };
+  const stored = indexOf([
+    pod("a/web", "web"),
+    object("Service", "a/web", { selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }] }),
+    object("NetworkPolicy", "a/first", { order: 1, types: ["Egress"], egress: [{ action: "Deny" }] }),
+    object("IPPool", "pool", { cidr: "10.0.0.0/16" }),
+    object("HostEndpoint", "h", { node: "n", interfaceName: "eth0" }),
+  ]);
+  const policy = (spec: object): Resource => object("NetworkPolicy", "a/new", spec);
+  for (const [written, warning] of [
+    [policy({ selector: "app == 'wbe'" }), /^spec.selector: The selector matches nothing in the namespace/],
+    [policy({ tier: "missing" }), /^spec.tier: Tier "missing" does not exist/],
+    [policy({ ingress: [{ ...rule, destination: { ports: [80] } }] }), /80 is a port of the Service a\/web/],
+    [policy({ ingress: [{ ...rule, destination: { ports: ["htpp"] } }] }), /has a TCP port named "htpp"/],
+    [policy({ types: ["Egress"], egress: [rule] }), /NetworkPolicy a\/first comes earlier/],
+    [object("IPPool", "new", { cidr: "10.0.1.0/24" }), /overlaps the IPPool for 10.0.0.0\/16/],
+    [object("FelixConfiguration", "default", { failsafeInboundHostPorts: [] }), /can block SSH/],
+  ] as const) {
+    assert.match(admit(written, null, stored).warnings.join("\n"), warning);
+    assert.deepEqual(admit(written), { uid: "1", allowed: true, warnings: [] });
+  }
+  const pool = object("IPPool", "pool", { cidr: "10.0.0.0/16" });
+  assert.deepEqual(admit(withMetadata(pool, { labels: { a: "b" } }), pool, stored).warnings, []);
+});
+
+const app = fc.constantFrom("web", "db", "cache");
+const portName = fc.constantFrom("http", "sql");
+const selector = fc.oneof(
+  fc.constantFrom("all()", "has(pod)", "pod == 'a-0'"),
+  app.map((name) => `app == '${name}'`),
+);
+const entity = fc.record(
+  { selector, namespaceSelector: fc.constantFrom("all()", "team == 'db'"), ports: portName.map((name) => [name]) },
+  { requiredKeys: [] },
+);
+const action = fc.constantFrom("Allow", "Deny");
+const rules = fc.array(
+  fc.oneof(
+    fc.record({ action }),
+    fc.record({ action, protocol: fc.constant("TCP"), source: entity, destination: entity }),
+  ),
+  { maxLength: 2 },
+);
+const policySpec = fc.record({ order: fc.nat(3), selector, ingress: rules, egress: rules });
+const globalPolicies = fc
+  .array(policySpec, { maxLength: 3 })
+  .map((specs) => specs.map((spec, i) => object("GlobalNetworkPolicy", `g${i}`, spec)));
+
+function namespaceOf(name: string, maxPolicies = 3): fc.Arbitrary<Resource[]> {
+  const pods = fc.array(fc.tuple(app, portName), { maxLength: 4 });
+  return fc
+    .tuple(app, pods, fc.array(policySpec, { maxLength: maxPolicies }))
+    .map(([team, members, specs]) => [
+      object("Namespace", name, {}, { labels: { team } }),
+      ...members.map((member, i) => pod(`${name}/${i}`, ...member)),
+      ...specs.map((spec, i) => object("NetworkPolicy", `${name}/p${i}`, spec)),
+    ]);
+}
+
+test("the answer for a namespaced policy does not depend on other namespaces or on global policies", () => {
+  const world = fc
+    .constantFrom("a", "default")
+    .chain((own) => fc.tuple(fc.constant(own), namespaceOf(own), namespaceOf("b"), globalPolicies, policySpec));
+  fc.assert(
+    fc.property(world, ([name, own, other, globals, spec]) => {
+      const written = object("NetworkPolicy", `${name}/new`, spec);
+      const set = object("GlobalNetworkSet", "s", { nets: ["10.0.0.0/8"] }, { labels: { app: "web" } });
+      assert.deepEqual(
+        admit(written, null, indexOf([...own, ...other, ...globals, set])),
+        admit(written, null, indexOf(own)),
+      );
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test("a global policy gets the warnings that lint finds in the manifests of the whole cluster", () => {
+  fc.assert(
+    fc.property(namespaceOf("a", 0), namespaceOf("b", 0), globalPolicies, policySpec, (a, b, globals, spec) => {
+      const written = object("GlobalNetworkPolicy", "new", spec);
+      const all = [written, ...a, ...b, ...globals];
+      const entries = all.map((resource) => ({ resource, source: { file: "", document: 0, line: 0 } }));
+      const expected = lint(entries, convertResources(all).updates)
+        .filter(({ entry }) => entry.resource === written)
+        .map((warning) => formatIssue(warning).replace("the manifests", "the cluster"));
+      assert.deepEqual(admit(written, null, indexOf(all)).warnings.slice(0, 10), expected.slice(0, 10));
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test("a namespace's slow reviews delay another namespace by one review, and are followed by pauses", async () => {
+  const clock = new ManualClock(0);
+  let busyMs = 0;
+  const queue = new ReviewQueue(
+    { nowMs: () => 0, after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + busyMs },
+    () => Promise.resolve(),
+  );
+  const started: string[] = [];
+  const add = (namespace: string, ms: number): (() => boolean) =>
+    queue.add(namespace, () => {
+      started.push(`${namespace} ${clock.monotonicMs() + busyMs}`);
+      busyMs += ms;
+    });
+  const cancels = [add("slow", 500), add("slow", 500), add("slow", 500), add("other", 0)];
+  assert.deepEqual([cancels[0]?.(), cancels[1]?.()], [false, true]);
+  for (let i = 0; i < 10; i++) {
+    clock.advance(100);
+    await new Promise(setImmediate);
+  }
+  assert.deepEqual(started, ["slow 0", "other 800", "slow 800"]);
+});
