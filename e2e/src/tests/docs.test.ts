@@ -280,6 +280,7 @@ test("documented ports equal the default settings", () => {
   const table = readText("docs/reference/configuration.md");
   const ports = {
     TYPHA_SERVERPORT: 5473,
+    TYPHA_WEBHOOKPORT: TYPHA_TABLE.WebhookPort.default,
     TYPHA_HEALTHPORT: TYPHA_TABLE.HealthPort.default,
     TYPHA_PROMETHEUSMETRICSPORT: TYPHA_TABLE.PrometheusMetricsPort.default,
     TYPHA_ADMINPORT: TYPHA_TABLE.AdminPort.default,

@@ -82,11 +82,7 @@ webhooks:
       caBundle: {{ . }}
       {{- end }}
     matchConditions:
-      {{- /* A newer Calico may write new fields. */}}
-      - name: not-a-component
-        expression: >-
-          !request.userInfo.username.matches('^system:serviceaccount:({{ .Release.Namespace }}:bulrush-(agent|initialize)|' +
-          '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+      {{- include "bulrush.admission.notAComponent" . | nindent 6 }}
     rules:
       - apiGroups: [networking.k8s.io]
         apiVersions: [v1]

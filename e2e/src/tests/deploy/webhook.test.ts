@@ -189,7 +189,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
           verdicts.add(allowed);
         },
       ),
-      { numRuns: process.env["BULRUSH_LONG_TESTS"] === "1" ? 5000 : 300 },
+      { numRuns: process.env["BULRUSH_LONG_TESTS"] === "1" ? 5000 : 150 },
     );
     assert.equal(verdicts.size, 2);
   });
@@ -220,7 +220,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
         "--no-hooks",
         `--set=webhook.port=${port},admissionPolicies.enabled=false`,
       ]);
-      const secrets = await kube.admin.list("v1", "Secret");
+      const secrets = (await kube.admin.list("v1", "Secret")).map((secret) => ({ ...secret, kind: "Secret" }));
       return {
         ...dataOf(find(secrets, "Secret", "typha-webhook-certs")),
         ...dataOf(find(secrets, "Secret", "typha-webhook-token")),

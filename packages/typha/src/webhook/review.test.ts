@@ -67,7 +67,8 @@ test("keeps warnings within the API server's limits", () => {
   const nets = Array.from({ length: 100 }, (_, i) => `10.0.${i}.1/24`);
   const settings = Object.fromEntries(nets.map((_, i) => [`${"x".repeat(300)}\n${i}`, true]));
   for (const written of [object("GlobalNetworkSet", "s", { nets }), object("FelixConfiguration", "f", settings)]) {
-    const { warnings } = admit(written);
+    const { warnings, status } = admit(written);
+    assert.equal(status, undefined);
     assert.match(warnings.at(-1) ?? "", /^90 more/);
     assert.ok(warnings.join("").length <= 4096 && warnings.every((text) => /^.{1,256}$/.test(text)));
   }

@@ -29,3 +29,11 @@ metadata:
 field in [{{ last . }}] ||
 dyn(object.{{ first . }})[?field] == dyn(oldObject.{{ first . }})[?field]))
 {{- end }}
+
+{{/* A match condition. A newer Calico may write new fields, and Bulrush's components keep them when they update a record. */}}
+{{- define "bulrush.admission.notAComponent" -}}
+- name: not-a-component
+  expression: >-
+    !request.userInfo.username.matches('^system:serviceaccount:({{ .Release.Namespace }}:bulrush-(agent|initialize)|' +
+    '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+{{- end }}

@@ -13,11 +13,7 @@ spec:
   matchConstraints:
     resourceRules: {{ toJson $check.resourceRules }}
   matchConditions:
-    {{- /* A newer Calico may write new fields, and Bulrush's components keep them when they update a record. */}}
-    - name: not-a-component
-      expression: >-
-        !request.userInfo.username.matches('^system:serviceaccount:({{ $.Release.Namespace }}:bulrush-(agent|initialize)|' +
-        '(kube-system|calico-system|calico-apiserver|tigera-operator):((calico|canal)(-[a-z-]+)?|tigera-operator))$')
+    {{- include "bulrush.admission.notAComponent" $ | nindent 4 }}
     - name: content-changed
       expression: >-
         oldObject == null ||
