@@ -1,8 +1,18 @@
-export { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "./budget/budgets.ts";
+export {
+  type Budget,
+  BUDGET_VARIABLE,
+  COUNTS,
+  DEFAULT_BUDGET,
+  formatUse,
+  isCharged,
+  nearBudgetIssues,
+} from "./budget/budget.ts";
+export { BudgetLedger } from "./budget/ledger.ts";
 export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
+export { keepsLastGood } from "./fail-closed/recovery.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";
 export {
   boundedProblems,

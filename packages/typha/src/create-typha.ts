@@ -1,8 +1,7 @@
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
-import type { Budgets } from "@bulrush/convert";
-import { createSyncers, type DatastoreWriter } from "@bulrush/datastore";
+import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
@@ -27,6 +26,8 @@ import type { TlsMaterial } from "./server/tls-material.ts";
 
 /** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
+  /** The budget of each namespace, unless it is the default. */
+  readonly budget?: DatastoreConfig["budget"];
   readonly clock: Clock;
   /** Returns a number in [0, 1). */
   readonly random: () => number;
@@ -42,8 +43,6 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly openServices?: () => Promise<DatastoreWriter>;
   /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
-  /** The budgets of the datastore, for the webhook. */
-  readonly budgets?: Budgets | undefined;
   /** Called once, when the Felix stream is first in sync. */
   readonly onInSync?: () => void;
 }
@@ -81,7 +80,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveWebhook } = await import("./webhook/webhook-server.ts");
-    return serveWebhook({ ...deps, config, cache: felix });
+    return serveWebhook({ ...deps, config, pipeline: felix });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {
@@ -190,9 +189,9 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const felix = must(
     pipelines.find(({ type }) => type === "felix"),
     "the felix pipeline",
-  ).cache;
-  const unsubscribe = felix.onPublish(() => {
-    if (!felix.wasInSync) return;
+  );
+  const unsubscribe = felix.cache.onPublish(() => {
+    if (!felix.cache.wasInSync) return;
     unsubscribe();
     deps.onInSync?.();
   });
@@ -207,7 +206,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       const consumers = pipelines.map(({ consumer }) =>
         consumer.type === "felix" ? { ...consumer, callbacks: nodes.wrap(consumer.callbacks) } : consumer,
       );
-      const syncers = createSyncers(consumers, { driver, clock });
+      const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
       for (const [i, pipeline] of pipelines.entries()) pipeline.start(must(syncers[i], "the pipeline's syncer"));
     },
   });

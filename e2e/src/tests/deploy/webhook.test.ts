@@ -23,6 +23,7 @@ import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./
 
 const REGISTRATION = "ValidatingWebhookConfiguration";
 const DENIED = /admission webhook "validate.bulrush.io" denied the request/;
+const BUDGET = { BULRUSH_BUDGET: "addresses=1000" };
 const DNS_NAME = "calico-typha.kube-system.svc";
 const EDGE_CASES: readonly unknown[] = [null, "", [], {}, true, 0, 70_000, "(((", "10.0.0.1/8", [null], { a: 1 }];
 
@@ -100,7 +101,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     await apply(globalPolicy("selecter: all()", "finalizers: [example.com/a]"));
     [port = 0] = await freePorts(1);
     webhook = await prepareWebhook(port);
-    typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfig, env: webhook.env });
+    typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfig, env: { ...webhook.env, ...BUDGET } });
     await typha.until("Typha is ready", async () => (await typha.readiness()).ready);
     await kube.admin.apply(webhook.registration);
     await typha.until("the webhook is called", () =>
@@ -150,6 +151,18 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
     );
   });
 
+  test("counts the stored objects of a namespace toward its budget", async () => {
+    const networkSet = (name: string, size: number): KubeObject => ({
+      apiVersion: "crd.projectcalico.org/v1",
+      kind: "NetworkSet",
+      metadata: { name, namespace: "default" },
+      spec: { nets: Array.from({ length: size }, (_, i) => `10.${i >> 8}.${i & 255}.0/24`) },
+    });
+    await kube.admin.create(networkSet("first", 600));
+    await waitFor(() => assert.rejects(kube.admin.dryRun(networkSet("second", 600)), /1,200 of 1,000 addresses/));
+    assert.match(await apply(JSON.stringify(networkSet("second", 200))), /Warning: Namespace default uses 80%/);
+  });
+
   test("covers every policy kind in every version, and no kind that machines write", () => {
     const registered = webhookOf([webhook.registration]);
     for (const { kind, plural, apiVersion, apiVersions = [apiVersion] } of KINDS)
@@ -180,7 +193,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
           const { name, namespace, labels } = example.metadata;
           const spec = corrupt(example["spec"], { left: position % -counter.left }, edgeCase);
           const object = { ...example, metadata: { name: name ?? "", ...(namespace && { namespace }), labels }, spec };
-          const { code, out } = await runCli(["validate", "-f", "-", "-o", "json"], JSON.stringify(object));
+          const { code, out } = await runCli(["validate", "-f", "-", "-o", "json"], JSON.stringify(object), BUDGET);
           const [result] = JSON.parse(out) as { errors: { path: string; message: string }[] }[];
           const expected = result?.errors.map(({ path, message }) => (path ? `${path}: ${message}` : message)) ?? [];
           const { allowed, status } = await webhook.review(object);

@@ -1,6 +1,6 @@
 import type { BoundedQueue, Clock } from "@bulrush/base";
-import { type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
-import type { SyncStatus, Update } from "@bulrush/model";
+import { type BudgetLedger, type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
+import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { Result } from "./aggregator.ts";
@@ -8,6 +8,11 @@ import { ItemProblems } from "./item-problems.ts";
 
 interface KindOutputOptions {
   readonly convert: Converter;
+  readonly ledger: BudgetLedger;
+  /** Counts the bytes that all outputs of the ledger emit, so that an event also pays for the objects that it displaces. */
+  readonly emitted: { bytes: number };
+  /** Requests a list, to read an object that fits its budget again. */
+  readonly relist: () => void;
   readonly clock: Clock;
   /** The index of the kind in the syncer. It identifies the kind's statuses in the queue that all kinds share. */
   readonly index: number;
@@ -35,6 +40,7 @@ export class KindOutput {
   readonly #backlog = new Map<string, Update>();
   /** The updates since the last `flush`. */
   #batch: Update[] = [];
+  #unqueuedBytes = 0;
   #status: SyncStatus = "wait-for-ready";
   #queuedStatus: SyncStatus = "wait-for-ready";
   /** Resolves when the output stops being blocked. */
@@ -43,7 +49,16 @@ export class KindOutput {
   constructor(options: KindOutputOptions) {
     this.#options = options;
     this.problems = new ItemProblems(options.clock, options.logger, options.onProblems);
-    this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
+    this.#tracker = new KeyTracker(options.convert, {
+      ledger: options.ledger,
+      onMissing: options.relist,
+      onChange: (item, change) => {
+        this.problems.set(item, change);
+        this.#add(change.updates);
+        // The cause can be an object of another kind, whose watch does not flush this output.
+        this.flush(this.#status);
+      },
+    });
   }
 
   get keys(): number {
@@ -54,15 +69,24 @@ export class KindOutput {
     return this.#blocked !== undefined;
   }
 
-  set(item: Item): void {
+  /** Applies an item, and returns the estimated encoded size of the resulting updates. */
+  set(item: Item): number {
+    const before = this.#options.emitted.bytes;
     const change = this.#tracker.set(item, item.revision);
     this.problems.set(item, change);
-    this.#add(change.updates);
+    return this.#add(change.updates) - before;
   }
 
-  delete(item: ItemKey, revision: string): void {
-    this.#add(this.#tracker.delete(item, revision));
+  /** Deletes an item, and returns a size as `set` does. */
+  delete(item: ItemKey, revision: string): number {
+    const before = this.#options.emitted.bytes;
     this.problems.delete(item);
+    return this.#add(this.#tracker.delete(item, revision)) - before;
+  }
+
+  /** Returns the paths of the v1 keys that an item has produced. */
+  pathsOf(item: ItemKey): string[] {
+    return this.#tracker.keysOf(item).map(formatKey);
   }
 
   /** Starts a list. If `isUnverified`, every item is emitted again, because a restored datastore reuses revisions. */
@@ -99,8 +123,12 @@ export class KindOutput {
     await this.#drain({ type: "end" });
   }
 
-  #add(updates: readonly Update[]): void {
+  /** Returns the running count of emitted bytes. */
+  #add(updates: readonly Update[]): number {
     for (const update of updates) this.#batch.push(update);
+    const bytes = this.#tracker.takeEmittedBytes();
+    this.#unqueuedBytes += bytes;
+    return (this.#options.emitted.bytes += bytes);
   }
 
   async #drain(first: Result): Promise<void> {
@@ -129,7 +157,9 @@ export class KindOutput {
       updates = [...this.#backlog.values(), ...updates];
       this.#backlog.clear();
     }
-    return { type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() };
+    const bytes = this.#unqueuedBytes;
+    this.#unqueuedBytes = 0;
+    return { type: "updates", updates, bytes };
   }
 
   #coalesce(update: Update): void {

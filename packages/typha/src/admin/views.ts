@@ -41,7 +41,10 @@ export function adminViews(components: Components): AdminViews {
     }),
     compare(request) {
       const pipeline = findPipeline(request.syncer);
-      return pipeline && compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path), clock.nowMs());
+      return (
+        pipeline &&
+        compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path), clock.nowMs(), pipeline.heldPaths())
+      );
     },
     snapshot(syncer) {
       const pipeline = findPipeline(syncer);

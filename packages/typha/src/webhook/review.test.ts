@@ -1,17 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lint } from "@bulrush/analysis/lint";
-import { convertResources, DEFAULT_BUDGETS } from "@bulrush/convert";
+import { convertResources, DEFAULT_BUDGET } from "@bulrush/convert";
 import { applyDefaults, formatIssue, type Resource } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import * as v from "valibot";
 import { testPipeline } from "../testing/pipeline.ts";
 import { ReviewQueue } from "./review-queue.ts";
-import { type AdmissionResponse, admissionReview, review } from "./review.ts";
+import { type AdmissionResponse, admissionReview, review, type ReviewContext } from "./review.ts";
 import { StoredIndex } from "./stored-index.ts";
 
 const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
+const BUDGET = { ...DEFAULT_BUDGET, rules: 10 };
 
 function object(kind: string, id: string, spec: object, metadata: object = {}): Resource {
   const [name = "", namespace] = id.split("/").reverse();
@@ -25,17 +26,22 @@ function pod(id: string, app: string, port = "http"): Resource {
   return { ...object("Pod", id, spec, { labels }), status: { podIP: "10.0.0.1" } };
 }
 
-/** Returns an index that was created before the resources arrived. */
-function indexOf(resources: readonly Resource[]): StoredIndex {
+/** Returns the state of a Typha that has received the resources. */
+function clusterOf(resources: readonly Resource[]): ReviewContext["cluster"] {
   const { cache } = testPipeline();
   const index = new StoredIndex(cache);
-  cache.publish({ updates: convertResources(resources).updates, nowMs: 0 });
-  return index;
+  const { updates, ledger } = convertResources(resources, { budget: BUDGET });
+  cache.publish({ updates, nowMs: 0 });
+  return { index, ledger };
 }
 
-function admit(written: Resource | null, oldObject: Resource | null = null, stored?: StoredIndex): AdmissionResponse {
+function admit(
+  written: Resource | null,
+  oldObject: Resource | null = null,
+  cluster?: ReviewContext["cluster"],
+): AdmissionResponse {
   const { request } = v.parse(admissionReview, JSON.stringify({ request: { uid: "1", object: written, oldObject } }));
-  return review(request, { nowMs: NOW_MS, budgets: DEFAULT_BUDGETS, stored });
+  return review(request, { nowMs: NOW_MS, budget: BUDGET, cluster });
 }
 
 const withMetadata = (resource: Resource, metadata: object): Resource => ({
@@ -63,20 +69,33 @@ test("refuses a previous spec that is not the version being replaced, also on an
   }
 });
 
+test("warns from 80% of a namespace's budget, refuses a write beyond it, and lets a namespace shrink", () => {
+  const policy = (id: string, rules: number): Resource =>
+    object("NetworkPolicy", id, {
+      ingress: Array.from({ length: rules }, () => ({ action: "Allow", protocol: "TCP" })),
+    });
+  const cluster = clusterOf([policy("a/p", 6), policy("b/p", 9), policy("b/q", 9)]);
+  assert.deepEqual(admit(policy("a/new", 1), null, cluster).warnings, []);
+  assert.deepEqual(admit(policy("a/new", 2), null, cluster).warnings, [
+    "Namespace a uses 80% of its budget: 8 of 10 rules",
+  ]);
+  assert.match(admit(policy("a/new", 5), null, cluster).status?.message ?? "", /would exceed .* 11 of 10 rules/);
+  assert.equal(admit(policy("a/p", 10), policy("a/p", 6), cluster).allowed, true);
+  assert.equal(admit(policy("b/q", 8), policy("b/q", 9), cluster).allowed, true);
+  assert.equal(admit(policy("a/new", 11)).allowed, false);
+});
+
 test("keeps warnings within the API server's limits", () => {
-  const nets = Array.from({ length: 100 }, (_, i) => `10.0.${i}.1/24`);
-  const settings = Object.fromEntries(nets.map((_, i) => [`${"x".repeat(300)}\n${i}`, true]));
-  for (const written of [object("GlobalNetworkSet", "s", { nets }), object("FelixConfiguration", "f", settings)]) {
-    const { warnings, status } = admit(written);
-    assert.equal(status, undefined);
-    assert.match(warnings.at(-1) ?? "", /^90 more/);
-    assert.ok(warnings.join("").length <= 4096 && warnings.every((text) => /^.{1,256}$/.test(text)));
-  }
+  const fields = Array.from({ length: 100 }, (_, i) => [`\n${i}${"x".repeat(300)}`, true] as const);
+  const invalid = object("GlobalNetworkPolicy", "g", Object.fromEntries(fields));
+  const { warnings } = admit(withMetadata(invalid, { labels: { a: "b" } }), invalid);
+  assert.match(warnings.at(-1) ?? "", /^\d+ more/);
+  assert.ok(warnings.join("").length <= 4096 && warnings.every((text) => /^.{1,256}$/.test(text)));
 });
 
 test("warns about what the stored objects show", () => {
   const rule = { action: "Allow", protocol: "TCP" };
-  const stored = indexOf([
+  const stored = clusterOf([
     pod("a/web", "web"),
     object("Service", "a/web", { selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }] }),
     object("NetworkPolicy", "a/first", { order: 1, types: ["Egress"], egress: [{ action: "Deny" }] }),
@@ -143,8 +162,8 @@ test("the answer for a namespaced policy does not depend on other namespaces or 
       const written = object("NetworkPolicy", `${name}/new`, spec);
       const set = object("GlobalNetworkSet", "s", { nets: ["10.0.0.0/8"] }, { labels: { app: "web" } });
       assert.deepEqual(
-        admit(written, null, indexOf([...own, ...other, ...globals, set])),
-        admit(written, null, indexOf(own)),
+        admit(written, null, clusterOf([...own, ...other, ...globals, set])),
+        admit(written, null, clusterOf(own)),
       );
     }),
     { numRuns: 60 },
@@ -160,7 +179,7 @@ test("a global policy gets the warnings that lint finds in the manifests of the 
       const expected = lint(entries, convertResources(all).updates)
         .filter(({ entry }) => entry.resource === written)
         .map((warning) => formatIssue(warning).replace("the manifests", "the cluster"));
-      assert.deepEqual(admit(written, null, indexOf(all)).warnings.slice(0, 10), expected.slice(0, 10));
+      assert.deepEqual(admit(written, null, clusterOf(all)).warnings.slice(0, 10), expected.slice(0, 10));
     }),
     { numRuns: 60 },
   );

@@ -1,7 +1,15 @@
 /** Decides admission requests. See docs/reference/admission.md#validating-webhook. */
 import { lint, readSubmitted } from "@bulrush/analysis/lint";
 import { printable, truncate } from "@bulrush/base";
-import { type Budgets, checkRollback, convertResources, type ManifestResource, type Problem } from "@bulrush/convert";
+import {
+  type Budget,
+  BudgetLedger,
+  checkRollback,
+  convertResources,
+  toItem,
+  type ManifestResource,
+  type Problem,
+} from "@bulrush/convert";
 import {
   formatIssue,
   type Issue,
@@ -35,9 +43,9 @@ export interface AdmissionResponse {
 
 export interface ReviewContext {
   readonly nowMs: number;
-  readonly budgets: Budgets | undefined;
+  readonly budget: Budget | undefined;
   /** The cluster's state. Without it, the object is checked alone. */
-  readonly stored: StoredIndex | undefined;
+  readonly cluster: { readonly index: StoredIndex; readonly ledger: Pick<BudgetLedger, "review"> } | undefined;
 }
 
 /** An API server may truncate a warning after 256 characters, and drops the warnings beyond 4,096 in total. */
@@ -66,19 +74,23 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   if (!object) return [];
   // Such a write changes only finalizers, owners or the status.
   if (oldObject && sameValue({ ...object, status: 0 }, { ...oldObject, status: 0 })) return [];
-  const { nowMs, budgets, stored } = context;
-  const written = validate(object, budgets);
+  const { name, namespace } = object.metadata;
+  const { nowMs, budget, cluster } = context;
+  const written = validate(object, budget);
   const { entry } = written;
   if (entry === undefined) return written.problems;
   const old = oldObject ? read(oldObject).resources[0]?.resource : undefined;
   const rollback = checkRollback(old, entry.resource, nowMs);
   const isSameContent = oldObject && sameValue(contentOf(object), contentOf(oldObject));
-  if (written.problems.some(isError) && isSameContent && validate(oldObject, budgets).problems.some(isError))
+  if (written.problems.some(isError) && isSameContent && validate(oldObject, budget).problems.some(isError))
     return [...rollback, ...written.problems.map(asWarning)];
   const problems = [...written.problems, ...rollback, ...droppedFields(object, oldObject)];
+  const item = namespace && !problems.some(isError) ? toItem(entry.resource) : undefined;
+  // Typha knows an object by its stored name, which may differ from the name in Calico's metadata annotation.
+  if (item) problems.push(...(cluster?.ledger ?? new BudgetLedger(budget)).review({ ...item, name }));
   const isTooLarge = policyKeyOf(entry.resource) && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
   if (problems.some(isError) || isTooLarge) return problems;
-  const findings = lint([entry], written.updates, stored?.around(entry.resource, written.updates, old));
+  const findings = lint([entry], written.updates, cluster?.index.around(entry.resource, written.updates, old));
   return [...problems, ...findings.map(asWarning)];
 }
 
@@ -88,10 +100,10 @@ function read(value: Submitted): ReturnType<typeof readSubmitted> {
 
 function validate(
   object: Submitted,
-  budgets: Budgets | undefined,
+  budget: Budget | undefined,
 ): { entry: ManifestResource | undefined; updates: readonly Update[]; problems: readonly Problem[] } {
   const { resources, problems } = read(object);
-  const converted = convertResources(resources, { budgets });
+  const converted = convertResources(resources, { budget });
   return { entry: resources[0], updates: converted.updates, problems: [...problems, ...converted.problems] };
 }
 

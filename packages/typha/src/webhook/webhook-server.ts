@@ -2,11 +2,11 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type Clock, hasCode } from "@bulrush/base";
-import type { Budgets } from "@bulrush/convert";
+import type { Budget } from "@bulrush/convert";
 import { type HttpServerHandle, type Logger, type Metrics, serveHttp } from "@bulrush/service";
 import * as v from "valibot";
-import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
+import type { Pipeline } from "../pipeline/pipeline.ts";
 import { createHttpApp, requestListener } from "../server/http-app.ts";
 import { ReviewQueue } from "./review-queue.ts";
 import { admissionReview, review } from "./review.ts";
@@ -14,9 +14,9 @@ import { StoredIndex } from "./stored-index.ts";
 
 export interface WebhookOptions {
   readonly config: TyphaConfig;
-  /** The cache of the Felix stream. */
-  readonly cache: SnapshotCache;
-  readonly budgets?: Budgets | undefined;
+  /** The pipeline of the Felix stream. */
+  readonly pipeline: Pipeline;
+  readonly budget?: Budget | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -37,8 +37,8 @@ const SMALL_BODY_BYTES = 64 * 1024;
  * API servers rarely present a client certificate, so the token identifies them. Without a token file, the answers do
  * not use the cluster's state, which would otherwise be open to anyone who can reach the port.
  */
-export function serveWebhook({ config, cache, budgets, clock, logger, metrics }: WebhookOptions): HttpServerHandle {
-  const index = new StoredIndex(cache);
+export function serveWebhook({ config, pipeline, budget, clock, logger, metrics }: WebhookOptions): HttpServerHandle {
+  const index = new StoredIndex(pipeline.cache);
   const queue = new ReviewQueue(clock, yieldToEventLoop);
   const results = metrics.counterFamily({
     name: "bulrush_typha_admission_reviews",
@@ -82,8 +82,9 @@ export function serveWebhook({ config, cache, budgets, clock, logger, metrics }:
       try {
         const parsed = v.safeParse(admissionReview, body.toString());
         if (!parsed.success) return void reply.code(400).send({ error: "Expected an AdmissionReview" });
-        const stored = request.getDecorator("isAuthenticated") && cache.wasInSync ? index : undefined;
-        const response = review(parsed.output.request, { nowMs: clock.nowMs(), budgets, stored });
+        const { ledger } = pipeline;
+        const cluster = ledger && request.getDecorator("isAuthenticated") ? { index, ledger } : undefined;
+        const response = review(parsed.output.request, { nowMs: clock.nowMs(), budget, cluster });
         count(response.allowed ? "allowed" : "denied");
         void reply.send({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response });
       } catch (error) {

@@ -1,9 +1,9 @@
-import type { Budgets } from "@bulrush/convert";
-
 /** Settings for a datastore backed by a directory of manifests. Exceeding a limit is reported as a problem. */
 export interface FileDatastoreConfig {
   readonly type: "file";
   readonly directory: string;
+  /** The directory in which the driver saves the last good version of each file. By default, it writes nothing. */
+  readonly stateDirectory?: string;
   /** Interval between periodic full scans. Defaults to 5,000 ms. */
   readonly rescanIntervalMs?: number;
   /** Delay between the last file event and the scan that it triggers. Defaults to 20 ms. */
@@ -16,6 +16,4 @@ export interface FileDatastoreConfig {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default limits on the estimated processing cost of resources. */
-  readonly budgets?: Budgets;
 }
