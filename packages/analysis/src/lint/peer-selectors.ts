@@ -47,6 +47,9 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
   const locations = new Map<string, Omit<PeerSelector, "selector">>();
   const probes: Resource[] = [];
   for (const policy of policies) {
+    // A peer does not depend on the pods that the policy selects, and a long selector would be converted for each peer.
+    const { resource } = policy.entry;
+    const base = policy.key.namespace === "" ? resource : { ...resource, spec: { ...policy.spec, podSelector: {} } };
     for (const { direction, rules } of policy.directions) {
       const peersField = direction === "ingress" ? "from" : "to";
       for (const { path, original } of rules) {
@@ -56,7 +59,7 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
           locations.set(name, { policy, direction, path: [...path, peersField, i] });
           // Omit the rule's ports and protocols, because converting them once per peer would take quadratic time.
           const { ports: _ports, protocols: _protocols, ...rule } = original;
-          probes.push(singleRulePolicy(policy.entry.resource, name, direction, { ...rule, [peersField]: [peer] }));
+          probes.push(singleRulePolicy(base, name, direction, { ...rule, [peersField]: [peer] }));
         }
       }
     }

@@ -112,7 +112,8 @@ function* metadataIssues(metadata: JsonObject): Iterable<Issue> {
 
 /** Returns a part of a Kubernetes NetworkPolicy as the server decodes it, and appends its issues. */
 function decode(value: unknown, path: FieldPath, issues: Issue[]): unknown {
-  const field = formatPath(path);
+  // No check concerns an object, and formatting the path of each would dominate the time for a large policy.
+  const field = isObject(value) && path.length > 1 ? "" : formatPath(path);
   const reason = rejectionOf(field, value);
   if (reason !== undefined) issues.push(rejected(path, reason));
   if (value === null && (NULL_STRING.test(field) || NULL_OBJECT.test(field))) {

@@ -28,7 +28,8 @@ export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName 
     StagedKubernetesNetworkPolicy: (policy, item) => convertPolicy(convertKubernetesPolicy(policy), item),
     Tier: convertTier,
     Profile: convertProfile,
-    WorkloadEndpoint: workloadEndpointConverter(),
+    // Its pools take milliseconds to allocate.
+    ...(kind === "WorkloadEndpoint" && { WorkloadEndpoint: workloadEndpointConverter() }),
     HostEndpoint: convertHostEndpoint,
     NetworkSet: convertNetworkSet,
     GlobalNetworkSet: convertNetworkSet,

@@ -14,7 +14,6 @@ import {
   formatIssue,
   type Issue,
   type JsonObject,
-  policyKeyOf,
   sameValue,
   type Update,
   validateResource,
@@ -52,7 +51,7 @@ export interface ReviewContext {
 const MAX_WARNING_LENGTH = 256;
 const MAX_ERROR_LENGTH = 1000;
 const MAX_MESSAGES = 10;
-/** Maximum size of the spec of a policy to lint, because some checks take quadratic time. */
+/** Maximum size of a spec to lint, because some checks take quadratic time. Those of network sets do not. */
 const MAX_LINTED_BYTES = 32 * 1024;
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -88,7 +87,7 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   const item = namespace && !problems.some(isError) ? toItem(entry.resource) : undefined;
   // Typha knows an object by its stored name, which may differ from the name in Calico's metadata annotation.
   if (item) problems.push(...(cluster?.ledger ?? new BudgetLedger(budget)).review({ ...item, name }));
-  const isTooLarge = policyKeyOf(entry.resource) && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
+  const isTooLarge = !entry.resource.kind.endsWith("NetworkSet") && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
   if (problems.some(isError) || isTooLarge) return problems;
   const findings = lint([entry], written.updates, cluster?.index.around(entry.resource, written.updates, old));
   return [...problems, ...findings.map(asWarning)];

@@ -91,9 +91,15 @@ export class StoredIndex {
     const limit = Math.min(MAX_DISTINCT_MEMBERS, MAX_MATCH_WORK / selectors.length);
     const members = new Map<string, KeyValue>();
     const profiles = new Set<string>();
+    const byLabels = new Map<Member["labels"], Member>();
     for (const scope of scopes)
       for (const { path, value } of scope.values()) {
-        const { labels, profile_ids = [], ports = [] } = value as Member;
+        const member = value as Member;
+        // The pods of one template share these objects, which is much faster to see than that their contents are equal.
+        const twin = byLabels.get(member.labels);
+        if (member.profile_ids && twin?.profile_ids === member.profile_ids && twin.ports === member.ports) continue;
+        byLabels.set(member.labels, member);
+        const { labels, profile_ids = [], ports = [] } = member;
         // Network sets and host endpoints may have the same labels.
         let id = `${Object.hasOwn(value as object, "nets")} ${profile_ids.join()}`;
         labels?.forEach((text, name) => {

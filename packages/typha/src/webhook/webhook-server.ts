@@ -26,7 +26,7 @@ const MAX_CONNECTIONS = 128;
 /** Fits two versions of the largest object that an API server accepts. */
 const MAX_BODY_BYTES = 7 * 1024 * 1024;
 /** The limit if no token is configured, so that anyone can call. */
-const MAX_ANONYMOUS_BODY_BYTES = 512 * 1024;
+const MAX_ANONYMOUS_BODY_BYTES = 128 * 1024;
 /** Maximum total size of the requests in progress that are larger than `SMALL_BODY_BYTES`. */
 const MAX_BUFFERED_BYTES = 16 * 1024 * 1024;
 const SMALL_BODY_BYTES = 64 * 1024;
