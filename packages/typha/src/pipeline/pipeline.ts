@@ -143,6 +143,11 @@ export class Pipeline {
     return (this.cache.head.snapshot.get(path) ?? this.#slices.omittedSlice(path))?.value;
   }
 
+  /** The use of each namespace's budget, or undefined until the stream has been in sync. */
+  get ledger(): Syncer["ledger"] | undefined {
+    return this.cache.wasInSync ? this.#syncer?.ledger : undefined;
+  }
+
   get status(): SyncStatus {
     return this.cache.head.status;
   }
