@@ -16,6 +16,22 @@ rules:
     resources: [pods/status]
     verbs: [patch]
 ---
+# Source: bulrush/templates/admission/status-annotation.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bulrush-status-annotation
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [patch]
+---
 # Source: bulrush/templates/admission/early-addresses.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -34,6 +50,26 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: bulrush-agent
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/admission/status-annotation.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bulrush-status-annotation
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-status-annotation
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-status
     namespace: "kube-system"
 ---
 # Source: bulrush/templates/admission/early-addresses.yaml
@@ -2343,6 +2379,58 @@ spec:
       message: Only the kubelet may change status.podIPs
       reason: Forbidden
 ---
+# Source: bulrush/templates/admission/status-annotation.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-status-annotation
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [networking.k8s.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [networkpolicies]
+  # Matches the account in any namespace, so that the writer stays confined if a tool such as Kustomize moves it.
+  matchConditions:
+    - name: status-writer
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:bulrush-status$')
+  variables:
+    - name: key
+      expression: "'bulrush.io/status'"
+    - name: before
+      expression: oldObject.metadata.?annotations.orValue({})
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+    - name: appliedBefore
+      expression: dyn(oldObject.metadata).?managedFields.orValue([]).filter(entry, entry.operation == 'Apply')
+  validations:
+    - expression: >-
+        dyn(object).?spec == dyn(oldObject).?spec &&
+        [dyn(oldObject.metadata), dyn(object.metadata)].all(fields, fields.all(field,
+        field in ['annotations', 'managedFields'] ||
+        dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])) &&
+        [variables.before, variables.after].all(annotations, annotations.all(key,
+        key == variables.key || variables.after[?key] == variables.before[?key]))
+      message: The status writer may change only the annotation bulrush.io/status of a NetworkPolicy
+      reason: Forbidden
+    # A co-owned field would outlive its removal by the real owner.
+    - expression: >-
+        dyn(object.metadata).?managedFields.orValue([]).all(entry,
+        entry.operation != 'Apply' || entry in variables.appliedBefore ||
+        variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
+        old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
+        !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
+      message: The status writer may not use server-side apply on a NetworkPolicy
+      reason: Forbidden
+---
 # Source: bulrush/templates/admission/tiers.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -2841,6 +2929,21 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   policyName: bulrush-pod-addresses
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/status-annotation.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-status-annotation
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-status-annotation
   validationActions: [Deny]
 ---
 # Source: bulrush/templates/admission/tiers.yaml

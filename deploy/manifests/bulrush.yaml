@@ -578,14 +578,14 @@ spec:
               value: kube-system
             - name: FELIX_TYPHAK8SSERVICENAME
               value: calico-typha
+            - name: FELIX_TYPHATOKENFILE
+              value: /etc/bulrush/token/token
             - name: FELIX_TYPHACAFILE
               value: /etc/bulrush/tls/ca.crt
             - name: FELIX_TYPHACERTFILE
               value: /etc/bulrush/tls/tls.crt
             - name: FELIX_TYPHAKEYFILE
               value: /etc/bulrush/tls/tls.key
-            - name: FELIX_TYPHATOKENFILE
-              value: /etc/bulrush/token/token
             - name: FELIX_TYPHACN
               value: typha-server
             - name: FELIX_TYPHAURISAN
@@ -656,3 +656,248 @@ spec:
           hostPath: {path: "/var/lib/cni/results", type: DirectoryOrCreate}
         - name: tmp
           emptyDir: {}
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-status
+  name: bulrush-status
+  namespace: kube-system
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-status
+  name: bulrush-status
+rules:
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [networkpolicies, globalnetworkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies, adminnetworkpolicies, baselineadminnetworkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies/status, adminnetworkpolicies/status, baselineadminnetworkpolicies/status]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list, create, update]
+  - apiGroups: [bulrush.io]
+    resources: [typha-admin]
+    verbs: [get]
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-status
+  name: bulrush-status
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-status
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-status
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-status
+  name: bulrush-status
+  namespace: kube-system
+rules:
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [bulrush-status]
+    verbs: [get, update]
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-status
+  name: bulrush-status
+  namespace: kube-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: bulrush-status
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-status
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/policy-status.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: bulrush-status
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-status
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: bulrush-status
+  template:
+    metadata:
+      labels:
+        k8s-app: bulrush-status
+        app.kubernetes.io/name: bulrush
+        app.kubernetes.io/instance: "bulrush"
+        app.kubernetes.io/component: bulrush-status
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
+    spec:
+      serviceAccountName: bulrush-status
+      terminationGracePeriodSeconds: 10
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      priorityClassName: "system-cluster-critical"
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      tolerations:
+        - key: CriticalAddonsOnly
+          operator: Exists
+        - key: node-role.kubernetes.io/control-plane
+          operator: Exists
+        - key: node-role.kubernetes.io/master
+          operator: Exists
+        - key: node.cloudprovider.kubernetes.io/uninitialized
+          operator: Exists
+        - key: node.kubernetes.io/network-unavailable
+          operator: Exists
+        - key: node.kubernetes.io/not-ready
+          operator: Exists
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 30
+      containers:
+        - name: bulrush-status
+          image: "bulrush-typha:0.1.0"
+          command: [bulrushctl]
+          args:
+            - write-status
+            - --bulrush-namespace=kube-system
+            - --annotate
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          env:
+            - name: DATASTORE_TYPE
+              value: kubernetes
+            - name: BULRUSH_NAMESPACE_BUDGET
+              value: "1000000"
+            - name: BULRUSH_OBJECT_BUDGET
+              value: "250000"
+            - {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
+            - {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
+            - {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
+            - {name: FELIX_TYPHACN, value: "typha-server"}
+            - name: FELIX_TYPHAURISAN
+              valueFrom:
+                secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
+            - {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 20m
+              memory: 160Mi
+          volumeMounts:
+            - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
+      volumes:
+        - name: tls
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: node-certs
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+              - configMap:
+                  name: typha-ca
+                  items:
+                    - {key: caBundle, path: ca.crt}
+        - name: token
+          projected:
+            sources:
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              - serviceAccountToken: {path: token, audience: bulrush-admin, expirationSeconds: 86400}
+---
+# Source: bulrush/templates/policy-status.yaml
+# The chart creates the Lease, so that the writer may change no other and an uninstall removes it.
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  name: bulrush-status
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-status
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-status
+    app.kubernetes.io/version: "0.1.0"
+    helm.sh/chart: bulrush-0.1.0

@@ -86,6 +86,17 @@ budgets:
 nodeIdentity:
   enabled: true
 
+# Report in kubectl whether each policy is enforced. See docs/how-to/policy-status.md. Off during a migration.
+policyStatus:
+  enabled: true
+  # The writer is scheduled like Typha.
+  resources:
+    requests:
+      cpu: 20m
+      memory: 160Mi
+    limits:
+      memory: 1Gi
+
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto

@@ -14,6 +14,8 @@ export interface Collection {
   readonly labelSelector?: string;
   /** Allows objects to lack the fields that network policy does not need. Pods are then requested as protobuf. */
   readonly allowPartial?: boolean;
+  /** Requests only the `metadata` of each object. */
+  readonly isMetadataOnly?: boolean;
 }
 
 export interface ObjectPage {
@@ -135,13 +137,15 @@ export async function openWatch(
 }
 
 function collectionRequest(verb: string, collection: Collection, query: KubeRequest["query"]): KubeRequest {
-  const { apiVersion, plural, name, labelSelector, allowPartial } = collection;
+  const { apiVersion, plural, name, labelSelector, allowPartial, isMetadataOnly } = collection;
   const useProtobuf = allowPartial === true && apiVersion === "v1" && plural === "pods";
+  const metadata = `application/json;as=PartialObjectMetadata${verb === "List" ? "List" : ""};g=meta.k8s.io;v=v1`;
+  const preferred = useProtobuf ? PROTOBUF_MEDIA_TYPE : metadata;
   return {
     op: operationName(verb, collection),
     path: collectionPath(collection),
     query: { fieldSelector: name === undefined ? undefined : `metadata.name=${name}`, labelSelector, ...query },
-    headers: useProtobuf ? { accept: `${PROTOBUF_MEDIA_TYPE}, application/json` } : {},
+    headers: useProtobuf || isMetadataOnly ? { accept: `${preferred}, application/json` } : {},
   };
 }
 

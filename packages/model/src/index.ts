@@ -22,7 +22,7 @@ export type {
 export { objectName } from "./object-name.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
-export { formatKey, parseKey } from "./v1/path.ts";
+export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
 export {
   hasPorts,
   isNumericPort,
@@ -83,6 +83,7 @@ export {
   SERVICE_ACCOUNT_LABEL_PREFIX,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   EARLY_ADDRESSES_ANNOTATION,
+  STATUS_ANNOTATION,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   NETWORKING_ANNOTATION,
   hasDisputedAddresses,

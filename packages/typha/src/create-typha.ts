@@ -258,6 +258,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
+    authorizer: auth.authorizer,
   });
   metrics.gaugeFrom(
     {

@@ -2,7 +2,7 @@
 import { compareStrings, formatList, pluralize, printable } from "@bulrush/base";
 import { describeRollback } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
-import { NODE_REPORT_LIMITS } from "../sync/reports.ts";
+import { NODE_REPORT_LIMITS, type NodeReport } from "../sync/reports.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } from "./fleet-schemas.ts";
 import type { ClientView } from "./schemas.ts";
 
@@ -64,11 +64,9 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const nodes = scope.nodes ?? facts.nodes;
   const expected = new Set(nodes);
   const isSelected = (node: string): boolean => scope.nodes === undefined || expected.has(node);
-  const isAgent = (client: ClientView): boolean =>
-    client.syncer === "felix" && !isToolClient(client) && isSelected(client.hostname);
-  const isEnforcing = (client: ClientView): boolean => isAgent(client) && client.info !== SHADOW_AGENT_INFO;
+  const isEnforcing = (client: ClientView): boolean => isEnforcingAgent(client) && isSelected(client.hostname);
   const states = replicas.flatMap(({ value }) => value ?? []);
-  const clients = states.flatMap((state) => state.clients).filter(isAgent);
+  const clients = states.flatMap((state) => state.clients.filter((each) => isAgent(each) && isSelected(each.hostname)));
   const connections = clients.filter(isEnforcing);
   const byNode = Map.groupBy(connections, ({ hostname }) => hostname);
   // An agent that is moving between replicas has two connections. Only the one with the latest report counts.
@@ -139,6 +137,35 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
       ) +
       sum(agents, ({ nodeReport }) => nodeReport?.notices?.omitted ?? 0),
   };
+}
+
+function isAgent(client: ClientView): boolean {
+  return client.syncer === "felix" && !isToolClient(client);
+}
+
+export function isEnforcingAgent(client: ClientView): boolean {
+  return isAgent(client) && client.info !== SHADOW_AGENT_INFO;
+}
+
+/** Returns whether an agent has acknowledged a sequence number of the replica that serves it. */
+export function hasApplied({ appliedSequence }: Pick<ClientView, "appliedSequence">, sequence: number): boolean {
+  return (appliedSequence ?? -1) >= sequence;
+}
+
+/** Returns the namespace in a policy's `objectName`, or "" if the policy is cluster-scoped. */
+export function namespaceOf(policy: string): string {
+  return /^\S+ (.*)\//.exec(policy)?.[1] ?? "";
+}
+
+/** Stands for every namespace in the result of {@link unlistedNamespaces}. */
+export const ANY_NAMESPACE = "*";
+
+/** Returns the namespaces that may have a policy that failed closed on a node and did not fit in its report. */
+export function unlistedNamespaces(report: Pick<NodeReport, "rejected" | "omitted"> | undefined): string[] {
+  if (!report?.omitted) return [];
+  // A report names one policy of every affected namespace before a second one of any.
+  const listed = new Set(report.rejected.map(({ policy }) => namespaceOf(policy)));
+  return listed.size >= NODE_REPORT_LIMITS.rejected ? [ANY_NAMESPACE] : [...listed];
 }
 
 function latestReport(a: ClientView, b: ClientView): ClientView {
@@ -393,13 +420,10 @@ function withinScope(problem: FleetProblem, { manifests, isInstallation }: Healt
 
 /** Reports the nodes that could not list all policies that failed closed. It is an error if `policies` may be among those. */
 function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<string>): FleetProblem[] {
-  const namespaceOf = (policy: string): string => /^\S+ (.*)\//.exec(policy)?.[1] ?? "";
   const own = new Set([...policies].map(namespaceOf));
   return agents.flatMap(({ hostname, nodeReport }) => {
     if (own.size === 0 || !nodeReport?.omitted) return [];
-    // A report names one policy of every affected namespace before a second one of any.
-    const listed = new Set(nodeReport.rejected.map(({ policy }) => namespaceOf(policy)));
-    const mayBeOwn = listed.size >= NODE_REPORT_LIMITS.rejected || [...listed].some((name) => own.has(name));
+    const mayBeOwn = unlistedNamespaces(nodeReport).some((name) => name === ANY_NAMESPACE || own.has(name));
     const message = `Too many policies have failed closed on ${hostname} to check them all`;
     return (mayBeOwn ? error : warning)(
       "PoliciesUnlisted",
@@ -411,8 +435,8 @@ function unlistedPolicies(agents: readonly ClientView[], policies: ReadonlySet<s
 }
 
 /** Reports what keeps the manifests from being in effect on a replica's agents. */
-function rolloutProblems({ name, value, compared }: Replica, isAgent: (client: ClientView) => boolean): FleetProblem[] {
-  const agents = value?.clients.filter(isAgent) ?? [];
+function rolloutProblems({ name, value, compared }: Replica, counts: (client: ClientView) => boolean): FleetProblem[] {
+  const agents = value?.clients.filter(counts) ?? [];
   const names = (list: readonly ClientView[]): string =>
     formatList(
       list.map(({ hostname }) => hostname),
@@ -427,7 +451,7 @@ function rolloutProblems({ name, value, compared }: Replica, isAgent: (client: C
     const message = `Typha ${name} does not have ${formatList(compared.lacking, MAX_NAMES)}`;
     return [error("ManifestsNotStored", name, message, "Check that these versions were applied to this cluster")];
   }
-  const late = agents.filter(({ appliedSequence }) => (appliedSequence ?? -1) < compared.sequence);
+  const late = agents.filter((agent) => !hasApplied(agent, compared.sequence));
   const message = `Not yet applied on ${names(late)}, served by Typha ${name}`;
   return late.length === 0 ? [] : [error("ManifestsNotApplied", name, message, "Check the agent's log and CPU usage")];
 }

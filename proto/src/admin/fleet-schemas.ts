@@ -148,3 +148,32 @@ export type FleetState = Infer<typeof fleetState>;
 
 export const peerFlows = v.object({ instance, ...v.omit(flows, ["unreachable"]).entries });
 export type PeerFlows = Infer<typeof peerFlows>;
+
+export const rolloutRequest = v.object({
+  policies: doc(v.pipe(v.array(v.string()), v.maxLength(1000)), "Key paths."),
+  cursor: v.optional(doc(v.string(), "From the previous response of this replica.")),
+  wantsNodes: v.boolean(),
+});
+export type RolloutRequest = Infer<typeof rolloutRequest>;
+
+const policyVersion = v.object({
+  revision: doc(v.string(), "The datastore revision of the policy."),
+  sequence: doc(count, "An agent that has applied this sequence has this version."),
+  problem: v.optional(doc(v.string(), "Why the policy is not enforced as written.")),
+  rollback: v.optional(
+    doc(v.object({ deadlineMs: v.number(), hasPrevious: v.boolean() }), "Of an unconfirmed change."),
+  ),
+});
+export type PolicyVersion = Infer<typeof policyVersion>;
+
+export const rollout = v.object({
+  policies: doc(v.record(v.string(), policyVersion), "The requested policies that the replica has, by key path."),
+  cursor: v.string(),
+  changed: doc(
+    v.nullable(v.array(v.string())),
+    "Policies whose problem changed since the cursor. Null if any may have.",
+  ),
+  agents: v.array(v.pick(client, ["hostname", "appliedSequence", "nodeReport"])),
+  nodes: fleetState.entries.nodes,
+});
+export type Rollout = Infer<typeof rollout>;

@@ -1,4 +1,12 @@
-export { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
+export {
+  ANY_NAMESPACE,
+  assessFleet,
+  type ClusterFacts,
+  type FleetFacts,
+  type HealthScope,
+  isEnforcingAgent,
+} from "./assess-fleet.ts";
+export { type PolicyStatus, RolloutAssessment } from "./assess-rollout.ts";
 export { connectionLimit } from "./connection-limit.ts";
 export { type ForecastInputs, forecastLimit } from "./limit-forecast.ts";
 export { recommendSizing, type Sizing } from "./recommend-sizing.ts";
@@ -30,5 +38,8 @@ export type {
   FlowsView,
   PeerFlows,
   PeerState,
+  PolicyVersion,
   ReplicaReport,
+  Rollout,
+  RolloutRequest,
 } from "./fleet-schemas.ts";

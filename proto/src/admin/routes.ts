@@ -1,5 +1,15 @@
 import * as v from "valibot";
-import { fleet, fleetClients, fleetState, flows, flowsQuery, peerFlows, peerState } from "./fleet-schemas.ts";
+import {
+  fleet,
+  fleetClients,
+  fleetState,
+  flows,
+  flowsQuery,
+  peerFlows,
+  peerState,
+  rollout,
+  rolloutRequest,
+} from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -154,6 +164,17 @@ export const ROUTES = {
       summary: "List the flows that agents have reported to this replica",
       querystring: flowsQuery,
       response: { 200: peerFlows, 403: error("The certificate is not a replica's.") },
+    },
+  },
+  rollout: {
+    method: "POST",
+    url: "/v1/rollout",
+    schema: {
+      tags: ["sync"],
+      summary: "Get the stored versions of policies and the acknowledgments of this replica's agents",
+      description: "Requires a client certificate, and a bearer token if the admin API does.",
+      body: rolloutRequest,
+      response: { 200: rollout, 400: error("Invalid body."), 403: error("Certificate or token not accepted.") },
     },
   },
 } as const;

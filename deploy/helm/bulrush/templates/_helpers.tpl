@@ -161,6 +161,24 @@ readinessProbe:
       {{- end }}
 {{- end }}
 
+{{/* The TLS settings of a client of Typha that mounts the Secret node-certs. */}}
+{{- define "bulrush.clientTlsEnv" -}}
+- {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
+- {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
+- {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
+- {name: FELIX_TYPHACN, value: {{ .Values.certs.typha.commonName | quote }}}
+{{- if eq .Values.certs.from "existing" }}
+- name: FELIX_TYPHAURISAN
+  valueFrom:
+    secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if the status writer runs. During a migration, Calico enforces policy on some nodes. */}}
+{{- define "bulrush.policyStatus.enabled" -}}
+{{ if and .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
+{{- end }}
+
 {{/* Non-empty if Typha checks node names. ServiceAccount tokens name the pod's node since Kubernetes 1.30. */}}
 {{- define "bulrush.nodeIdentity" -}}
 {{ if and .Values.nodeIdentity.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}

@@ -90,7 +90,7 @@ for (const [version, helm] of HELM_VERSIONS) {
       const values = "image.repository=example.com:5000/x,imagePullSecrets[0].name=pull";
       const selectors = "typha.nodeSelector.pool=a,agent.nodeSelector.pool=a";
       const pods = podsOf(await render([`--set=${values},${selectors}`, "--set-json=image.tag=20270101"], helm));
-      assert.equal(pods.size, 7);
+      assert.equal(pods.size, 8);
       for (const [name, { imagePullSecrets, nodeSelector, containers, initContainers = [] }] of pods) {
         assert.deepEqual([imagePullSecrets, nodeSelector?.["pool"]], [[{ name: "pull" }], "a"], name);
         for (const { image = "" } of [...initContainers, ...containers])
@@ -190,6 +190,16 @@ test("grants access to pods/status only to the agent, and only with the policy t
     for (const kind of ["ClusterRole", "ValidatingAdmissionPolicy"].flatMap((base) => [base, `${base}Binding`]))
       assert.equal(find(objects, kind, name).metadata["annotations"], undefined, kind);
   }
+});
+
+test("runs the status writer unless it is turned off or migrating, and lets it patch only when confined", async () => {
+  const statusOf = async (...args: string[]): Promise<string[]> =>
+    (await render(args)).flatMap(({ kind, metadata }) => (metadata.name?.startsWith("bulrush-status") ? kind : []));
+  assert.deepEqual(await statusOf("--set=policyStatus.enabled=false"), []);
+  assert.deepEqual(await statusOf(...MIGRATION, "--set=admissionPolicies.enabled=true"), []);
+  const unconfined = await render(["--set=admissionPolicies.enabled=false"]);
+  assert.deepEqual(containerOf(unconfined, "bulrush-status").args, ["write-status", "--bulrush-namespace=kube-system"]);
+  assert.ok(!unconfined.some(({ metadata }) => metadata.name === "bulrush-status-annotation"));
 });
 
 test("cleans up only after an uninstall, and not with cleanupOnUninstall=false", async () => {

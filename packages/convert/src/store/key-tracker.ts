@@ -1,8 +1,10 @@
-import { compareStrings, messageOf } from "@bulrush/base";
+import { compareStrings, messageOf, truncate } from "@bulrush/base";
 import {
   errorAt,
+  formatIssue,
   formatKey,
   isBlocking,
+  isPolicyKind,
   type Issue,
   type Key,
   type Resource,
@@ -111,9 +113,9 @@ export class KeyTracker {
     return this.#describe(item, id, next, updates);
   }
 
-  #write(item: ConvertedItem, id: string, { pairs, bytes, validity }: Conversion, revision: string): Update[] {
+  #write(item: ConvertedItem, id: string, { pairs, bytes, validity, issues }: Conversion, revision: string): Update[] {
     this.#emittedBytes += bytes;
-    const updates = this.#replace(id, pairs, revision, lifetimeOf(item));
+    const updates = this.#replace(id, pairs, revision, lifetimeOf(item) ?? rejectionOf(item, issues));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
     return updates;
@@ -206,11 +208,11 @@ export class KeyTracker {
   }
 
   /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
-  #replace(id: string, pairs: readonly KeyValue[], revision: string, lifetime?: Lifetime): Update[] {
+  #replace(id: string, pairs: readonly KeyValue[], revision: string, details?: Details): Update[] {
     const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
     const writes = pairs.map(({ key, value }): Update => {
       const path = formatKey(key);
-      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new", ...lifetime };
+      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new", ...details };
     });
     const deletions = [...obsolete].map(
       ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
@@ -245,9 +247,14 @@ export class KeyTracker {
   }
 }
 
-type Lifetime = Pick<Update, "createdAtMs" | "isTerminating">;
+type Details = Pick<Update, "createdAtMs" | "isTerminating" | "rejection">;
 
-function lifetimeOf({ kind, value }: ConvertedItem): Lifetime | undefined {
+function rejectionOf({ kind }: ItemKey, issues: readonly Issue[]): Details | undefined {
+  const issue = isPolicyKind(kind) ? issues.find(isBlocking) : undefined;
+  return issue && { rejection: truncate(formatIssue(issue), 1000) };
+}
+
+function lifetimeOf({ kind, value }: ConvertedItem): Details | undefined {
   if (!CLAIMING_KINDS.has(kind)) return undefined;
   // oxlint-disable-next-line no-restricted-globals -- Parsing does not read the clock.
   const createdAtMs = Date.parse(String(value?.metadata.creationTimestamp));

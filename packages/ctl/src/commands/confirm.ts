@@ -1,6 +1,6 @@
 import { formatList } from "@bulrush/base";
 import { canRollBack, readRollback, type ResourceId, resourceIdOf, withRollback } from "@bulrush/convert";
-import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
+import { type DatastoreWriter, isEquivalent, isWriteConflict, type StoredResource } from "@bulrush/datastore";
 import { formatDeadline, objectName } from "@bulrush/model";
 import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -40,10 +40,9 @@ export const confirm: Command = withOutputFormat({
       const expired = selected.filter((stored) => deadlineOf(stored) <= Date.now());
       if (expired.length > 0)
         throw inputError(`Too late to confirm ${describe(expired)}: the change was reverted. Apply it again`);
-      // The revision ensures that a concurrent change is not confirmed unseen.
       const confirmOne = async (stored: StoredResource) => {
         if (deadlineOf(stored) === Infinity) return "unchanged";
-        await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
+        await removeDeadline(writer, stored, signal);
         return "confirmed";
       };
       return pMap(selected, (stored) => attemptWrite(resourceIdOf(stored.resource), () => confirmOne(stored)), {
@@ -53,6 +52,22 @@ export const confirm: Command = withOutputFormat({
     return printWriteResults(results, format, "", io);
   },
 });
+
+/** Fails if the policy has changed since it was read, so that no change is confirmed unseen. A new status is no change. */
+export async function removeDeadline(
+  writer: Pick<DatastoreWriter, "get" | "update">,
+  stored: StoredResource,
+  signal: AbortSignal,
+  retries = 3,
+): Promise<void> {
+  try {
+    await writer.update(withRollback(stored.resource, undefined), stored.revision, signal);
+  } catch (error) {
+    const current = retries > 0 && isWriteConflict(error) && (await writer.get(resourceIdOf(stored.resource), signal));
+    if (!current || !isEquivalent(current.resource, stored.resource)) throw error;
+    await removeDeadline(writer, current, signal, retries - 1);
+  }
+}
 
 function deadlineOf({ resource }: StoredResource): number {
   return readRollback(resource)?.deadlineMs ?? Infinity;

@@ -158,3 +158,9 @@ test("withWriteDefaults() sets the types, tier and tier label of a policy", () =
   );
   assert.equal(withWriteDefaults(desired).metadata.labels, undefined);
 });
+
+test("the status annotation does not make a resource differ from its manifest", () => {
+  const annotated = (key: string): Resource => ({ ...desired, metadata: { name: "t", annotations: { [key]: "x" } } });
+  assert.equal(isEquivalent(annotated("bulrush.io/status"), desired), true);
+  assert.equal(isEquivalent(annotated("bulrush.io/other"), desired), false);
+});

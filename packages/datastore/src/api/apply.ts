@@ -1,5 +1,5 @@
 import { resourceIdOf } from "@bulrush/convert";
-import { type Resource, sameValue } from "@bulrush/model";
+import { type Resource, sameValue, STATUS_ANNOTATION } from "@bulrush/model";
 import { datastoreCodeOf } from "./errors.ts";
 import type { DatastoreWriter, StoredResource } from "./writer.ts";
 import { withWriteDefaults } from "./write-defaults.ts";
@@ -67,7 +67,8 @@ export function isEquivalent(stored: Resource, desired: Resource): boolean {
 
 function comparable(resource: Resource): unknown {
   const { metadata, ...rest } = withWriteDefaults(resource);
-  const { name, namespace = "", labels = {}, annotations = {} } = metadata;
+  const { name, namespace = "", labels = {} } = metadata;
+  const { [STATUS_ANNOTATION]: _, ...annotations } = metadata.annotations ?? {};
   const { apiVersion, kind } = resourceIdOf(resource);
   // IPAMConfiguration is the name of the IPAMConfig kind in the v3 API group.
   const canonicalKind = kind === "IPAMConfiguration" ? "IPAMConfig" : kind;

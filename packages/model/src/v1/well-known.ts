@@ -34,6 +34,9 @@ export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresse
  */
 export const EARLY_ADDRESSES_ANNOTATION = "bulrush.io/pod-ips";
 
+/** The annotation in which the status writer reports on a Kubernetes NetworkPolicy. */
+export const STATUS_ANNOTATION = "bulrush.io/status";
+
 /**
  * Marks a Node's address annotations as written by Bulrush's networking. Calico uses the same keys, and cleanup must not
  * remove its values. The value is "CrossSubnet" if that is the node's VXLAN mode, and otherwise "true".

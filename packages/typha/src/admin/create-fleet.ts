@@ -1,7 +1,13 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { objectName, type PolicyKey, rollbackOf, type Update } from "@bulrush/model";
-import type { PeerFlows, PeerState } from "@bulrush/proto/admin";
+import {
+  isEnforcingAgent,
+  type PeerFlows,
+  type PeerState,
+  type Rollout,
+  type RolloutRequest,
+} from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { AddressIndex } from "../fleet/address-index.ts";
@@ -29,12 +35,11 @@ interface FleetComponents extends Components {
 /** Connects the fleet views to this replica's components. */
 export function createFleet(components: FleetComponents) {
   const { clock, config, instance, server, settings, pipelines, balancer, nodes, history, views } = components;
-  const addresses = new AddressIndex(
-    must(
-      pipelines.find(({ type }) => type === "felix"),
-      "the felix pipeline",
-    ).cache,
+  const felix = must(
+    pipelines.find(({ type }) => type === "felix"),
+    "the felix pipeline",
   );
+  const addresses = new AddressIndex(felix.cache);
   const collector = new FlowCollector(instance, clock, addresses);
   const propagation = server.propagation("felix");
   const load = () => ({ streams: server.sessions().length, limit: balancer?.view().limit ?? settings.maxConnections });
@@ -58,6 +63,18 @@ export function createFleet(components: FleetComponents) {
     flows: (cursor: string | undefined): PeerFlows => ({
       ...collector.view(cursor),
       reportingAgents: server.sessions().filter(({ nodeReport }) => nodeReport?.flowLogs === true).length,
+    }),
+    rollout: (request: RolloutRequest): Rollout => ({
+      ...felix.policies.view(request),
+      agents: views
+        .clients()
+        .clients.filter(isEnforcingAgent)
+        .map(({ hostname, appliedSequence, nodeReport }) => ({
+          hostname,
+          appliedSequence,
+          ...(nodeReport?.rejected.length && { nodeReport }),
+        })),
+      nodes: request.wantsNodes ? nodes.agentNodes() : undefined,
     }),
   };
   const onReport: SessionContext["onReport"] = (session, report) => {

@@ -10,7 +10,7 @@ export interface CacheFeederOptions {
   readonly yieldToEventLoop: () => Promise<void>;
   /** Number of pending updates that triggers an immediate publish. Equals the cache's maximum breadcrumb size. */
   readonly maxBatch: number;
-  readonly onPublished?: (result: PublishResult) => void;
+  readonly onPublished?: (result: PublishResult, updates: readonly Update[]) => void;
 }
 
 /** Maximum number of batches to publish before yielding to the event loop. */
@@ -91,7 +91,7 @@ export class CacheFeeder implements SyncerCallbacks {
     const { cache, clock, onPublished } = this.#options;
     this.#window.onPublish(clock.monotonicMs());
     const result = cache.publish({ updates, status, nowMs: clock.nowMs(), seenAtMs: this.#seenAtMs });
-    onPublished?.(result);
+    onPublished?.(result, updates);
   }
 
   /** Publishes the pending updates and ignores later calls from the syncer. */

@@ -11,6 +11,7 @@ import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
 import { formatKindProblems } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
+import { PolicyVersions } from "./policy-versions.ts";
 import { RevisionTracker } from "./revision-tracker.ts";
 import { SliceFilter } from "./slice-filter.ts";
 
@@ -46,6 +47,7 @@ export interface PipelineOptions {
 export class Pipeline {
   readonly type: SyncerType;
   readonly cache: SnapshotCache;
+  readonly policies: PolicyVersions;
   readonly stream: ServedStream;
   /** Describes the syncer to create for `start`. */
   readonly consumer: SyncerConsumer;
@@ -79,12 +81,16 @@ export class Pipeline {
         logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });
       },
     });
+    this.policies = new PolicyVersions(this.cache);
     this.#feeder = new CacheFeeder({
       cache: this.cache,
       clock,
       yieldToEventLoop,
       maxBatch: options.maxBatch,
-      onPublished: (result) => metrics.onPublished(result),
+      onPublished: (result, updates) => {
+        metrics.onPublished(result);
+        this.policies.onPublished(updates);
+      },
     });
     this.consumer = {
       type,

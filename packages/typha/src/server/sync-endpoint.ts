@@ -2,10 +2,19 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import type { FastifyReply } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
-import { type PeerFlows, type PeerState, ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import {
+  type PeerFlows,
+  type PeerState,
+  type Rollout,
+  type RolloutRequest,
+  ROUTES,
+  type ServerLoad,
+} from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
+import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
 import type { NodeIdentity } from "../auth/node-identity.ts";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
 import { createHttpApp, requestListener } from "./http-app.ts";
@@ -35,7 +44,13 @@ export interface SyncEndpointOptions {
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
-  readonly peerViews?: { readonly state: () => PeerState; readonly flows: (cursor: string | undefined) => PeerFlows };
+  readonly peerViews?: {
+    readonly state: () => PeerState;
+    readonly flows: (cursor: string | undefined) => PeerFlows;
+    readonly rollout: (request: RolloutRequest) => Rollout;
+  };
+  /** Checks the bearer token of `/v1/rollout`. If absent, a client certificate suffices. */
+  readonly authorizer?: AdminAuthorizer | undefined;
 }
 
 interface Peer {
@@ -55,10 +70,12 @@ interface Peer {
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
+/** Fits the 1,000 key paths of a request. */
+const MAX_ROLLOUT_BYTES = 512 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load` or a route for replicas. It does not listen or enforce deadlines; `SyncListener` does both.
+ * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -149,7 +166,7 @@ export class SyncEndpoint {
   }
 
   #createRoutes(): RequestListener {
-    const { load, peerViews, logger } = this.#options;
+    const { load, peerViews, authorizer, logger } = this.#options;
     const app = createHttpApp(logger);
     app.addHook("onRequest", (_, reply, done) => {
       void reply.header("connection", "close");
@@ -177,6 +194,21 @@ export class SyncEndpoint {
         ...ROUTES.peerFlows,
         handler: async ({ socket, query }, reply) =>
           isReplica(socket) ? peerViews.flows(query.cursor) : reply.code(403).send(forbidden),
+      });
+      app.route({
+        ...ROUTES.rollout,
+        bodyLimit: MAX_ROLLOUT_BYTES,
+        // The body is read only after this hook has accepted the caller.
+        onRequest: async ({ socket, headers, ip }, reply: FastifyReply) => {
+          const peer = this.#peers.get(socket);
+          if (peer === undefined || peer.refusal !== undefined)
+            return reply.code(403).send({ error: "A client certificate is required" });
+          const decision = await authorizer?.authorize(headers.authorization, ip);
+          return decision && "error" in decision
+            ? reply.code(decision.status).send({ error: decision.error })
+            : undefined;
+        },
+        handler: ({ body }) => peerViews.rollout(body),
       });
     }
     app.setNotFoundHandler(({ socket, url }, reply) => {

@@ -30,6 +30,15 @@ field in [{{ last . }}] ||
 dyn(object.{{ first . }})[?field] == dyn(oldObject.{{ first . }})[?field]))
 {{- end }}
 
+{{/* CEL that is true unless an update uses server-side apply. It needs the variables appliedBefore and key (an annotation). */}}
+{{- define "bulrush.admission.noApply" -}}
+dyn(object.metadata).?managedFields.orValue([]).all(entry,
+entry.operation != 'Apply' || entry in variables.appliedBefore ||
+variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
+old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
+!entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
+{{- end }}
+
 {{/* A match condition. A newer Calico may write new fields, and Bulrush's components keep them when they update a record. */}}
 {{- define "bulrush.admission.notAComponent" -}}
 - name: not-a-component

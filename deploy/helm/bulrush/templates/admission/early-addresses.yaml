@@ -61,11 +61,7 @@ spec:
     # Server-side apply could make the agent a co-owner of a label, which would then outlive its removal by the real
     # owner. An entry may change only by losing the annotation, which another manager can have applied unchanged.
     - expression: >-
-        !variables.isConfined || dyn(object.metadata).?managedFields.orValue([]).all(entry,
-        entry.operation != 'Apply' || entry in variables.appliedBefore ||
-        variables.appliedBefore.exists(old, old.manager == entry.manager && old.?subresource == entry.?subresource &&
-        old.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue() &&
-        !entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + variables.key)].hasValue()))
+        !variables.isConfined || {{ include "bulrush.admission.noApply" . | indent 8 | trim }}
       message: An agent may not use server-side apply on a pod
       reason: Forbidden
     # CEL's isIP() needs Kubernetes 1.31.

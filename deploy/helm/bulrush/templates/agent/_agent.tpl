@@ -101,16 +101,8 @@ resources:
 {{ include "bulrush.agent.nodeEnv" . }}
 - {name: FELIX_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: FELIX_TYPHAK8SSERVICENAME, value: calico-typha}
-- {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
-- {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
-- {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
-- {name: FELIX_TYPHACN, value: {{ .Values.certs.typha.commonName | quote }}}
-{{- if eq .Values.certs.from "existing" }}
-- name: FELIX_TYPHAURISAN
-  valueFrom:
-    secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
-{{- end }}
+{{ include "bulrush.clientTlsEnv" . }}
 {{- if .Values.agent.flowLogs }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Enabled}
 {{- end }}
