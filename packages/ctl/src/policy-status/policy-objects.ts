@@ -57,7 +57,7 @@ export async function watchPolicies(access: ClusterAccess, source: PolicySource,
     const listed: PolicyObject[] = [];
     let revision = "";
     for await (const page of listPages(transport, collection, { signal })) {
-      listed.push(...page.objects.map(read));
+      for (const object of page.objects) listed.push(read(object));
       ({ revision } = page);
     }
     writer.replace(kind, isFirst && target === "event" ? await withEvents(access, kind, listed) : listed, isFirst);

@@ -37,9 +37,9 @@ export function typhaObserver({ servers, tls, token, clock, warn }: ObserverOpti
       const headers = { authorization: `Bearer ${bearer}` };
       const options = { agent: false, signal, headers, ...(material && tlsOptions(material)) };
       return adminClient({ url, baseUrl: url, options, getToken: token }).post<Rollout>(ROUTES.rollout.url, request);
-    }).catch((error: unknown) => void warn(`Cannot query Typha at ${url}: ${messageOf(error)}`));
+    }).catch((error: unknown) => warn(`Cannot query Typha at ${url}: ${messageOf(error)}`));
     replica.state = rollout === undefined ? "down" : "up";
-    return rollout;
+    return rollout ?? undefined;
   };
   return async (policies) => {
     const addresses = (await servers.list().catch(warn)) ?? [];

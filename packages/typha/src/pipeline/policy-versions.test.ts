@@ -9,7 +9,10 @@ const keyOf = (name: string): Key => ({ type: "Policy", kind: "GlobalNetworkPoli
 const PATH = formatKey(keyOf("web"));
 
 function policy(revision: string, order: number, rejection?: string, name = "web"): Update {
-  const [key, value] = [keyOf(name), { tier: "default", selector: "all()", order }];
+  const [key, value] = [
+    keyOf(name),
+    { tier: "default", selector: "all()", order, types: [], inbound_rules: [], outbound_rules: [] },
+  ];
   return { key, path: formatKey(key), value, revision, type: "updated", ...(rejection && { rejection }) };
 }
 
@@ -27,7 +30,7 @@ function create() {
   });
   const versions = new PolicyVersions(cache);
   return {
-    publish(...updates: Update[]): void {
+    publish: (...updates: Update[]): void => {
       cache.publish({ updates, nowMs: 0 });
       versions.onPublished(updates);
     },

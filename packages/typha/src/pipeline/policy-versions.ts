@@ -51,7 +51,7 @@ export class PolicyVersions {
     const { snapshot } = this.#cache.head;
     const [version, policy] = [this.#versions.get(path), snapshot.get(path)?.value as Policy | undefined];
     if (version === undefined || policy === undefined) return [];
-    const { tier = "default", rollback: change } = policy;
+    const { tier, rollback: change } = policy;
     const hasTier = snapshot.get(formatKey({ type: "Tier", name: tier })) !== undefined;
     const problem = version.problem ?? (hasTier ? undefined : `Tier ${tier} does not exist`);
     const rollback = change && { deadlineMs: change.deadlineMs, hasPrevious: change.previous !== undefined };
