@@ -341,9 +341,9 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
       clearInterval(timer);
       for (const client of clients) client.stop();
     });
-    for (let i = 0; i < SIMULATED_NODES; i++) {
-      const name = `node-${i}`;
-      await addNode(name);
+    const names = Array.from({ length: SIMULATED_NODES }, (_, i) => `node-${i}`);
+    await Promise.all(names.map(addNode));
+    for (const [i, name] of names.entries()) {
       clients.push(
         new LightClient({ ...shared, name, firstServer: i, syncer: "felix", random: testRandom, isCold: false }),
       );
