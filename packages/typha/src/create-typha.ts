@@ -72,12 +72,16 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth } = wire(
-    config,
-    deps,
-    stopping.signal,
-  );
+  const { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth } =
+    wire(config, deps, stopping.signal);
   let lifecycle: Lifecycle = { name: "created" };
+  let webhook: Promise<HttpServerHandle> | undefined;
+
+  /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
+  async function startWebhook(): Promise<HttpServerHandle> {
+    const { serveWebhook } = await import("./webhook/webhook-server.ts");
+    return serveWebhook({ ...deps, config, pipeline: felix });
+  }
 
   function serveAdmin(): HttpServerHandle | undefined {
     if (config.AdminPort === 0) return undefined;
@@ -107,6 +111,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     for (const pipeline of pipelines) await pipeline.stop();
     await datastore.close();
     await admin?.close();
+    await (await webhook)?.close();
     auth.close();
     adminListening.resolve(undefined);
     health.close();
@@ -123,6 +128,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       history.start(() => fleet.measure());
       health.report();
       void datastore.open(stopping.signal);
+      if (config.WebhookCertFile !== "") webhook = startWebhook();
       const admin = serveAdmin();
       void Promise.resolve(admin?.listening).then(adminListening.resolve);
       lifecycle = { name: "running", admin };
@@ -183,9 +189,9 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const felix = must(
     pipelines.find(({ type }) => type === "felix"),
     "the felix pipeline",
-  ).cache;
-  const unsubscribe = felix.onPublish(() => {
-    if (!felix.wasInSync) return;
+  );
+  const unsubscribe = felix.cache.onPublish(() => {
+    if (!felix.cache.wasInSync) return;
     unsubscribe();
     deps.onInSync?.();
   });
@@ -252,6 +258,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
+    authorizer: auth.authorizer,
   });
   metrics.gaugeFrom(
     {
@@ -275,5 +282,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     streams: () => server.sessions().length,
   });
 
-  return { datastore, pipelines, server, listener, balancer, service, history, fleet, health, views, auth };
+  return { datastore, pipelines, felix, server, listener, balancer, service, history, fleet, health, views, auth };
 }
