@@ -33,7 +33,7 @@ export async function prepareWebhook(port: number) {
   const script = join(REPOSITORY, "deploy/certificates/make-webhook.sh");
   const registration = parse((await execa(script, [`127.0.0.1:${port}`, directory])).stdout) as KubeObject;
   const read = (name: string): string => readFileSync(join(directory, name), "utf8");
-  const agent = new Agent({ keepAlive: true, ca: read("tls.crt") });
+  const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
   const validPath = `/validate/${read("token")}`;
 
   /** Declares a body of `length` bytes, but sends only `body`. */

@@ -10,14 +10,7 @@ import {
   type ManifestResource,
   type Problem,
 } from "@bulrush/convert";
-import {
-  formatIssue,
-  type Issue,
-  type JsonObject,
-  sameValue,
-  type Update,
-  validateResource,
-} from "@bulrush/model";
+import { formatIssue, type Issue, type JsonObject, sameValue, type Update, validateResource } from "@bulrush/model";
 import * as v from "valibot";
 import type { StoredIndex } from "./stored-index.ts";
 
@@ -87,7 +80,8 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   const item = namespace && !problems.some(isError) ? toItem(entry.resource) : undefined;
   // Typha knows an object by its stored name, which may differ from the name in Calico's metadata annotation.
   if (item) problems.push(...(cluster?.ledger ?? new BudgetLedger(budget)).review({ ...item, name }));
-  const isTooLarge = !entry.resource.kind.endsWith("NetworkSet") && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
+  const isTooLarge =
+    !entry.resource.kind.endsWith("NetworkSet") && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
   if (problems.some(isError) || isTooLarge) return problems;
   const findings = lint([entry], written.updates, cluster?.index.around(entry.resource, written.updates, old));
   return [...problems, ...findings.map(asWarning)];
