@@ -16,6 +16,7 @@ const quick = process.argv.includes("--quick");
 const REVIEWS_PER_SECOND = 25;
 const POD_EVENTS_PER_SECOND = 50;
 const REVIEWS = quick ? 100 : 1000;
+const WARM_UP_REVIEWS = 20;
 const STORED_GLOBAL_POLICIES = 50;
 /** One review in this many is of a global policy. */
 const GLOBAL_SHARE = 5;
@@ -90,6 +91,8 @@ async function measure(number: number): Promise<{ readonly scope: string; readon
   return { scope: isGlobal ? "global" : "namespaced", ms };
 }
 
+report("first review", "ms", (await measure(0)).ms);
+for (let number = 1; number < WARM_UP_REVIEWS; number++) await measure(number);
 testbed.progress(`sending ${REVIEWS} reviews`);
 const startCpuMs = stack.cpuMs("typha");
 const churning = churn();

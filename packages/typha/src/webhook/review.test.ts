@@ -119,6 +119,18 @@ test("warns about what the stored objects show", () => {
   assert.deepEqual(admit(withMetadata(pool, { labels: { a: "b" } }), pool, stored).warnings, []);
 });
 
+test("follows the changes of the stream", () => {
+  const { cache } = testPipeline();
+  const cluster = { index: new StoredIndex(cache), ledger: convertResources([]).ledger };
+  const warnings = (): number =>
+    admit(object("NetworkPolicy", "a/p", { selector: "app == 'db'" }), null, cluster).warnings.length;
+  const counts = [pod("a/0", "web"), pod("a/1", "db"), pod("a/1", "web")].map((resource) => {
+    cache.publish({ updates: convertResources([resource]).updates, nowMs: 0 });
+    return warnings();
+  });
+  assert.deepEqual(counts, [1, 0, 1]);
+});
+
 const app = fc.constantFrom("web", "db", "cache");
 const portName = fc.constantFrom("http", "sql");
 const selector = fc.oneof(

@@ -39,6 +39,8 @@ const MAX_MATCH_WORK = 30_000_000;
 export class StoredIndex {
   readonly #cache: SnapshotCache;
   readonly #groups = new Map<Group, Map<string, Map<string, KV>>>();
+  /** The results of `#templatesOf` for the namespaces that have not changed since. */
+  readonly #templates = new WeakMap<object, readonly KV[]>();
 
   constructor(cache: SnapshotCache) {
     this.#cache = cache;
@@ -91,15 +93,9 @@ export class StoredIndex {
     const limit = Math.min(MAX_DISTINCT_MEMBERS, MAX_MATCH_WORK / selectors.length);
     const members = new Map<string, KeyValue>();
     const profiles = new Set<string>();
-    const byLabels = new Map<Member["labels"], Member>();
     for (const scope of scopes)
-      for (const { path, value } of scope.values()) {
-        const member = value as Member;
-        // The pods of one template share these objects, which is much faster to see than that their contents are equal.
-        const twin = byLabels.get(member.labels);
-        if (member.profile_ids && twin?.profile_ids === member.profile_ids && twin.ports === member.ports) continue;
-        byLabels.set(member.labels, member);
-        const { labels, profile_ids = [], ports = [] } = member;
+      for (const { path, value } of this.#templatesOf(scope)) {
+        const { labels, profile_ids = [], ports = [] } = value as Member;
         // Network sets and host endpoints may have the same labels.
         let id = `${Object.hasOwn(value as object, "nets")} ${profile_ids.join()}`;
         labels?.forEach((text, name) => {
@@ -118,6 +114,20 @@ export class StoredIndex {
     return [...members.values(), ...inherited];
   }
 
+  /** Returns the members of a namespace without the replicas of a pod, which share its interned labels and lists. */
+  #templatesOf(scope: ReadonlyMap<string, KV>): readonly KV[] {
+    const byLabels = new Map<Member["labels"], Member>();
+    const isFirst = ({ value }: KV): boolean => {
+      const member = value as Member;
+      const twin = byLabels.get(member.labels);
+      byLabels.set(member.labels, member);
+      return !member.profile_ids || twin?.profile_ids !== member.profile_ids || twin.ports !== member.ports;
+    };
+    const templates = this.#templates.get(scope) ?? [...scope.values()].filter(isFirst);
+    this.#templates.set(scope, templates);
+    return templates;
+  }
+
   #list(group: Group, namespace: string, exceptPath?: string): KeyValue[] {
     const kvs = [...(this.#groups.get(group)?.get(namespace)?.values() ?? [])];
     return kvs.flatMap(({ path, value }) => (path === exceptPath ? [] : { key: keyOf(path), value: value as Value }));
@@ -128,6 +138,7 @@ export class StoredIndex {
     if (group === undefined) return;
     const byNamespace = this.#groups.get(group) ?? new Map<string, Map<string, KV>>();
     const kvs = byNamespace.get(namespace) ?? new Map<string, KV>();
+    this.#templates.delete(kvs);
     if (kv.value === undefined) kvs.delete(kv.path);
     else kvs.set(kv.path, kv);
     if (kvs.size === 0) byNamespace.delete(namespace);
