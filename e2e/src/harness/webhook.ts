@@ -11,10 +11,20 @@ import type { KubeObject } from "./kube/kube-admin.ts";
 import { REPOSITORY } from "./paths.ts";
 import type { Env } from "./program.ts";
 
-export interface Review {
+interface Review {
   readonly allowed: boolean;
   readonly status?: { readonly message: string };
   readonly warnings: readonly string[];
+}
+
+export interface Webhook {
+  readonly directory: string;
+  readonly registration: KubeObject;
+  /** The settings with which Typha serves the webhook. */
+  readonly env: Env;
+  /** Sends `body`, but declares `length` bytes. The default path has the token. */
+  post(body: string, path?: string, length?: number): Promise<{ status: number | undefined; body: string }>;
+  review(object: Pick<KubeObject, "metadata">): Promise<Review>;
 }
 
 /** Returns the settings with which Typha serves the webhook from a directory that has tls.crt, tls.key and token. */
@@ -28,7 +38,7 @@ function webhookEnv(directory: string, port: number): Env {
 }
 
 /** Follows the documented recipe for a Typha outside a cluster, on 127.0.0.1. Also returns a client of the webhook. */
-export async function prepareWebhook(port: number) {
+export async function prepareWebhook(port: number): Promise<Webhook> {
   const directory = tempDirectory();
   const script = join(REPOSITORY, "deploy/certificates/make-webhook.sh");
   const registration = parse((await execa(script, [`127.0.0.1:${port}`, directory])).stdout) as KubeObject;
@@ -36,7 +46,6 @@ export async function prepareWebhook(port: number) {
   const agent = new Agent({ keepAlive: true, maxSockets: 64, ca: read("tls.crt") });
   const validPath = `/validate/${read("token")}`;
 
-  /** Declares a body of `length` bytes, but sends only `body`. */
   async function post(body: string, path = validPath, length = Buffer.byteLength(body)) {
     const headers = { "content-type": "application/json", "content-length": length };
     const sent = request(`https://127.0.0.1:${port}${path}`, { method: "POST", agent, headers }).end(body);

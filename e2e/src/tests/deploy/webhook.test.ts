@@ -18,7 +18,7 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS, REPOSITORY } from "../../harness/paths.ts";
 import { helmBinary, kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { TyphaProcess } from "../../harness/typha-process.ts";
-import { prepareWebhook } from "../../harness/webhook.ts";
+import { prepareWebhook, type Webhook } from "../../harness/webhook.ts";
 import { CHART, dataOf, DEPLOY, find, MIGRATION, parseObjects, render } from "./chart.ts";
 
 const REGISTRATION = "ValidatingWebhookConfiguration";
@@ -85,7 +85,7 @@ test("every certificate mode gives the API server a certificate for the Service,
 describe("validating webhook", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let typha: TyphaProcess;
-  let webhook: Awaited<ReturnType<typeof prepareWebhook>>;
+  let webhook: Webhook;
   let port = 0;
 
   async function run(tool: () => Promise<string>, args: readonly string[], input = ""): Promise<string> {

@@ -190,7 +190,7 @@ test("a global policy gets the warnings that lint finds in the manifests of the 
       const entries = all.map((resource) => ({ resource, source: { file: "", document: 0, line: 0 } }));
       const expected = lint(entries, convertResources(all).updates)
         .filter(({ entry }) => entry.resource === written)
-        .map((warning) => formatIssue(warning).replace("the manifests", "the cluster"));
+        .map((warning) => formatIssue({ ...warning, severity: "warning" }).replace("the manifests", "the cluster"));
       assert.deepEqual(admit(written, null, clusterOf(all)).warnings.slice(0, 10), expected.slice(0, 10));
     }),
     { numRuns: 60 },

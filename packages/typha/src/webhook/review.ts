@@ -1,6 +1,6 @@
 /** Decides admission requests. See docs/reference/admission.md#validating-webhook. */
 import { lint, readSubmitted } from "@bulrush/analysis/lint";
-import { printable, truncate } from "@bulrush/base";
+import { printable, pushAll, truncate } from "@bulrush/base";
 import {
   type Budget,
   BudgetLedger,
@@ -79,7 +79,7 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   const problems = [...written.problems, ...rollback, ...droppedFields(object, oldObject)];
   const item = namespace && !problems.some(isError) ? toItem(entry.resource) : undefined;
   // Typha knows an object by its stored name, which may differ from the name in Calico's metadata annotation.
-  if (item) problems.push(...(cluster?.ledger ?? new BudgetLedger(budget)).review({ ...item, name }));
+  if (item) pushAll(problems, (cluster?.ledger ?? new BudgetLedger(budget)).review({ ...item, name }));
   const isTooLarge =
     !entry.resource.kind.endsWith("NetworkSet") && JSON.stringify(object["spec"] ?? {}).length > MAX_LINTED_BYTES;
   if (problems.some(isError) || isTooLarge) return problems;
