@@ -153,6 +153,8 @@ const ROWS: readonly Row[] = [
   ["AdminAuthentication", enumType(["auto", "kubernetes", "none"], "none"), "auto"],
   ["AdminHost", HOST, "localhost"],
   ["AdminPort", PORT, 9097],
+  ["WebhookPort", PORT, 5475],
+  ["WebhookTokenFile", TEXT, ""],
   ["AgentNodeSelector", TEXT, "kubernetes.io/os != 'windows'"],
   ["Peers", { valid: [["a:1, [fd00::1]:2", ["a:1", "[fd00::1]:2"]]], invalid: ["a", "a:1,http://b:2"], none: [] }, []],
   ["ReplicaName", TEXT, ""],
@@ -199,6 +201,8 @@ const TLS_ROWS: readonly Row[] = [
   ["CAFile", FILE, ""],
   ["ClientCN", TEXT, ""],
   ["ClientURISAN", TEXT, ""],
+  ["WebhookCertFile", TEXT, ""],
+  ["WebhookKeyFile", TEXT, ""],
 ];
 
 /** DatastoreType is tested separately because it also rejects `none`. */

@@ -119,6 +119,18 @@ test("warns about what the stored objects show", () => {
   assert.deepEqual(admit(withMetadata(pool, { labels: { a: "b" } }), pool, stored).warnings, []);
 });
 
+test("follows the changes of the stream", () => {
+  const { cache } = testPipeline();
+  const cluster = { index: new StoredIndex(cache), ledger: convertResources([]).ledger };
+  const warnings = (): number =>
+    admit(object("NetworkPolicy", "a/p", { selector: "app == 'db'" }), null, cluster).warnings.length;
+  const counts = [pod("a/0", "web"), pod("a/1", "db"), pod("a/1", "web")].map((resource) => {
+    cache.publish({ updates: convertResources([resource]).updates, nowMs: 0 });
+    return warnings();
+  });
+  assert.deepEqual(counts, [1, 0, 1]);
+});
+
 const app = fc.constantFrom("web", "db", "cache");
 const portName = fc.constantFrom("http", "sql");
 const selector = fc.oneof(
@@ -178,7 +190,7 @@ test("a global policy gets the warnings that lint finds in the manifests of the 
       const entries = all.map((resource) => ({ resource, source: { file: "", document: 0, line: 0 } }));
       const expected = lint(entries, convertResources(all).updates)
         .filter(({ entry }) => entry.resource === written)
-        .map((warning) => formatIssue(warning).replace("the manifests", "the cluster"));
+        .map((warning) => formatIssue({ ...warning, severity: "warning" }).replace("the manifests", "the cluster"));
       assert.deepEqual(admit(written, null, clusterOf(all)).warnings.slice(0, 10), expected.slice(0, 10));
     }),
     { numRuns: 60 },

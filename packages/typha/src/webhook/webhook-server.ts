@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type Clock, hasCode } from "@bulrush/base";
 import type { Budget } from "@bulrush/convert";
@@ -47,6 +47,8 @@ export function serveWebhook({ config, pipeline, budget, clock, logger, metrics 
   });
   const count = (result: "allowed" | "denied" | "unauthorized" | "overload"): void => results.with({ result }).inc();
   let bufferedBytes = 0;
+  if (!existsSync(config.WebhookTokenFile))
+    logger.warn("The webhook has no token, and checks each object alone", { file: config.WebhookTokenFile });
 
   const app = createHttpApp(logger);
   // Parsing takes time too, so it waits for the request's turn.
