@@ -10,6 +10,7 @@ import {
   isObject,
   type Issue,
   type HostEndpoint,
+  type JsonObject,
   type Key,
   namespaceTerm,
   type Policy,
@@ -82,10 +83,7 @@ function withoutNullFields(value: unknown, depth: number): unknown {
 
 function fallbackOf(key: Key, value: Value): Value | undefined {
   const findInvalid: FindInvalid = (candidate) => validateV1(key, candidate).map(({ path }) => path);
-  if (key.type === "Policy") {
-    const policy = failClosedPolicy(V1_SYNTAX, value, findInvalid);
-    return { ...policy, tier: policy["tier"] || "default", selector: policy["selector"] ?? scopeOf(key) } as Policy;
-  }
+  if (key.type === "Policy") return policyFallback(key, value, findInvalid);
   if (key.type === "Tier") return failClosedTier(key.name, value, findInvalid(value));
   if (key.type === "Resource" && key.kind === "FelixConfiguration") return failClosedConfiguration(key.name, value);
   if (key.type === "ProfileRules") return failClosedPolicy(V1_PROFILE_SYNTAX, value, findInvalid) as ProfileRules;
@@ -98,6 +96,23 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   // A host endpoint that identifies no interface could have protected any of them.
   const { name, expected_ipv4_addrs: ipv4, expected_ipv6_addrs: ipv6 } = (usable ?? {}) as Partial<HostEndpoint>;
   return name || ipv4?.length || ipv6?.length ? usable : ({ ...(usable as object), name: "*" } as HostEndpoint);
+}
+
+/** Each version of an unconfirmed change fails closed on its own, so that the change still ends at its deadline. */
+function policyFallback(key: PolicyKey, value: unknown, findInvalid: FindInvalid): Policy {
+  const usable = (version: unknown): Policy => {
+    if (findInvalid(version).length === 0) return version as Policy;
+    const policy = failClosedPolicy(V1_SYNTAX, version, findInvalid);
+    return { ...policy, tier: policy["tier"] || "default", selector: policy["selector"] ?? scopeOf(key) } as Policy;
+  };
+  if (!isObject(value) || !isObject(value["rollback"])) return usable(value);
+  const { rollback, ...written } = value;
+  const { deadlineMs, previous } = rollback as JsonObject;
+  const reverting = {
+    ...usable(written),
+    rollback: { deadlineMs, ...(previous !== undefined && { previous: usable(previous) }) },
+  };
+  return findInvalid(reverting).length === 0 ? (reverting as Policy) : usable(value);
 }
 
 /** Returns a selector that matches every endpoint to which a policy with the given key could apply. */

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "@bulrush/base";
 import { applyDefaults, type Policy, type Resource, servicesNamedBy, stateInEffect, validateV1 } from "@bulrush/model";
+import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
 import { checkRollback } from "./annotations.ts";
 
@@ -112,6 +114,21 @@ test("the previous spec cannot use a tier or a performance hint that admission d
 test("a top-level field named rollback is not used", () => {
   const forged = { ...policy(calicoSpec(443)), rollback: { deadlineMs: 1, previous: calicoSpec(80) } };
   assert.equal(convert(forged, AFTER).written.rollback, undefined);
+});
+
+test("an agent that finds one version invalid keeps the other, and the deadline", () => {
+  const [update] = convertResources([applyDefaults(policy(calicoSpec(443), DEADLINE, calicoSpec(80)))]).updates.filter(
+    ({ key }) => key.type === "Policy",
+  );
+  const { rollback, ...written } = must(update, "the policy").value as Policy;
+  const receive = (value: object) =>
+    createWireValidator(() => {})([{ ...must(update, "the policy"), value: value as Policy }])[0]?.value as Policy;
+  const invalid = { inbound_rules: [{ action: "allow", protocol: "unknown" }] };
+  assert.deepEqual(receive({ ...written, ...invalid, rollback }).rollback, rollback);
+  assert.deepEqual(receive({ ...written, rollback: { ...rollback, previous: { ...written, ...invalid } } }), {
+    ...written,
+    rollback: { deadlineMs: DEADLINE_MS, previous: { ...written, inbound_rules: [] } },
+  });
 });
 
 test("the Services of the previous version stay on the stream", () => {
