@@ -1,8 +1,8 @@
-import { type Cidr, formatCidr, maxPrefixLength, parseCidr } from "./cidr.ts";
+import { maxPrefixLength, parseCidr } from "./cidr.ts";
 
 /**
  * A CIDR as one integer that sorts by family, address and prefix length: a marker bit for IPv6, the address, and 8 bits
- * of length. The CIDRs inside it are exactly the keys from it to {@link lastKeyOf}. A trie would need six times as much
+ * of length. The CIDRs inside it are exactly the keys from it to {@link lastKeyOf}. A trie would need five times as much
  * memory, which matters for a blocklist of a million entries.
  */
 type Key = bigint;
@@ -12,12 +12,12 @@ const MAX_CHUNK_KEYS = 512;
 
 /**
  * A set of CIDRs of both IP families that tracks which of them are visible, meaning not inside a broader member. The
- * visible members never overlap, as nftables requires of intervals. Arguments are canonical addresses or CIDRs; a
- * malformed one throws.
+ * visible members never overlap, as nftables requires of intervals. Arguments are addresses or CIDRs without host
+ * bits; a malformed one throws.
  */
 export class OverlapCover {
-  readonly #visible = new SortedKeys();
-  readonly #hidden = new SortedKeys();
+  readonly #visible = new SortedMembers();
+  readonly #hidden = new SortedMembers();
 
   constructor(members: Iterable<string> = []) {
     for (const member of members) this.add(member, () => {});
@@ -30,12 +30,12 @@ export class OverlapCover {
   add(member: string, hide: (member: string) => void): boolean {
     const key = keyOf(member);
     const isVisible = !this.#reaches(key, key);
-    for (const inner of isVisible ? this.#visible.between(key, lastKeyOf(key)) : []) {
+    for (const [inner, text] of isVisible ? this.#visible.inside(key) : []) {
       this.#visible.delete(inner);
-      this.#hidden.add(inner);
-      hide(textOf(inner));
+      this.#hidden.add(inner, text);
+      hide(text);
     }
-    (isVisible ? this.#visible : this.#hidden).add(key);
+    (isVisible ? this.#visible : this.#hidden).add(key, member);
     return isVisible;
   }
 
@@ -45,12 +45,12 @@ export class OverlapCover {
     if (this.#hidden.delete(key)) return false;
     this.#visible.delete(key);
     let coveredUpTo = key;
-    for (const inner of this.#hidden.between(key, lastKeyOf(key))) {
+    for (const [inner, text] of this.#hidden.inside(key)) {
       if (inner <= coveredUpTo) continue;
       coveredUpTo = lastKeyOf(inner);
       this.#hidden.delete(inner);
-      this.#visible.add(inner);
-      show(textOf(inner));
+      this.#visible.add(inner, text);
+      show(text);
     }
     return true;
   }
@@ -72,53 +72,69 @@ export class OverlapCover {
   }
 }
 
-/** A sorted set of keys. Invariant: the chunks are in order and none is empty. */
-class SortedKeys {
-  readonly #chunks: Key[][] = [];
+/** Sorted keys, and the text of each. */
+interface Chunk {
+  readonly keys: Key[];
+  readonly texts: string[];
+}
 
-  add(key: Key): void {
-    const index = this.#chunkIndex(key);
-    const chunk = (this.#chunks[index] ??= []);
-    chunk.splice(countAtMost(chunk, key), 0, key);
-    if (chunk.length > MAX_CHUNK_KEYS) this.#chunks.splice(index + 1, 0, chunk.splice(MAX_CHUNK_KEYS / 2));
+/** CIDRs sorted by key. Invariant: `#starts` has the first key of each chunk, but 0 for the first chunk. */
+class SortedMembers {
+  readonly #starts: Key[] = [0n];
+  readonly #chunks: Chunk[] = [{ keys: [], texts: [] }];
+
+  add(key: Key, text: string): void {
+    const { index, keys, texts, count } = this.#locate(key);
+    keys.splice(count, 0, key);
+    texts.splice(count, 0, text);
+    if (keys.length <= MAX_CHUNK_KEYS) return;
+    const half = MAX_CHUNK_KEYS / 2;
+    this.#starts.splice(index + 1, 0, keys[half] as Key);
+    this.#chunks.splice(index + 1, 0, { keys: keys.splice(half), texts: texts.splice(half) });
   }
 
   delete(key: Key): boolean {
-    const index = this.#chunkIndex(key);
-    const chunk = this.#chunks[index] ?? [];
-    const position = countAtMost(chunk, key) - 1;
-    if (chunk[position] !== key) return false;
-    chunk.splice(position, 1);
-    if (chunk.length === 0) this.#chunks.splice(index, 1);
+    const { index, keys, texts, count } = this.#locate(key);
+    if (keys[count - 1] !== key) return false;
+    keys.splice(count - 1, 1);
+    texts.splice(count - 1, 1);
+    if (index > 0 && keys.length > 0) this.#starts[index] = keys[0] as Key;
+    else if (index > 0) for (const list of [this.#starts, this.#chunks]) list.splice(index, 1);
     return true;
   }
 
   /** Returns the largest key that is not above `key`. */
   atMost(key: Key): Key | undefined {
-    const chunk = this.#chunks[this.#chunkIndex(key)] ?? [];
-    return chunk[countAtMost(chunk, key) - 1];
+    const { keys, count } = this.#locate(key);
+    return keys[count - 1];
   }
 
-  /** Returns the keys above `after` and up to `last`, in order. */
-  between(after: Key, last: Key): Key[] {
-    if (last === after) return [];
-    return this.#chunks
-      .slice(this.#chunkIndex(after), this.#chunkIndex(last) + 1)
-      .flatMap((chunk) => chunk.slice(countAtMost(chunk, after), countAtMost(chunk, last)));
+  /** Returns the members that are strictly inside a CIDR, in order. */
+  inside(outer: Key): [Key, string][] {
+    const last = lastKeyOf(outer);
+    const members: [Key, string][] = [];
+    if (last === outer) return members;
+    for (let { index, count } = this.#locate(outer); (this.#starts[index] ?? last + 1n) <= last; index++, count = 0) {
+      const { keys, texts } = this.#chunks[index] as Chunk;
+      for (let i = count; i < keys.length && (keys[i] as Key) <= last; i++)
+        members.push([keys[i] as Key, texts[i] as string]);
+    }
+    return members;
   }
 
-  #chunkIndex(key: Key): number {
-    return Math.max(0, countAtMost(this.#chunks, key) - 1);
+  /** Returns the chunk that a key belongs in, and the number of its keys that are not above that key. */
+  #locate(key: Key): Chunk & { readonly index: number; readonly count: number } {
+    const index = countAtMost(this.#starts, key) - 1;
+    const { keys, texts } = this.#chunks[index] as Chunk;
+    return { index, keys, texts, count: countAtMost(keys, key) };
   }
 }
 
-/** Counts the sorted keys, or the chunks by their first key, that are not above `key`. */
-function countAtMost(items: readonly (Key | readonly Key[])[], key: Key): number {
+function countAtMost(keys: readonly Key[], key: Key): number {
   let low = 0;
-  for (let high = items.length; low < high; ) {
+  for (let high = keys.length; low < high; ) {
     const middle = (low + high) >>> 1;
-    const item = items[middle] ?? key;
-    if ((typeof item === "bigint" ? item : (item[0] ?? key)) <= key) low = middle + 1;
+    if ((keys[middle] as Key) <= key) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -134,10 +150,4 @@ function keyOf(text: string): Key {
 function lastKeyOf(key: Key): Key {
   const hostBits = maxPrefixLength(key < IPV6_MARKER ? 4 : 6) - Number(key & 255n);
   return hostBits === 0 ? key : key | ((256n << BigInt(hostBits)) - 1n);
-}
-
-function textOf(key: Key): string {
-  const family: Cidr["family"] = key < IPV6_MARKER ? 4 : 6;
-  const words = (family === 4 ? [8n] : [104n, 72n, 40n, 8n]).map((shift) => Number(BigInt.asUintN(32, key >> shift)));
-  return formatCidr({ family, words, prefixLength: Number(key & 255n) });
 }
