@@ -162,7 +162,7 @@ test("OverlapCover and PrefixLengths agree with a plain list for any sequence of
       const all = [...members.values()];
       const visible = all.filter((inner) => !all.some((outer) => outer !== inner && containsCidr(outer, inner)));
       assert.deepEqual(reported, new Set(visible.map(formatCidr)));
-      assert.deepEqual(new Set(members.keys().filter((text) => cover.isVisible(text))), reported);
+      assert.deepEqual(new Set(members.keys()).difference(cover.hiddenMembers()), reported);
       assert.equal(
         cover.overlaps(formatCidr(probe)),
         all.some((cidr) => containsCidr(cidr, probe) || containsCidr(probe, cidr)),

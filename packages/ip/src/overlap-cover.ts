@@ -55,9 +55,9 @@ export class OverlapCover {
     return true;
   }
 
-  isVisible(member: string): boolean {
-    const key = keyOf(member);
-    return this.#hidden.atMost(key) !== key;
+  /** Returns the members that are inside a broader one. */
+  hiddenMembers(): Set<string> {
+    return new Set(this.#hidden.texts());
   }
 
   /** Returns true if the CIDR shares an address with a member. */
@@ -101,6 +101,10 @@ class SortedMembers {
     if (index > 0 && keys.length > 0) this.#starts[index] = keys[0] as Key;
     else if (index > 0) for (const list of [this.#starts, this.#chunks]) list.splice(index, 1);
     return true;
+  }
+
+  texts(): string[] {
+    return this.#chunks.flatMap(({ texts }) => texts);
   }
 
   /** Returns the largest key that is not above `key`. */

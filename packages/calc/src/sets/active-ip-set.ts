@@ -76,10 +76,8 @@ export class ActiveIpSet {
    * another member's CIDR contains.
    */
   visibleMembers(): string[] {
-    const cover = this.#cover;
-    if (cover === undefined) return [...this.#counts.keys()];
-    const out: string[] = [];
-    for (const member of this.#counts.keys()) if (cover.isVisible(member)) out.push(member);
-    return out;
+    const members = [...this.#counts.keys()];
+    const hidden = this.#cover?.hiddenMembers();
+    return hidden?.size ? members.filter((member) => !hidden.has(member)) : members;
   }
 }
