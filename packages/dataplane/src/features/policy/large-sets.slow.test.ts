@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SetReadback } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, ipSetDelta } from "../../testing/messages.ts";
@@ -15,7 +14,7 @@ const initial = (members: readonly string[]): ToDataplane[] => [
   POD,
   IN_SYNC,
 ];
-const setsOf = (host: FakeHost): SetReadback[] =>
+const setsOf = (host: FakeHost) =>
   [...(host.table()?.sets.values() ?? [])].filter(({ name }) => name.includes("s-web"));
 const elementsOf = (host: FakeHost): string[] =>
   setsOf(host)
