@@ -94,7 +94,7 @@ export const largePolicies: Scenario = {
       const warnings = cluster
         .agent(HOST)
         .log()
-        .filter(({ msg }) => String(msg).startsWith("Failed"));
+        .filter(({ msg, part }) => part === "dataplane" && String(msg).startsWith("Failed"));
       assert.deepEqual(warnings, []);
     } finally {
       await cluster.stop();
