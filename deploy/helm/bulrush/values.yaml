@@ -46,6 +46,17 @@ testTimeoutSeconds: 120
 admissionPolicies:
   enabled: true
 
+# Refuse invalid policies when they are written. Off while migration.enabled is true.
+# See docs/reference/admission.md#validating-webhook.
+webhook:
+  enabled: true
+  # Host port of Typha that the API server calls.
+  port: 5475
+  # The secret that identifies the API server: lowercase letters and digits. Generated if empty.
+  token: ""
+  # PEM. If set, you provide the Secrets typha-webhook-certs and typha-webhook-token.
+  caBundle: ""
+
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
   install: true
@@ -73,6 +84,17 @@ budget: {}
 # Agents prove their node name to Typha with a ServiceAccount token. Has no effect before Kubernetes 1.30.
 nodeIdentity:
   enabled: true
+
+# Report in kubectl whether each policy is enforced. See docs/how-to/policy-status.md. Off during a migration.
+policyStatus:
+  enabled: true
+  # The writer is scheduled like Typha.
+  resources:
+    requests:
+      cpu: 20m
+      memory: 160Mi
+    limits:
+      memory: 1Gi
 
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
