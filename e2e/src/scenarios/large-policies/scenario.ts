@@ -178,19 +178,9 @@ async function enforceBlocklist(
     };
     await guarded("edit another policy", editPolicy);
 
-    let slowestMs = 0;
-    await guarded("repair", () =>
-      waitForRepair(fixture, familyOf(watched.listed), async () => {
-        const startMs = performance.now();
-        await editPolicy();
-        slowestMs = Math.max(slowestMs, Math.round(performance.now() - startMs));
-      }),
-    );
-    record("slowest edit during the drift check", slowestMs);
-
     const restart = async (env: Env = {}): Promise<void> => {
-      const generation = nftGeneration(fixture, HOST);
       await cluster.agent(HOST).stop("SIGKILL");
+      const generation = nftGeneration(fixture, HOST);
       await fixture.startAgent(env);
       assert.equal(nftGeneration(fixture, HOST), generation, "the restarted agent wrote to nftables");
     };
@@ -201,6 +191,17 @@ async function enforceBlocklist(
       await guarded("change the selector", () => fixture.enforced(fixture.write("block", [blockPolicy("has(feed)")])));
     }
     await probeSamples();
+
+    // The repair comes after the restarts, because the recheck of connections that follows it also writes to nftables.
+    let slowestMs = 0;
+    await guarded("repair", () =>
+      waitForRepair(fixture, familyOf(watched.listed), async () => {
+        const startMs = performance.now();
+        await editPolicy();
+        slowestMs = Math.max(slowestMs, Math.round(performance.now() - startMs));
+      }),
+    );
+    record("slowest edit during the drift check", slowestMs);
 
     await timed("validate", async () => assert.equal((await runCli(["validate", "-f", MANIFESTS])).code, 0));
     const explain = async (source: readonly string[], from: string): Promise<unknown> => {
