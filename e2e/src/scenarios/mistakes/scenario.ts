@@ -12,6 +12,7 @@ import { revertLockout } from "./lockout.ts";
 
 /** The limit on the time until status appears, and on the time from a deadline until the change has ended. */
 const MAX_DELAY_MS = 2000;
+/** The default budget of a namespace. */
 const RULE_BUDGET = 10_000;
 const ENFORCED = /Enforced on 3 of 3 nodes/;
 const ALLOW_DB = { ingress: [{ action: "Allow", protocol: "TCP", destination: { ports: [5432] } }] };
