@@ -5,15 +5,11 @@ import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 
-export const GLOBAL_POLICY = "globalnetworkpolicies.crd.projectcalico.org";
+export const GLOBAL_POLICY = "globalnetworkpolicies.projectcalico.org";
 
 interface Printed {
   readonly stdout: string;
   readonly stderr: string;
-}
-
-export function crd(kind: string, name: string, spec: object): object {
-  return { apiVersion: "crd.projectcalico.org/v1", kind, metadata: { name }, spec };
 }
 
 async function run(

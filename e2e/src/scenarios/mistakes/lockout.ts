@@ -6,7 +6,8 @@ import { waitFor } from "@bulrush/testkit";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
-import { bulrushctl, crd, describe, GLOBAL_POLICY } from "./clients.ts";
+import { calico } from "../../harness/resources.ts";
+import { bulrushctl, describe, GLOBAL_POLICY } from "./clients.ts";
 import type { Outage } from "./outage-prober.ts";
 
 const KUBELET_PORT = 10_250;
@@ -30,15 +31,9 @@ const allDirections = (order: number, action: string): object => ({
 async function protectNodes(cluster: Cluster): Promise<void> {
   const apiServer = [{ protocol: "TCP", port: 6443 }];
   const settings = { failsafeInboundHostPorts: [], failsafeOutboundHostPorts: apiServer };
-  const allow = [crd("GlobalNetworkPolicy", "allow-all", allDirections(100, "Allow"))];
-  const endpoints = cluster.nodes.map(({ name }) => crd("HostEndpoint", name, { node: name, interfaceName: "*" }));
-  await cluster.kubectl(
-    "patch",
-    "felixconfigurations.crd.projectcalico.org/default",
-    "--type=merge",
-    "-p",
-    JSON.stringify({ spec: { ...settings, terminateDeniedConnections: true } }),
-  );
+  const allow = [calico("GlobalNetworkPolicy", "allow-all", allDirections(100, "Allow"))];
+  const endpoints = cluster.nodes.map(({ name }) => calico("HostEndpoint", name, { node: name, interfaceName: "*" }));
+  await cluster.apply(calico("FelixConfiguration", "default", { ...settings, terminateDeniedConnections: true }));
   for (const items of [allow, endpoints]) {
     await cluster.apply(...items);
     await bulrushctl(cluster, "wait -f -", { apiVersion: "v1", kind: "List", items });
@@ -64,7 +59,7 @@ export async function revertLockout(cluster: Cluster): Promise<number> {
   ];
 
   progress(`Applying a global deny-all with --confirm-within ${CONFIRM_WITHIN}`);
-  const denyAll = crd("GlobalNetworkPolicy", "deny-all", allDirections(1, "Deny"));
+  const denyAll = calico("GlobalNetworkPolicy", "deny-all", allDirections(1, "Deny"));
   const { stderr } = await bulrushctl(cluster, `apply -f - --confirm-within ${CONFIRM_WITHIN}`, denyAll);
   const deadlineMs = Date.parse(must(/before (\S+Z)/.exec(stderr)?.[1], `a deadline in: ${stderr}`));
   const probe = (until: "blocked" | "open"): Promise<string> =>

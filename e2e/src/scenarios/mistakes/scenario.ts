@@ -6,8 +6,9 @@ import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { addNodes, install, skipWithoutRoot, waitForRollout } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import { isolate } from "../../harness/real-cluster/workloads.ts";
+import { calico } from "../../harness/resources.ts";
 import type { Scenario } from "../scenario.ts";
-import { bulrushctl, crd, describe, GLOBAL_POLICY, kubectl } from "./clients.ts";
+import { bulrushctl, describe, GLOBAL_POLICY, kubectl } from "./clients.ts";
 import { revertLockout } from "./lockout.ts";
 
 /** The limit on the time until status appears, and on the time from a deadline until the change has ended. */
@@ -18,7 +19,7 @@ const ENFORCED = /Enforced on 3 of 3 nodes/;
 const ALLOW_DB = { ingress: [{ action: "Allow", protocol: "TCP", destination: { ports: [5432] } }] };
 
 const globalPolicy = (name: string, fields: object): object =>
-  crd("GlobalNetworkPolicy", name, { ...fields, ...ALLOW_DB });
+  calico("GlobalNetworkPolicy", name, { ...fields, ...ALLOW_DB });
 const MISSPELLED = globalPolicy("db", { selecter: "app == 'db'" });
 const BAD_SELECTOR = globalPolicy("db", { selector: "app = 'db'" });
 
@@ -26,7 +27,7 @@ const BAD_SELECTOR = globalPolicy("db", { selector: "app = 'db'" });
 async function expectRefusalsAndWarnings(cluster: Cluster): Promise<number> {
   const manyRules = (count: number): object =>
     isolate("db", { ingress: Array.from({ length: count }, (_, i) => ({ ports: [{ port: 1 + i }] })) });
-  const unreachable = crd("GlobalNetworkPolicy", "db", {
+  const unreachable = calico("GlobalNetworkPolicy", "db", {
     selector: "app == 'db'",
     ingress: [{ action: "Deny" }, ...ALLOW_DB.ingress],
   });
@@ -110,15 +111,15 @@ async function writeWithoutTypha(cluster: Cluster): Promise<void> {
   await kubectl(cluster, `delete ${GLOBAL_POLICY}/web`);
   assert.match((await kubectl(cluster, "apply --validate=false -f -", MISSPELLED, 1)).stderr, /spec\.selecter/);
   // Only the webhook can refuse this policy. Its selector is limited to a namespace without pods.
-  await kubectl(cluster, "apply -f -", crd("NetworkPolicy", "db", { selector: "app = 'db'", ...ALLOW_DB }));
+  await kubectl(cluster, "apply -f -", calico("NetworkPolicy", "db", { selector: "app = 'db'", ...ALLOW_DB }));
   await scale("1");
   await waitForRollout(cluster);
   const isShown = async (): Promise<void> => {
     assert.match(await describe(cluster, "networkpolicies.networking.k8s.io/cache"), ENFORCED);
-    assert.match(await describe(cluster, "networkpolicies.crd.projectcalico.org/db"), /Warning.*spec\.selector/);
+    assert.match(await describe(cluster, "networkpolicies.projectcalico.org/db"), /Warning.*spec\.selector/);
   };
   await waitFor("the status of the policies that were written without Typha", isShown, CLUSTER_WAIT);
-  await kubectl(cluster, "delete networkpolicies.crd.projectcalico.org/db");
+  await kubectl(cluster, "delete networkpolicies.projectcalico.org/db");
 }
 
 export const mistakes: Scenario = {
