@@ -2,7 +2,6 @@ import type { StoredObjects } from "@bulrush/analysis/lint";
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import {
-  formatKey,
   type Key,
   type LabelMap,
   NAMESPACE_LABEL,
@@ -30,6 +29,7 @@ const MAX_DISTINCT_MEMBERS = 5000;
 const MAX_SELECTOR_BYTES = 512 * 1024;
 /** Maximum product of those two, which bounds the time to match selectors. */
 const MAX_MATCH_WORK = 30_000_000;
+const WORD = /^[\w./-]+$/;
 
 /**
  * Indexes the Felix stream by namespace, so that a review reads only the namespace of its object.
@@ -37,13 +37,13 @@ const MAX_MATCH_WORK = 30_000_000;
  * Invariant: `#groups` has the KVs of the cache's head, by group, namespace and path, and has no empty namespace.
  */
 export class StoredIndex {
-  readonly #cache: SnapshotCache;
+  /** The labels that endpoints inherit, by profile name. */
+  readonly #profiles = new Map<string, LabelMap>();
   readonly #groups = new Map<Group, Map<string, Map<string, KV>>>();
   /** The results of `#templatesOf` for the namespaces that have not changed since. */
   readonly #templates = new WeakMap<object, readonly KV[]>();
 
   constructor(cache: SnapshotCache) {
-    this.#cache = cache;
     let crumb = cache.head;
     for (const kv of crumb.snapshot.kvs()) this.#apply(kv);
     cache.onPublish(() => {
@@ -74,7 +74,7 @@ export class StoredIndex {
     const selectors = [
       ...written.map(({ value }) => JSON.stringify(value)),
       ...others.map(({ value }) => (value as Policy).selector),
-      ...services.map(({ value }) => Object.keys((value as ServiceResource).spec?.selector ?? {}).join(" ")),
+      ...services.map(({ value }) => JSON.stringify((value as ServiceResource).spec?.selector ?? {})),
     ].join(" ");
     if (selectors.length > MAX_SELECTOR_BYTES) return { namespace, values };
     const byNamespace = this.#groups.get("member") ?? new Map<string, Map<string, KV>>();
@@ -87,31 +87,49 @@ export class StoredIndex {
   /** Returns one of each set of members that `selectors` cannot tell apart, with the profiles of those returned. */
   #distinctMembers(scopes: readonly ReadonlyMap<string, KV>[], selectors: string): KeyValue[] {
     if (scopes.reduce((sum, { size }) => sum + size, 0) > MAX_MEMBERS) return [];
-    const words = new Set([NAMESPACE_LABEL, ...(selectors.match(/[\w./-]+/g) ?? [])]);
-    const mentioned = (labels: LabelMap = new Map()): LabelMap =>
-      new Map(labels.entries().filter(([name]) => words.has(name)));
+    const words = new Set(selectors.match(/[\w./-]+/g));
+    // Unless a selector matches parts of values, all values that none of them names are alike.
+    const matchesParts = /contains|(?:starts|ends)\s*with/.test(selectors);
+    const signatureOf = (labels: LabelMap | undefined): string => {
+      let signature = "";
+      labels?.forEach((value, name) => {
+        if (words.has(name))
+          signature += ` ${name}=${matchesParts || words.has(value) || !WORD.test(value) ? value : "?"}`;
+      });
+      return signature;
+    };
+    const inherited = new Map<string, string>();
     const limit = Math.min(MAX_DISTINCT_MEMBERS, MAX_MATCH_WORK / selectors.length);
-    const members = new Map<string, KeyValue>();
-    const profiles = new Set<string>();
+    const members = new Map<string, KV>();
     for (const scope of scopes)
-      for (const { path, value } of this.#templatesOf(scope)) {
-        const { labels, profile_ids = [], ports = [] } = value as Member;
+      for (const kv of this.#templatesOf(scope)) {
+        const { labels, profile_ids = [], ports = [] } = kv.value as Member;
         // Network sets and host endpoints may have the same labels.
-        let id = `${Object.hasOwn(value as object, "nets")} ${profile_ids.join()}`;
-        labels?.forEach((text, name) => {
-          if (words.has(name)) id += ` ${name}=${text}`;
-        });
+        let id = `${Object.hasOwn(kv.value as object, "nets")} ${Object.hasOwn(kv.value as object, "state")}${signatureOf(labels)}`;
+        for (const name of profile_ids) {
+          const signature = inherited.get(name) ?? signatureOf(this.#profiles.get(name));
+          inherited.set(name, signature);
+          id += `;${signature}`;
+        }
         for (const { name, protocol, port } of ports) id += ` ${name}:${protocol}:${port}`;
         if (members.has(id)) continue;
         if (members.size >= limit) return [];
-        members.set(id, { key: keyOf(path), value: { ...(value as WorkloadEndpoint), labels: mentioned(labels) } });
-        for (const name of profile_ids) profiles.add(name);
+        members.set(id, kv);
       }
-    const inherited = profiles.values().map((name): KeyValue => {
-      const key = { type: "ProfileLabels", name } as const;
-      return { key, value: mentioned(this.#cache.head.snapshot.get(formatKey(key))?.value as LabelMap | undefined) };
-    });
-    return [...members.values(), ...inherited];
+    const mentioned = (labels: LabelMap = new Map()): LabelMap =>
+      new Map(labels.entries().filter(([name]) => words.has(name) || name === NAMESPACE_LABEL));
+    const profiles = new Set(members.values().flatMap(({ value }) => (value as Member).profile_ids ?? []));
+    return [
+      ...members.values().map(({ path, value }) => ({
+        key: keyOf(path),
+        value: { ...(value as WorkloadEndpoint), labels: mentioned((value as Member).labels) },
+      })),
+      ...profiles
+        .values()
+        .map(
+          (name): KeyValue => ({ key: { type: "ProfileLabels", name }, value: mentioned(this.#profiles.get(name)) }),
+        ),
+    ];
   }
 
   /** Returns the members of a namespace without the replicas of a pod, which share its interned labels and lists. */
@@ -134,7 +152,10 @@ export class StoredIndex {
   }
 
   #apply(kv: KV): void {
-    const [group, namespace = ""] = locate(keyOf(kv.path));
+    const key = keyOf(kv.path);
+    if (key.type === "ProfileLabels" && kv.value === undefined) this.#profiles.delete(key.name);
+    else if (key.type === "ProfileLabels") this.#profiles.set(key.name, kv.value as LabelMap);
+    const [group, namespace = ""] = locate(key);
     if (group === undefined) return;
     const byNamespace = this.#groups.get(group) ?? new Map<string, Map<string, KV>>();
     const kvs = byNamespace.get(namespace) ?? new Map<string, KV>();
