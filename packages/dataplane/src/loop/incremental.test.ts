@@ -153,6 +153,8 @@ it("incremental updates produce the same ruleset as renderRuleset() on the final
   await fc.assert(
     fc.asyncProperty(fc.array(fc.tuple(step, fc.boolean()), { maxLength: 25 }), async (steps) => {
       const host = new FakeHost();
+      // tunl0 cannot be deleted, so it stays guarded after IPIP is turned off. renderRuleset() knows no devices.
+      host.routes.missingKinds.add("ipip");
       const dataplane = host.start(SETTINGS);
       await host.send(dataplane, ...PREREQUISITES, IN_SYNC);
       const messages: ToDataplane[] = [...PREREQUISITES];

@@ -134,7 +134,7 @@ const POLICIES: readonly Row[] = [
 
 const CLUSTER_POLICIES: readonly Row[] = [
   [
-    "an unknown tier",
+    "an unknown tier and no deny rule",
     {
       apiVersion: "policy.networking.k8s.io/v1alpha2",
       kind: "ClusterNetworkPolicy",
@@ -142,7 +142,7 @@ const CLUSTER_POLICIES: readonly Row[] = [
       spec: { tier: "bogus", priority: 1, subject: { namespaces: {} } },
     },
     (item) => [item?.name, (item?.value?.spec as { tier: string } | undefined)?.tier],
-    ["c", "kube-admin"],
+    ["c", "kube-baseline"],
   ],
 ];
 
