@@ -77,7 +77,7 @@ certs:
     cert: ""
     key: ""
 
-# Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 4000, addresses: 150000, bytes: 8000000}.
+# Overrides the budget of each namespace. The defaults are {rules: 10000, sets: 4000, addresses: 100000, bytes: 8000000}.
 # See docs/reference/budgets.md.
 budget: {}
 

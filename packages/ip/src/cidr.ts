@@ -49,7 +49,8 @@ function parseLength(text: string, start: number): number | undefined {
 
 /** Returns the CIDR with its host bits cleared. */
 export function maskCidr(cidr: Cidr): Cidr {
-  return { ...cidr, words: cidr.words.map((word, i) => (word & wordMask(cidr.prefixLength, i)) >>> 0) };
+  const { family, words, prefixLength } = cidr;
+  return { family, words: words.map((word, i) => (word & wordMask(prefixLength, i)) >>> 0), prefixLength };
 }
 
 /** Returns whether all host bits of a CIDR are zero. */
@@ -115,6 +116,8 @@ export function outermostCidrs(cidrs: readonly Cidr[]): Cidr[] {
 /** Returns the canonical text of a CIDR with its host bits cleared, or undefined if the text is invalid. */
 export function canonicalCidr(text: string): string | undefined {
   const cidr = parseCidr(text);
+  // A valid IPv4 network has only one spelling. Reusing it saves a string for every entry of a large set.
+  if (cidr?.family === 4 && text.includes("/") && isMasked(cidr)) return text;
   return cidr === undefined ? undefined : formatCidr(maskCidr(cidr));
 }
 

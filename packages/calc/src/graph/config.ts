@@ -34,8 +34,8 @@ export interface CalcGraphConfig {
   readonly podCidrPools?: PodCidrPoolSettings;
 }
 
-const MAX_REPEATED_MEMBERS = 100_000;
-const MAX_BINDINGS = 50_000;
+const MAX_REPEATED_MEMBERS = 40_000;
+const MAX_BINDINGS = 15_000;
 const MAX_SERVICE_MEMBERS = 50_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */

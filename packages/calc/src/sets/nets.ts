@@ -1,4 +1,4 @@
-import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalCidr, cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, type NodeResource, type WorkloadEndpoint } from "@bulrush/model";
 import { LOCAL_NODE_MEMBER } from "@bulrush/proto";
 
@@ -42,10 +42,9 @@ export function workloadNets(endpoint: WorkloadEndpoint | undefined): readonly s
 export function maskedNets(list: readonly string[]): readonly string[] {
   const out = new Set<string>();
   for (const text of list) {
-    const cidr = parseCidr(text);
-    if (cidr === undefined) continue;
-    if (cidr.prefixLength === 0) for (const half of HALVES[cidr.family]) out.add(half);
-    else out.add(formatCidr(maskCidr(cidr)));
+    const cidr = canonicalCidr(text);
+    if (cidr?.endsWith("/0")) for (const half of HALVES[cidr.includes(":") ? 6 : 4]) out.add(half);
+    else if (cidr !== undefined) out.add(cidr);
   }
   return out.size === 0 ? NO_NETS : [...out];
 }

@@ -20,7 +20,7 @@ export type Count = (typeof COUNTS)[number];
 /** The limits of one namespace, or its usage. `addresses` includes ports. */
 export type Budget = Readonly<Record<Count, number>>;
 
-export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 4000, addresses: 150_000, bytes: 8_000_000 };
+export const DEFAULT_BUDGET: Budget = { rules: 10_000, sets: 4000, addresses: 100_000, bytes: 8_000_000 };
 
 /** The environment variable that changes the budget. */
 export const BUDGET_VARIABLE = "BULRUSH_BUDGET";

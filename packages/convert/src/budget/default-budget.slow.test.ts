@@ -34,8 +34,8 @@ const feed = (count: number): Resource[] => [
 const CASES = {
   "per-client policies": [clients, 3000, [3000, 3000, 3000], 10_001],
   "ipBlock peers": [blocks, 17_000, [1, 1, 17_000], 70_000],
-  "except entries": [excepts, 42_000, [1, 1, 42_001], 150_000],
-  "NetworkSet CIDRs": [feed, 100_000, [1, 0, 100_000], 150_001],
+  "except entries": [excepts, 42_000, [1, 1, 42_001], 100_000],
+  "NetworkSet CIDRs": [feed, 100_000, [1, 0, 100_000], 100_001],
 } as const;
 
 for (const [title, [make, ordinary, expected, excessive]] of Object.entries(CASES))

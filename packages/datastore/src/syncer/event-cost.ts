@@ -1,5 +1,5 @@
 import { isCharged } from "@bulrush/convert";
-import type { DatastoreKind, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
+import type { DatastoreKind, EndpointSliceResource, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import { BURST_COST } from "./fair-queue.ts";
 
@@ -7,6 +7,8 @@ import { BURST_COST } from "./fair-queue.ts";
 const COST = {
   event: 100,
   storedByte: 1 / 64,
+  /** Every field of a policy or NetworkSet is validated, even if the object then exceeds the budget. */
+  validatedByte: 1 / 4,
   sentByte: 1 / 8,
   /** Policies and NetworkSets are programmed into the kernel. */
   programmedByte: 1,
@@ -14,7 +16,15 @@ const COST = {
   rule: 500,
   /** An address can join each IP set of its namespace. Few addresses join all of them. */
   addressInSet: 1,
+  /** A change of labels is matched against each selector of the namespace. */
+  podInSet: 5,
+  /** Each pair of an address and a port is a set element, if a rule names the Service. */
+  servicePair: 40,
 } as const;
+/** Most Services are not named by any rule, so the slices that Kubernetes itself writes are charged only by size. */
+const FREE_SERVICE_PAIRS = 500;
+/** The longest that one event can delay the later events of its namespace is about ten seconds. */
+const MAX_EVENT_COST = 4 * BURST_COST;
 
 interface Work {
   readonly kind: DatastoreKind;
@@ -28,15 +38,22 @@ interface Work {
   readonly sets?: number;
 }
 
-/** Estimates the cost of a watch event, for the fair queue. No event costs more than a namespace's whole burst. */
+/** Estimates the cost of a watch event, for the fair queue. */
 export function eventCost({ kind, item, storedBytes = 0, sentBytes, sets = 0 }: Work): number {
   const { ingress, egress, nets } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec & NetworkSetSpec;
-  const addresses = kind === "WorkloadEndpoint" || kind === "Profile" ? 1 : (nets?.length ?? 0);
+  const perSet =
+    kind === "WorkloadEndpoint" || kind === "Profile" ? COST.podInSet : COST.addressInSet * (nets?.length ?? 0);
+  const pairs = kind === "KubernetesEndpointSlice" && item?.value ? countPairs(item.value) : 0;
   const cost =
     COST.event +
-    COST.storedByte * storedBytes +
+    (isCharged(kind) ? COST.validatedByte : COST.storedByte) * storedBytes +
     (isCharged(kind) ? COST.programmedByte : COST.sentByte) * sentBytes +
     COST.rule * ((ingress?.length ?? 0) + (egress?.length ?? 0)) +
-    COST.addressInSet * addresses * sets;
-  return Math.min(cost, BURST_COST);
+    perSet * sets +
+    COST.servicePair * Math.max(0, pairs - FREE_SERVICE_PAIRS);
+  return Math.min(cost, MAX_EVENT_COST);
+}
+
+function countPairs({ endpoints, ports }: EndpointSliceResource): number {
+  return (endpoints ?? []).reduce((sum, { addresses }) => sum + (addresses?.length ?? 0), 0) * (ports?.length || 1);
 }

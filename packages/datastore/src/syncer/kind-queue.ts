@@ -1,8 +1,11 @@
+import { setOrDelete } from "@bulrush/base";
 import { type ItemKey, parseProfileName } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
 import { eventCost } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
+
+const MIN_RECORDED_COST = 5000;
 
 /** The receiver of a kind's events. */
 interface Target {
@@ -27,6 +30,8 @@ export class KindQueue {
   readonly #target: Target;
   /** The address claims of each pod that has changed since the last list, by namespace and name. */
   readonly #claims = new Map<string, string>();
+  /** The cost of each expensive object that has changed since the last list. Undoing it costs agents about as much. */
+  readonly #costs = new Map<string, number>();
 
   constructor(kind: DatastoreKind, queue: FairQueue, target: Target) {
     this.#kind = kind;
@@ -52,7 +57,8 @@ export class KindQueue {
 
   delete(key: ItemKey, revision: string): void {
     const namespace = namespaceOf(key);
-    const apply = (): number => eventCost({ kind: this.#kind, sentBytes: this.#target.delete(key, revision) });
+    const apply = (): number =>
+      Math.max(this.#swapCost(key, 0), eventCost({ kind: this.#kind, sentBytes: this.#target.delete(key, revision) }));
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
       this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
       return;
@@ -65,6 +71,7 @@ export class KindQueue {
   /** Removes and yields the held events. Call before a list, which may also change the addresses of any pod. */
   drain(): Iterable<HeldEvent> {
     this.#claims.clear();
+    this.#costs.clear();
     return this.#queue.drain(this.#kind);
   }
 
@@ -108,7 +115,16 @@ export class KindQueue {
   /** Passes an item to the target, and returns the cost. */
   #apply(item: Item, storedBytes = 0): number {
     const sentBytes = this.#target.set(item);
-    return eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets: this.#target.setsIn(namespaceOf(item)) });
+    const sets = this.#target.setsIn(namespaceOf(item));
+    const cost = eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets });
+    return Math.max(cost, this.#swapCost(item, cost));
+  }
+
+  /** Records the cost of an object's new version, and returns that of the version that it replaces. */
+  #swapCost(key: ItemKey, cost: number): number {
+    const previous = this.#costs.get(idOf(key)) ?? 0;
+    setOrDelete(this.#costs, idOf(key), cost < MIN_RECORDED_COST ? undefined : cost);
+    return previous;
   }
 }
 
