@@ -838,10 +838,6 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
-            - name: BULRUSH_NAMESPACE_BUDGET
-              value: "1000000"
-            - name: BULRUSH_OBJECT_BUDGET
-              value: "250000"
             - {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
             - {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
             - {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
