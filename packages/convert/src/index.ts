@@ -35,6 +35,7 @@ export {
   canRollBack,
   checkRollback,
   confirmedVersion,
+  mapVersions,
   readRollback,
   resourceInEffect,
   withRollback,

@@ -76,6 +76,16 @@ export function withRollback(resource: Resource, rollback: SpecRollback | undefi
   return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
 }
 
+/** Applies `map` to a resource and to its previous spec, so that an omitted field means the same in both. */
+export function mapVersions(resource: Resource, map: (version: Resource) => Resource): Resource {
+  const text = resource.metadata.annotations?.[ROLLBACK_ANNOTATIONS.previous];
+  const spec = text && parseObject(text);
+  if (!spec) return map(resource);
+  const previous = JSON.stringify(map({ ...resource, spec }).spec);
+  const annotations = { ...resource.metadata.annotations, [ROLLBACK_ANNOTATIONS.previous]: previous };
+  return map({ ...resource, metadata: { ...resource.metadata, annotations } });
+}
+
 /** Returns the last confirmed version of a resource, or undefined if its creation has not been confirmed. */
 export function confirmedVersion(resource: Resource): Resource | undefined {
   const rollback = readRollback(resource);

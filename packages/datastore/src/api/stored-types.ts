@@ -1,3 +1,4 @@
+import { mapVersions } from "@bulrush/convert";
 import { isObject, type Resource } from "@bulrush/model";
 import { hasOriginalName } from "./original-name.ts";
 
@@ -11,8 +12,12 @@ import { hasOriginalName } from "./original-name.ts";
  * admission policy, which Bulrush does not install.
  */
 export function withStoredTypes(resource: Resource): Resource {
+  return hasOriginalName(resource.kind) ? mapVersions(resource, withTypes) : resource;
+}
+
+function withTypes(resource: Resource): Resource {
   const spec = resource.spec ?? {};
-  if (!hasOriginalName(resource.kind) || !isObject(spec) || spec["stagedAction"] === "Delete") return resource;
+  if (!isObject(spec) || spec["stagedAction"] === "Delete") return resource;
   const types = spec["types"] ?? [];
   if (!Array.isArray(types) || types.length > 0) return resource;
   const isPreDnat = spec["preDNAT"] === true && spec["doNotTrack"] !== true;

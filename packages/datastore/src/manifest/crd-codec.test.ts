@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Resource } from "@bulrush/model";
+import { confirmedVersion, withRollback } from "@bulrush/convert";
+import { applyDefaults, type Resource } from "@bulrush/model";
+import { withWriteDefaults } from "../api/write-defaults.ts";
 import { readCrd, writeCrd } from "./crd-codec.ts";
 import { translateUid } from "./uid.ts";
 
@@ -106,6 +108,17 @@ test("readCrd() merges object metadata with annotated metadata, preferring the a
   });
   assert.deepEqual(read.metadata.labels, { a: "user", b: "object" });
   assert.deepEqual(read.metadata.annotations, { c: "object", d: "user" });
+});
+
+test("a previous spec without types means what it meant in the API version in which it was written", () => {
+  const previous = { ingress: [{ action: "Allow" }] };
+  const change = (resource: Resource): Resource =>
+    withRollback({ ...resource, spec: { order: 1 } }, { deadlineMs: 1000, previous });
+  const typesOf = (stored: Resource): unknown =>
+    (applyDefaults(confirmedVersion(readCrd(stored)) ?? assert.fail()).spec as { types: unknown }).types;
+  assert.deepEqual(typesOf({ ...STORED, spec: previous }), ["Ingress", "Egress"]);
+  assert.deepEqual(typesOf(change(STORED)), ["Ingress", "Egress"]);
+  assert.deepEqual(typesOf(writeCrd(withWriteDefaults(change(POLICY)))), ["Ingress"]);
 });
 
 const NAMES: readonly (readonly [kind: string, name: string, spec: object, want: string])[] = [
