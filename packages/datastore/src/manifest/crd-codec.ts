@@ -1,3 +1,4 @@
+import { withRollback } from "@bulrush/convert";
 import {
   CALICO_CRD_V1,
   CALICO_V3,
@@ -15,7 +16,7 @@ import { translateUid } from "./uid.ts";
  * Matches the label and annotation keys that stay in a stored custom resource's own metadata, where Kubernetes clients
  * can use them. Other keys are stored only inside Calico's metadata annotation.
  */
-const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
+const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\/|^bulrush\.io\/(?:confirm-by|previous-spec)$/;
 
 /**
  * Converts a `crd.projectcalico.org/v1` object to its v3 resource. Restores the user's metadata from the annotation,
@@ -48,6 +49,7 @@ export function readCrd(resource: Resource): Resource {
 
 /** Converts a v3 resource to its `crd.projectcalico.org/v1` storage form. The inverse of {@link readCrd}. */
 export function writeCrd(resource: Resource): Resource {
+  // A copy of a change's deadline in the metadata annotation would outlive its removal by kubectl.
   const {
     name,
     namespace,
@@ -55,10 +57,10 @@ export function writeCrd(resource: Resource): Resource {
     uid,
     managedFields: _,
     ...userMetadata
-  } = resource.metadata as ResourceMetadata & JsonObject;
+  } = withRollback(resource, undefined).metadata as ResourceMetadata & JsonObject;
   const owners = ownerReferences(resource.metadata, CALICO_V3, CALICO_CRD_V1);
   const labels = exposedEntries(userMetadata["labels"]);
-  const annotations = exposedEntries(userMetadata["annotations"]);
+  const annotations = exposedEntries(resource.metadata.annotations);
   const stored = { ...(hasOriginalName(resource.kind) && { name }), ...userMetadata };
   const metadata: JsonObject = {
     name,

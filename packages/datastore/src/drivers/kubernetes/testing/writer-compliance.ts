@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import type { ResourceId } from "@bulrush/convert";
+import { type ResourceId, withRollback } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { applyResource } from "../../../api/apply.ts";
 import type { DatastoreWriter, StoredResource } from "../../../api/writer.ts";
@@ -139,6 +139,26 @@ export function writerCompliance(
       assert.equal(((await server.read(reference))["spec"] as { readonly order: unknown }).order, 7);
       assert.equal(await writer.get(idOf("NetworkPolicy", "default.old"), signal), undefined);
       await writer.delete(idOf("NetworkPolicy", "old"), undefined, signal);
+    });
+
+    void test("a deadline is stored where kubectl can remove it", async () => {
+      const written = withRollback(policy("pending"), { deadlineMs: 1000, previous: { order: 1 } });
+      await writer.create(written, signal);
+      const { metadata } = await server.read({ ...written, apiVersion: CRD } as StoredObject);
+      const { "projectcalico.org/metadata": text, ...own } = metadata["annotations"] as Record<string, string>;
+      assert.deepEqual(Object.keys(own), ["bulrush.io/confirm-by", "bulrush.io/previous-spec"]);
+      assert.doesNotMatch(text ?? "", /bulrush/);
+    });
+
+    void test("removing a deadline changes nothing else in a policy that kubectl wrote", async () => {
+      const metadata = { labels: { team: "a" }, annotations: { note: "x" }, finalizers: ["a.example/b"] };
+      const confirmed = { ...policy("managed", { metadata }), apiVersion: CRD };
+      await server.create(withRollback(confirmed, { deadlineMs: 1000 }) as StoredObject);
+      const { resource, revision } = await mustGet(idOf("NetworkPolicy", "managed"));
+      await writer.update(withRollback(resource, undefined), revision, signal);
+      const stored = await server.read(confirmed as StoredObject);
+      assert.partialDeepStrictEqual(stored, confirmed);
+      assert.deepEqual([stored.metadata["annotations"], stored["spec"]], [metadata.annotations, confirmed.spec]);
     });
 
     void test("applyResource() is idempotent", async () => {

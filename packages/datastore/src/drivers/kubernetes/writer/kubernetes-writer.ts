@@ -5,6 +5,7 @@ import {
   type ResourceId,
   resourceIdOf,
   type ResourceType,
+  withRollback,
 } from "@bulrush/convert";
 import { type Collection, listPages, openTransport } from "@bulrush/kube";
 import { KubeClient, type ObjectReference } from "@bulrush/kube/client";
@@ -126,10 +127,16 @@ export class KubernetesWriter implements DatastoreWriter {
       ...(uid !== undefined && { uid }),
       ...(existing.creationTimestamp !== undefined && { creationTimestamp: existing.creationTimestamp }),
     };
+    // Confirming a change must not rewrite the spec and metadata that kubectl or Helm manages.
+    const confirmed = withRollback(found.object as unknown as Resource, undefined);
+    const [kept, wanted] = [
+      withWriteDefaults(this.#toStoredOrThrow(id, confirmed).resource),
+      withWriteDefaults(resource),
+    ];
     const body = {
-      ...bodyOf(target, { ...resource, metadata }, found.name),
-      ...(sameValue(withWriteDefaults(resource).metadata, existing) && {
-        metadata: { ...metadataOf(found.object), resourceVersion: revision },
+      ...(sameValue(wanted, kept) ? confirmed : bodyOf(target, { ...resource, metadata }, found.name)),
+      ...(sameValue(wanted.metadata, kept.metadata) && {
+        metadata: { ...confirmed.metadata, resourceVersion: revision },
       }),
     };
     const written = await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError);
