@@ -100,12 +100,20 @@ export function resourceInEffect(resource: Resource, nowMs: number): Resource | 
 
 /**
  * Checks that a write at Unix time `nowMs` cannot hide a policy in its annotations: the previous spec is the version
- * that the write replaces, and the written spec takes effect. `stored` is undefined for a creation. `toItem` reports
- * malformed annotations.
+ * that the write replaces, the written spec takes effect, and a new deadline reverts it. `stored` is undefined for a
+ * creation. `toItem` reports malformed annotations.
  */
 export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
   const [before, after] = [stored && readRollback(stored), readRollback(written)];
   const isSameSpec = sameValue(specOf(stored), specOf(written));
+  const [oldDeadline, deadline] = [stored, written].map(
+    (each) => each?.metadata.annotations?.[ROLLBACK_ANNOTATIONS.deadline],
+  );
+  if (after === undefined && deadline !== undefined && deadline !== oldDeadline) {
+    if (!policyKeyOf(written)) return [errorAt(DEADLINE_PATH, "Only changes to policies can revert themselves")];
+    if (stored && canRollBack(stored) && !sameValue(specOf(confirmedVersion(stored)), specOf(written)))
+      return [errorAt(PREVIOUS_PATH, "Equals the new spec, so nothing would be reverted; use the last confirmed spec")];
+  }
   if (after === undefined)
     return before && before.deadlineMs <= nowMs && isSameSpec
       ? [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")]

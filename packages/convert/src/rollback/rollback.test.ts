@@ -161,6 +161,10 @@ const WRITES: readonly [string, Resource | undefined, Resource, number, "error" 
   ["an edit that keeps an expired deadline", PENDING, policy(C, DEADLINE, A), AFTER, "error"],
   ["an unchanged policy after the deadline", PENDING, PENDING, AFTER, undefined],
   ["a return to the previous spec that keeps an expired deadline", PENDING, policy(A, DEADLINE, A), AFTER, undefined],
+  ["a repeated edit that names itself as the previous spec", PENDING, policy(B, LATER, B), BEFORE, "error"],
+  ["an edit that names itself as the previous spec", policy(A), policy(B, LATER, B), BEFORE, "error"],
+  ["a deadline on an unchanged policy", policy(A), policy(A, LATER, A), BEFORE, undefined],
+  ["a deadline on a network set", undefined, { ...policy({}, LATER), kind: "NetworkSet" }, BEFORE, "error"],
   ["a confirmation", PENDING, policy(B), BEFORE, undefined],
   ["a late confirmation", PENDING, policy(B), AFTER, "warning"],
 ];
