@@ -57,6 +57,9 @@ test("refuses an invalid object with the field and the reason, but not its delet
   assert.equal(admit({ ...invalid, spec: { selecter: "has(a)" } }, invalid).allowed, false);
   assert.equal(admit(null, invalid).allowed, true);
   assert.equal(admit(withMetadata(invalid, { finalizers: [] }), invalid).allowed, true);
+  const terminating = withMetadata(invalid, { deletionTimestamp: "2030-01-01T00:00:00Z" });
+  const rewritten = { ...withMetadata(terminating, { finalizers: [] }), spec: { selecter: "all()", selector: "" } };
+  assert.equal(admit(rewritten, terminating).allowed, true);
   assert.deepEqual(admit(withMetadata(invalid, { labels: { a: "b" } }), invalid).warnings, [message]);
   assert.equal(admit(withMetadata(invalid, { labels: { a: "b" } }), invalid).allowed, true);
 });

@@ -14,10 +14,17 @@ import { formatIssue, type Issue, type JsonObject, sameValue, type Update, valid
 import * as v from "valibot";
 import type { StoredIndex } from "./stored-index.ts";
 
+const optionalString = v.optional(v.string());
 const strings = v.optional(v.custom<Readonly<Record<string, string>>>(() => true));
 /** Omits the metadata that the API server manages, which a newer server may extend. */
 const submitted = v.looseObject({
-  metadata: v.object({ name: v.string(), namespace: v.optional(v.string()), labels: strings, annotations: strings }),
+  metadata: v.object({
+    name: v.string(),
+    namespace: optionalString,
+    deletionTimestamp: optionalString,
+    labels: strings,
+    annotations: strings,
+  }),
 });
 type Submitted = v.InferOutput<typeof submitted>;
 
@@ -66,15 +73,16 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   if (!object) return [];
   // Such a write changes only finalizers, owners or the status.
   if (oldObject && sameValue({ ...object, status: 0 }, { ...oldObject, status: 0 })) return [];
-  const { name, namespace } = object.metadata;
+  const { name, namespace, deletionTimestamp } = object.metadata;
   const { nowMs, budget, cluster } = context;
   const written = validate(object, budget);
   const { entry } = written;
   if (entry === undefined) return written.problems;
   const old = oldObject ? read(oldObject).resources[0]?.resource : undefined;
   const rollback = checkRollback(old, entry.resource, nowMs);
-  const isSameContent = oldObject && sameValue(contentOf(object), contentOf(oldObject));
-  if (written.problems.some(isError) && isSameContent && validate(oldObject, budget).problems.some(isError))
+  // A controller that removes its finalizer may also add empty fields to the spec.
+  const isExempt = oldObject && (deletionTimestamp || sameValue(contentOf(object), contentOf(oldObject)));
+  if (written.problems.some(isError) && isExempt && validate(oldObject, budget).problems.some(isError))
     return [...rollback, ...written.problems.map(asWarning)];
   const problems = [...written.problems, ...rollback, ...droppedFields(object, oldObject)];
   const item = namespace && !problems.some(isError) ? toItem(entry.resource) : undefined;
