@@ -147,6 +147,19 @@ test("does not trust a status that was copied from another object", async () => 
   assert.deepEqual(await cluster.run(2000), ["Enforced on 0 of 1 node; not connected: n0 (generation 1)"]);
 });
 
+test("backs off from a controller that removes the status after each write, until the spec changes", async () => {
+  const cluster = new Cluster(1);
+  const owned = { expires: false, generation: 1, version: "1" };
+  const reconcile = (): void => {
+    if (cluster.policies.get("a/b")?.stored) cluster.apply("a/b", {}, owned);
+  };
+  cluster.apply("a/b", {}, owned);
+  assert.equal((await cluster.run(1000, reconcile)).length, 2, "the first removal is repaired at once");
+  assert.ok((await cluster.run(600_000, reconcile)).length <= 5);
+  cluster.apply("a/b", {}, { expires: false });
+  assert.deepEqual(await cluster.run(TICK_MS), ["Enforced on 1 of 1 node (generation 2)"]);
+});
+
 test("withdraws Enforced while Typha is unreachable, and restores it afterward", async () => {
   const cluster = await enforced(1);
   cluster.isTyphaUp = false;

@@ -38,6 +38,8 @@ interface Entry {
   readonly changedAtMs: number | undefined;
   written: Written | undefined;
   writes: number;
+  /** How often someone else has changed or removed the status of this version. */
+  readonly overwrites: number;
   /** True once the version was reported as enforced. Nodes that come and go then cause no writes. */
   isSettled: boolean;
   /** The latest message, and since when it has been the same. */
@@ -112,15 +114,18 @@ export class StatusWriter {
     const wasEnforced = stored
       ? new RegExp(`^Enforced on ([1-9]\\d*) of \\1 nodes? \\(generation ${policy.generation}\\)$`).test(stored.message)
       : policy.mayHaveExpired;
+    const overwrites = known?.policy.version === policy.version ? known.overwrites + 1 : 0;
     const entry: Entry = {
       policy,
       firstRevision: Number(policy.revision),
       changedAtMs: isRestored ? undefined : nowMs,
       written: policy.expires && known?.policy.uid === policy.uid ? known.written : stored,
       writes: 0,
+      overwrites,
       isSettled: isRestored && wasEnforced && !policy.hasDeadline,
       observed: { message: "", sinceMs: nowMs },
-      dueMs: 0,
+      // A controller that owns the object may undo each write at once.
+      dueMs: overwrites > 1 ? nowMs + Math.min(REFRESH_MS, TICK_MS * 4 ** overwrites) : 0,
     };
     this.#entries.set(name, entry);
     this.#active.set(name, entry);
