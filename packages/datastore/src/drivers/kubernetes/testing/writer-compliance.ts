@@ -152,7 +152,7 @@ export function writerCompliance(
 
     void test("removing a deadline changes nothing else in a policy that kubectl wrote", async () => {
       const metadata = { labels: { team: "a" }, annotations: { note: "x" }, finalizers: ["a.example/b"] };
-      const confirmed = { ...policy("managed", { metadata }), apiVersion: CRD };
+      const confirmed = { ...policy("managed", { metadata, spec: { tier: "default" } }), apiVersion: CRD };
       await server.create(withRollback(confirmed, { deadlineMs: 1000 }) as StoredObject);
       const { resource, revision } = await mustGet(idOf("NetworkPolicy", "managed"));
       await writer.update(withRollback(resource, undefined), revision, signal);
