@@ -76,6 +76,16 @@ export function withRollback(resource: Resource, rollback: SpecRollback | undefi
   return { ...resource, metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) } };
 }
 
+/** Applies `map` to a resource and to its previous spec, so that an omitted field means the same in both. */
+export function mapVersions(resource: Resource, map: (version: Resource) => Resource): Resource {
+  const text = resource.metadata.annotations?.[ROLLBACK_ANNOTATIONS.previous];
+  const spec = text && parseObject(text);
+  if (!spec) return map(resource);
+  const previous = JSON.stringify(map({ ...resource, spec }).spec);
+  const annotations = { ...resource.metadata.annotations, [ROLLBACK_ANNOTATIONS.previous]: previous };
+  return map({ ...resource, metadata: { ...resource.metadata, annotations } });
+}
+
 /** Returns the last confirmed version of a resource, or undefined if its creation has not been confirmed. */
 export function confirmedVersion(resource: Resource): Resource | undefined {
   const rollback = readRollback(resource);
@@ -90,12 +100,20 @@ export function resourceInEffect(resource: Resource, nowMs: number): Resource | 
 
 /**
  * Checks that a write at Unix time `nowMs` cannot hide a policy in its annotations: the previous spec is the version
- * that the write replaces, and the written spec takes effect. `stored` is undefined for a creation. `toItem` reports
- * malformed annotations.
+ * that the write replaces, the written spec takes effect, and a new deadline reverts it. `stored` is undefined for a
+ * creation. `toItem` reports malformed annotations.
  */
 export function checkRollback(stored: Resource | undefined, written: Resource, nowMs: number): Issue[] {
   const [before, after] = [stored && readRollback(stored), readRollback(written)];
   const isSameSpec = sameValue(specOf(stored), specOf(written));
+  const [oldDeadline, deadline] = [stored, written].map(
+    (each) => each?.metadata.annotations?.[ROLLBACK_ANNOTATIONS.deadline],
+  );
+  if (after === undefined && deadline !== undefined && deadline !== oldDeadline) {
+    if (!policyKeyOf(written)) return [errorAt(DEADLINE_PATH, "Only changes to policies can revert themselves")];
+    if (stored && canRollBack(stored) && !sameValue(specOf(confirmedVersion(stored)), specOf(written)))
+      return [errorAt(PREVIOUS_PATH, "Equals the new spec, so nothing would be reverted; use the last confirmed spec")];
+  }
   if (after === undefined)
     return before && before.deadlineMs <= nowMs && isSameSpec
       ? [warningAt(DEADLINE_PATH, "The change had been reverted; it now takes effect again, without a deadline")]
