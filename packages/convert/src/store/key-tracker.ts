@@ -157,9 +157,9 @@ export class KeyTracker {
     return this.#delete(idOf(item), revision);
   }
 
-  /** Returns the v1 keys that an item has produced. */
-  keysOf(item: ItemKey): readonly Key[] {
-    return this.#entries.get(idOf(item))?.keys ?? [];
+  /** Returns the v1 keys that an item has produced, or undefined if the item does not exist. */
+  keysOf(item: ItemKey): readonly Key[] | undefined {
+    return this.#entries.get(idOf(item))?.keys;
   }
 
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */

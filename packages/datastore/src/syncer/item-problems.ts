@@ -23,7 +23,7 @@ interface Entry {
   /** True if the resource cannot be used as written. `problems` then starts with the errors that make it unusable. */
   readonly isError: boolean;
   readonly sinceMs: number;
-  generation: number;
+  readonly key: ItemKey;
 }
 
 /** A summary of the invalid resources of one kind. */
@@ -46,7 +46,6 @@ export class ItemProblems {
   readonly #clock: Clock;
   readonly #logger: DatastoreLogger | undefined;
   readonly #onChange: () => void;
-  #generation = 0;
 
   constructor(clock: Clock, logger: DatastoreLogger | undefined, onChange: () => void) {
     this.#clock = clock;
@@ -63,10 +62,7 @@ export class ItemProblems {
     const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
       .slice(0, maxProblems)
       .map((issue) => problemOf(item.subject ?? item, issue, item.source, isBlocking(issue) ? effect : undefined));
-    if (existing !== undefined) {
-      existing.generation = this.#generation;
-      if (JSON.stringify(existing.problems) === JSON.stringify(problems)) return;
-    }
+    if (JSON.stringify(existing?.problems) === JSON.stringify(problems)) return;
     // An invalid FelixConfiguration field does not block the resource, but counts as an error because agents cannot use
     // it.
     const isError = issues.some(
@@ -79,7 +75,8 @@ export class ItemProblems {
     const isSameSeverity = existing?.isError === isError;
     if (!isSameSeverity) this.#byItem.delete(id);
     const sinceMs = isSameSeverity ? existing.sinceMs : this.#clock.nowMs();
-    this.#byItem.set(id, { problems, maxProblems, isError, sinceMs, generation: this.#generation });
+    const key = { kind: item.kind, namespace: item.namespace, name: item.name };
+    this.#byItem.set(id, { problems, maxProblems, isError, sinceMs, key });
     this.#onChange();
   }
 
@@ -89,17 +86,11 @@ export class ItemProblems {
     this.#onChange();
   }
 
-  startResync(): void {
-    this.#generation++;
-  }
-
-  /** Drops the problems of items that were absent from the completed list. */
-  finishResync(): void {
-    let changed = false;
-    for (const [id, entry] of this.#byItem) {
-      if (entry.generation < this.#generation) changed = this.#byItem.delete(id) || changed;
-    }
-    if (changed) this.#onChange();
+  /** Drops the problems of the items that no longer exist. */
+  retain(exists: (key: ItemKey) => boolean): void {
+    const { size } = this.#byItem;
+    for (const [id, { key }] of this.#byItem) if (!exists(key)) this.#byItem.delete(id);
+    if (this.#byItem.size < size) this.#onChange();
   }
 
   /**

@@ -91,21 +91,20 @@ export class KindOutput {
 
   /** Returns the paths of the v1 keys that an item has produced. */
   pathsOf(item: ItemKey): string[] {
-    return this.#tracker.keysOf(item).map(formatKey);
+    return this.#tracker.keysOf(item)?.map(formatKey) ?? [];
   }
 
   /** Starts a list. If `isUnverified`, every item is emitted again, because a restored datastore reuses revisions. */
   startResync(isUnverified: boolean): void {
     if (isUnverified) this.#tracker.forgetRevisions();
     this.#tracker.startResync();
-    this.problems.startResync();
   }
 
   /** Deletes the keys of the items that the list did not contain. Returns true if there were any. */
   finishResync(revision: string): boolean {
     const deletions = this.#tracker.finishResync(revision);
     this.#add(deletions);
-    this.problems.finishResync();
+    this.problems.retain((key) => this.#tracker.keysOf(key) !== undefined);
     return deletions.length > 0;
   }
 

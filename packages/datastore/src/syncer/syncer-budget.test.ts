@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { DEFAULT_BUDGET } from "@bulrush/convert";
 import type { NetworkSet } from "@bulrush/model";
 import { scriptedItem } from "../testing/scripted-driver.ts";
-import { harness, nameOf } from "../testing/syncer-harness.ts";
+import { errorEvent, harness, nameOf } from "../testing/syncer-harness.ts";
 
 const nets = (count: number) => Array.from({ length: count }, (_, i) => `10.0.${100 + i}.0/24`);
 const set = (name: string, count: number) => scriptedItem("NetworkSet", name, "1", { nets: nets(count) }, "shop");
@@ -42,4 +42,12 @@ test("an object that was too far over the budget to be retained is read again wh
   h.driver.stream("NetworkSet").emit(...others.map((item) => ({ type: "deleted" as const, item, revision: "2" })));
   await h.advance(2000);
   assert.deepEqual([sizeOf("last"), h.syncer.problems()], [6, []]);
+});
+
+test("a deleted object that a relist displaces from the budget leaves no problem behind", async () => {
+  const { h, sizeOf } = await start({ addresses: 10 }, [set("old", 8)]);
+  h.driver.lists.set("NetworkSet", [{ pages: [[set("new", 7)]], revision: "2" }]);
+  h.driver.stream("NetworkSet").emit(errorEvent("DATASTORE_EXPIRED"));
+  await h.advance(2000);
+  assert.deepEqual([sizeOf("old"), sizeOf("new"), h.syncer.problems()], [undefined, 7, []]);
 });
