@@ -158,6 +158,7 @@ export class FileDriver implements DatastoreDriver {
     this.#scanError = undefined;
     this.#watcher.setDirectories(listing.directories);
     const { read, recheckMs } = this.#files.update(listing.files, this.#clock.monotonicMs(), listing.inaccessible);
+    await this.#saved.identify();
     if (!this.#hasScanned) await this.#loadSaved(listing);
     this.#reader.retain(new Set(listing.files.map(({ path }) => path)));
     await pMap(
@@ -179,7 +180,7 @@ export class FileDriver implements DatastoreDriver {
 
   /** Loads the saved versions, and applies those of the files that the listing could not reach. */
   async #loadSaved({ inaccessible }: DirectoryListing): Promise<void> {
-    for (const error of await this.#saved.load()) this.#logger?.warn("Ignoring a damaged saved manifest", { error });
+    for (const error of await this.#saved.load()) this.#logger?.warn("Ignoring a saved manifest", { error });
     for (const path of this.#saved.paths())
       if (isUnder(path, inaccessible))
         this.#setContents({ path, stamp: "", bytes: 0 }, failedManifest(path, "Cannot access the file"));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
@@ -88,6 +88,39 @@ test("the files of a directory that is inaccessible at startup keep their saved 
   // A link to itself is inaccessible even to root.
   symlinkSync("team", join(directory, "team"));
   assert.deepEqual((await run()).tiers, ["a 1"]);
+});
+
+test("a directory that was recreated while no driver ran does not get the saved versions of the old one", async () => {
+  const { directory, run, savedFiles, write } = fixture();
+  write(tier("a", 1));
+  await run();
+  // The old directory remains, because a new one could get its inode within the same tick of the file system's clock.
+  renameSync(directory, join(tempDirectory(), "old"));
+  mkdirSync(directory);
+  write("kind: [");
+  assert.deepEqual([(await run()).tiers, savedFiles()], [[], []]);
+});
+
+test("a restart changes nothing after the directory was replaced under a running driver", async () => {
+  const { directory, open, run, write } = fixture();
+  write(tier("a", 1));
+  const driver = await open();
+  renameSync(directory, join(tempDirectory(), "old"));
+  mkdirSync(directory);
+  write(tier("a", "x"));
+  await waitFor(async () => assert.deepEqual(await tiersOf(driver), ["a 1!"]));
+  await driver.close();
+  assert.deepEqual((await run()).tiers, ["a 1!"]);
+});
+
+test("a symbolic link keeps its saved versions when it moves to a new release", async () => {
+  const { directory, run, write } = fixture();
+  for (const order of [1, "x"]) {
+    rmSync(directory, { recursive: true });
+    symlinkSync(tempDirectory(), directory);
+    write(tier("a", order));
+    assert.deepEqual((await run()).tiers, [order === 1 ? "a 1" : "a 1!"]);
+  }
 });
 
 test("a damaged saved version is ignored and removed", async () => {

@@ -13,7 +13,7 @@ import { isTemporary, writeAtomically } from "./write/atomic-write.ts";
 const MAX_SAVED_BYTES = 256 * 1024 * 1024;
 
 /** The contents of a saved version. V8's format keeps the values that JSON would change, such as Infinity. */
-type Saved = readonly [path: string, resources: readonly ManifestResource[]];
+type Saved = readonly [path: string, resources: readonly ManifestResource[], origin: string];
 
 export interface SavedManifestsOptions {
   /** The directory of manifests. Each one has its own subdirectory of `stateDirectory`. */
@@ -39,6 +39,7 @@ export class SavedManifests {
   readonly #unsaved = new Set<string>();
   /** The files whose version did not fit. */
   readonly #omitted = new Set<string>();
+  #origin = "";
   #bytes = 0;
   #failure: string | undefined;
   #writing: Promise<void> | undefined;
@@ -49,7 +50,18 @@ export class SavedManifests {
     this.#directory = stateDirectory && join(stateDirectory, nameOf(resolve(directory)));
   }
 
-  /** Reads the versions that an earlier process saved, and removes damaged ones. Returns the problems. */
+  /**
+   * Notes which directory is at the path now. Call before `load` and `set`. A path with a symbolic link always counts
+   * as the same directory, because deployment tools move such a link to each new release.
+   */
+  async identify(): Promise<void> {
+    const path = resolve(this.#options.directory);
+    const found = await Promise.all([fs.realpath(path), fs.stat(path, { bigint: true })]).catch(() => undefined);
+    // Inode numbers are reused, and some file systems change them at each mount.
+    if (found) this.#origin = found[0] === path ? String(found[1].birthtimeNs || found[1].ino) : "link";
+  }
+
+  /** Reads the versions that an earlier process saved. Removes those that cannot be used, and returns the reasons. */
   async load(): Promise<string[]> {
     const directory = this.#directory;
     const problems: string[] = [];
@@ -59,7 +71,9 @@ export class SavedManifests {
       try {
         if (isTemporary(name)) return await fs.rm(file, { force: true });
         const bytes = await fs.readFile(file);
-        this.#put(decode(bytes)[0], bytes.toString("latin1"));
+        const [path, , origin] = decode(bytes);
+        if (origin !== this.#origin) throw new Error("The directory of manifests has been replaced");
+        this.#put(path, bytes.toString("latin1"));
       } catch (error) {
         problems.push(`${file}: ${messageOf(error)}`);
         await fs.rm(file).catch(() => {});
@@ -81,7 +95,7 @@ export class SavedManifests {
 
   /** Replaces a file's version, or drops it if there are no `resources`. Call `flush` to write the change. */
   set(path: string, resources: readonly ManifestResource[]): void {
-    const saved: Saved = [path, resources];
+    const saved: Saved = [path, resources, this.#origin];
     const version = resources.length === 0 ? undefined : gzipSync(serialize(saved), { level: 1 }).toString("latin1");
     const current = this.#versions.get(path);
     const { maxBytes = MAX_SAVED_BYTES } = this.#options;
