@@ -306,3 +306,10 @@ void test("the outcome depends only on the current objects, which are all admitt
   });
   fc.assert(property, { numRuns: 60 });
 });
+
+void test("the metadata that a datastore adds does not push a policy over the limit on its fields", () => {
+  const destination = { ports: times(79_985, () => 80) };
+  const policy = calico("NetworkPolicy", { ingress: [{ action: "Allow", protocol: "TCP", destination }] });
+  const stored = { ...policy, metadata: { ...metadata, annotations: labels(30) } };
+  assert.deepEqual([itemOf(policy).issues, itemOf(stored).issues], [[], []]);
+});

@@ -30,8 +30,10 @@ function check(amount: number, limit: number, unit: string): Issue | undefined {
 
 /** Validates a resource. If that is too much work, returns an over-budget error as the first issue. */
 export function validateWithinLimits(resource: Resource): readonly Issue[] {
-  const maxValues = resource.kind.endsWith("NetworkPolicy") ? MAX_POLICY_VALUES : MAX_VALUES;
-  const tooLarge = check(countValues(resource, 0), maxValues, "fields and list entries");
+  // A policy's limit leaves out the metadata, which grows after admission.
+  const policyValues = resource.kind.endsWith("NetworkPolicy") ? countValues(resource.spec, 1) : 0;
+  const unit = "fields and list entries";
+  const tooLarge = check(policyValues, MAX_POLICY_VALUES, unit) ?? check(countValues(resource, 0), MAX_VALUES, unit);
   if (tooLarge) return [tooLarge];
   const issues = validateResource(resource, MAX_INVALID_FIELDS);
   const tooMany = issues[0]?.code === "too-many-issues" && check(Infinity, MAX_INVALID_FIELDS, "invalid fields");
