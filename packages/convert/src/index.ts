@@ -3,6 +3,7 @@ export {
   BUDGET_VARIABLE,
   COUNTS,
   DEFAULT_BUDGET,
+  excessIssues,
   formatUse,
   isCharged,
   nearBudgetIssues,

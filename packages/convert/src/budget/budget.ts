@@ -55,6 +55,14 @@ export function overBudgetIssue(count: Count, cause: string): Issue {
   return { ...errorAt([], message), code: OVER_BUDGET };
 }
 
+/** Returns an error for each count that a change of a namespace's usage increases beyond its limit. */
+export function excessIssues(namespace: string, before: Budget, after: Budget, budget: Budget): Issue[] {
+  return COUNTS.filter((count) => after[count] > Math.max(before[count], budget[count])).map((count) => {
+    const use = formatUse(count, after[count], budget[count]);
+    return overBudgetIssue(count, `Namespace ${namespace} would exceed its budget, with ${use}`);
+  });
+}
+
 /** Returns a warning for each count of which a namespace uses from 80% to 100%. */
 export function nearBudgetIssues(namespace: string, usage: Budget, budget: Budget): Issue[] {
   return COUNTS.filter((count) => usage[count] >= WARNING_SHARE * budget[count] && usage[count] <= budget[count]).map(

@@ -10,6 +10,7 @@ import {
   type Count,
   COUNTS,
   DEFAULT_BUDGET,
+  excessIssues,
   formatUse,
   isCharged,
   nearBudgetIssues,
@@ -96,13 +97,8 @@ export class BudgetLedger {
     const before = this.usageOf(item.namespace);
     const after = perCount((_, i) => must(quotas[i], "a quota").totalWith(stored, written));
     // A write that adds nothing is accepted, so that a namespace can shrink, unless the object itself can never fit.
-    const exceeded = COUNTS.filter(
-      (count) => after[count] > Math.max(before[count], this.budget[count]) || written.some((v) => v.exceeds === count),
-    );
-    const errors = exceeded.map((count) => {
-      const use = formatUse(count, after[count], this.budget[count]);
-      return overBudgetIssue(count, `Namespace ${item.namespace} would exceed its budget, with ${use}`);
-    });
+    const tolerated = perCount((count) => (written.some(({ exceeds }) => exceeds === count) ? 0 : before[count]));
+    const errors = excessIssues(item.namespace, tolerated, after, this.budget);
     return [...errors, ...nearBudgetIssues(item.namespace, after, this.budget)];
   }
 

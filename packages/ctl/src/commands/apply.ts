@@ -1,5 +1,11 @@
 import { messageOf, pushAll } from "@bulrush/base";
-import { applyResource, type DatastoreWriter, needsUpdate, type StoredResource } from "@bulrush/datastore";
+import {
+  applyResource,
+  budgetFromEnvironment,
+  type DatastoreWriter,
+  needsUpdate,
+  type StoredResource,
+} from "@bulrush/datastore";
 import { type ManifestResource, type Problem, problemOf, readRollback, resourceIdOf } from "@bulrush/convert";
 import { errorAt, formatDeadline, type Resource } from "@bulrush/model";
 import pMap from "p-map";
@@ -27,7 +33,7 @@ import { groupByDependencyOrder, WRITE_CONCURRENCY } from "../store/write-order.
 export const apply: Command = withOutputFormat({
   usage: ["apply -f PATH [--confirm-within DURATION] [--dry-run] [-o FORMAT]"],
   description: [
-    "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
+    "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a namespace would exceed its budget, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
     "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
     "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, a new resource gets its own file, and a resource that shares a file with others must be changed by editing that file.",
     "With --confirm-within, every agent returns the changed policies to their last confirmed version at the deadline, unless you run `bulrushctl confirm` first. Nothing is written if the manifests would change anything but policies and new tiers.",
@@ -61,7 +67,7 @@ export const apply: Command = withOutputFormat({
     const deadlineMs = confirmWithinMs && Math.ceil((Date.now() + confirmWithinMs) / 1000) * 1000;
     let unconfirmed = 0;
     const results = await withWriter(io, async (writer, signal) => {
-      const conflicts = await findConflicts(writer, input.resources, signal);
+      const conflicts = await findConflicts(writer, input.resources, budgetFromEnvironment(io.env), signal);
       await reportProblems(conflicts, io);
       if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
       const irreversible = deadlineMs ? await findIrreversible(writer, input.resources, deadlineMs, signal) : [];

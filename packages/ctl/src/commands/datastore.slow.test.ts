@@ -257,3 +257,19 @@ test("the bulrushctl executable applies and gets a resource", async () => {
   const { code, out } = await spawnCli(["get", "tier", "t", "-o", "name"], "", env);
   assert.deepEqual([code, out], [0, "tiers/t\n"]);
 });
+
+test("apply refuses manifests that exceed the budget together with the stored objects", async () => {
+  const feed = (name: string, count: number, namespace = "shop"): string => {
+    const nets = Array.from({ length: count }, (_, i) => `10.0.${i}.0/24`);
+    return JSON.stringify({ apiVersion: V3, kind: "NetworkSet", metadata: { name, namespace }, spec: { nets } });
+  };
+  const { directory } = new Store({ "old.yaml": feed("old", 8) });
+  const apply = (input: string, addresses = 10) =>
+    runCli(["apply", "-f", "-"], input, { BULRUSH_DATASTORE_DIR: directory, BULRUSH_BUDGET: `addresses=${addresses}` });
+  const refused = await apply(feed("new", 3));
+  assert.match(refused.err, /NetworkSet shop\/new: Namespace shop would exceed its budget, with 11 of 10 addresses/);
+  assert.deepEqual([refused.code, readdirSync(directory)], [1, ["old.yaml"]]);
+  assert.equal((await apply(feed("new", 3, "other"))).code, 0);
+  assert.equal((await apply(`${feed("new", 3)}\n---\n${feed("old", 7)}`)).code, 0);
+  assert.equal((await apply(feed("new", 2), 5)).code, 0, "a namespace that is over its budget can shrink");
+});

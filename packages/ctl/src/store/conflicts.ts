@@ -1,4 +1,13 @@
-import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import {
+  type Budget,
+  convertResources,
+  excessIssues,
+  isCharged,
+  type ManifestResource,
+  type Problem,
+  problemOf,
+  resourceIdOf,
+} from "@bulrush/convert";
 import type { DatastoreWriter } from "@bulrush/datastore";
 import {
   BUILT_IN_TIERS,
@@ -7,6 +16,8 @@ import {
   isCalicoKind,
   isObject,
   KIND_BY_KEY,
+  KINDS,
+  lookupKind,
   policyKeyOf,
   type Resource,
   sameValue,
@@ -15,16 +26,46 @@ import { overlapMessage, overlappingPools, poolCidr } from "@bulrush/analysis/li
 import { listResources } from "./list-resources.ts";
 
 /**
- * Returns an error for each pool that would overlap another, and each policy whose tier would not exist, once the valid
- * `manifests` are written. As in calicoctl, a conflict that is already stored does not block an update. The check is
- * not atomic with the writes.
+ * Returns an error for each pool that would overlap another, each policy whose tier would not exist, and each namespace
+ * that would exceed `budget`, once the valid `manifests` are written. As in calicoctl, a conflict that is already stored
+ * does not block an update. The check is not atomic with the writes.
  */
 export async function findConflicts(
   writer: DatastoreWriter,
   manifests: readonly ManifestResource[],
+  budget: Budget | undefined,
   signal: AbortSignal,
 ): Promise<Problem[]> {
-  return [...(await poolConflicts(writer, manifests, signal)), ...(await tierConflicts(writer, manifests, signal))];
+  return [
+    ...(await poolConflicts(writer, manifests, signal)),
+    ...(await tierConflicts(writer, manifests, signal)),
+    // On Kubernetes, the webhook checks the budget, and the user may have no permission to list every kind.
+    ...(writer.type === "kubernetes" ? [] : await budgetConflicts(writer, manifests, budget, signal)),
+  ];
+}
+
+async function budgetConflicts(
+  writer: DatastoreWriter,
+  manifests: readonly ManifestResource[],
+  budget: Budget | undefined,
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const types = KINDS.filter(({ listedAs }) => isCharged(listedAs));
+  const charged = manifests.filter(({ resource }) =>
+    types.some((t) => t === lookupKind(resource.apiVersion, resource.kind)),
+  );
+  if (charged.length === 0) return [];
+  const written = new Map(charged.map((entry) => [entry.resource.metadata.namespace ?? "", entry]));
+  const all = await listResources(writer, types, undefined, signal, true, new Set());
+  const stored = all.filter(({ metadata }) => written.has(metadata.namespace ?? ""));
+  const before = convertResources(stored, { budget }).ledger;
+  // Of two resources with the same key, the first counts.
+  const after = convertResources([...charged, ...stored], { budget }).ledger;
+  return [...written].flatMap(([namespace, { resource, source }]) =>
+    excessIssues(namespace, before.usageOf(namespace), after.usageOf(namespace), after.budget).map((issue) =>
+      problemOf(resourceIdOf(resource), issue, source),
+    ),
+  );
 }
 
 function conflict({ resource, source }: ManifestResource, field: string, message: string): Problem {
