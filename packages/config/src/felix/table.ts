@@ -43,7 +43,7 @@ const STARTUP = settings(
       type: felix.positive(1_000_000_000),
       default: 1_000_000,
       critical: false,
-      doc: "Last guard on the nftables cost of all namespaced policies on a node: 8 per rule, 4 per selector, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
+      doc: "Last guard on the nftables cost of all namespaced policies on a node: 8 per rule, 4 per selector and 12 per shard of its set, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
     },
     DNSTrustedServers: {
       type: listOf(felix.dnsServer),

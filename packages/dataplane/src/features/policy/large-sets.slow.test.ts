@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
 import type { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, ipSetDelta } from "../../testing/messages.ts";
+import { IN_SYNC, ipSetDelta, policy, policyId, rule } from "../../testing/messages.ts";
 import { CALICO, POD, POLICY, PROFILE, singlePodHost } from "../../testing/single-pod-fixture.ts";
 
 const CIDRS = Array.from({ length: 66_000 }, (_, i) => `${32 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/25`);
@@ -57,4 +57,20 @@ test("repairs every shard after another process empties them, and after a restar
   await host.send(second, ...initial(members));
   assert.deepEqual(elementsOf(host), members.toSorted());
   await second.stop();
+});
+
+test("charges a namespace for the rules that the shards of a set add", async () => {
+  const host = singlePodHost();
+  const dataplane = host.start({ MaxRulesetCost: "5000" });
+  const update = (message: ToDataplane): Promise<void> => host.send(dataplane, message).then(() => host.advance(100));
+  const rejected = () => host.status?.rejectedPolicies?.length;
+  const rules = Array.from({ length: 100 }, () => rule("allow", { src_ip_set_ids: ["s:web"] }));
+  await host.send(dataplane, ...initial(CIDRS.slice(0, 100)));
+  await update(policy(policyId("np/default/p"), rules));
+  assert.equal(rejected(), 0);
+  await update(ipSetDelta("s:web", CIDRS.slice(100)));
+  assert.equal(rejected(), 1);
+  await update(ipSetDelta("s:web", [], CIDRS.slice(100)));
+  assert.equal(rejected(), 0);
+  await dataplane.stop();
 });

@@ -146,6 +146,12 @@ export class IpSetsManager implements Manager {
     };
   }
 
+  /** Returns the number of kernel sets of an IP set that are shards. */
+  shardCount(id: string): number {
+    const all = [...(this.#sets.get(id)?.kernelSets.values() ?? [])].flatMap(listKernelSets);
+    return all.reduce((sum, { names }) => sum + (names.length > 1 ? names.length : 0), 0);
+  }
+
   /** Returns a view of an IP set's members that is valid until they change, or `undefined` for an unknown ID. */
   members(id: string): IpSetLookup | undefined {
     const set = this.#sets.get(id);

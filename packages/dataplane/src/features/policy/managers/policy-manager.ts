@@ -7,12 +7,16 @@ import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure, onlyAllows } from "./render-guard.ts";
-import { RulesetBudget } from "./ruleset-budget.ts";
+import { type PolicyUpdate, RulesetBudget } from "./ruleset-budget.ts";
+
+type RuleLists = Readonly<Record<"inbound_rules" | "outbound_rules", readonly DataplaneRule[]>>;
 
 /** The chains of a policy or profile, and the IP sets that its rules reference. */
 interface Owner {
   readonly chains: readonly PolicyChain[];
   readonly setIds: ReadonlySet<string>;
+  /** The message of a policy. */
+  readonly update: PolicyUpdate | undefined;
 }
 
 /**
@@ -45,22 +49,16 @@ export class PolicyManager implements Manager {
 
   onUpdate(message: ToDataplane): void {
     switch (message.msg) {
-      case "ActivePolicyUpdate": {
-        const { inbound_rules, outbound_rules } = message.policy;
-        this.#budget.set(ownerKey(message.id), message);
-        this.#put(ownerKey(message.id), policyChains(message.id, message.policy), inbound_rules, outbound_rules);
+      case "ActivePolicyUpdate":
+        this.#put(ownerKey(message.id), policyChains(message.id, message.policy), message.policy, message);
         return;
-      }
       case "ActivePolicyRemove":
         this.#budget.delete(message.id.namespace, ownerKey(message.id));
         this.#remove(ownerKey(message.id));
         return;
-      case "ActiveProfileUpdate": {
-        const { inbound_rules, outbound_rules } = message.profile;
-        const chains = profileChains(message.id, message.profile);
-        this.#put(`profile ${message.id}`, chains, inbound_rules, outbound_rules);
+      case "ActiveProfileUpdate":
+        this.#put(`profile ${message.id}`, profileChains(message.id, message.profile), message.profile);
         return;
-      }
       case "ActiveProfileRemove":
         this.#remove(`profile ${message.id}`);
         return;
@@ -73,6 +71,10 @@ export class PolicyManager implements Manager {
   }
 
   completeDeferredWork(): void {
+    for (const key of this.#stale) {
+      const update = this.#owners.get(key)?.update;
+      if (update) this.#budget.set(key, update, (id) => this.#ipSets.shardCount(id));
+    }
     for (const key of this.#budget.settle()) this.#stale.add(key);
     for (const key of this.#stale) this.#register(key, this.#owners.get(key)?.chains ?? []);
     this.#stale.clear();
@@ -82,9 +84,9 @@ export class PolicyManager implements Manager {
     for (const owner of this.#ownersBySet.get(id) ?? []) this.#stale.add(owner);
   }
 
-  #put(key: string, chains: readonly PolicyChain[], ...rules: readonly (readonly DataplaneRule[])[]): void {
+  #put(key: string, chains: readonly PolicyChain[], rules: RuleLists, update?: PolicyUpdate): void {
     this.#remove(key, new Set(chains.map(({ layer, name }) => layered(layer, name))));
-    const owner: Owner = { chains, setIds: referencedSetIds(rules) };
+    const owner: Owner = { chains, setIds: referencedSetIds([rules.inbound_rules, rules.outbound_rules]), update };
     this.#owners.set(key, owner);
     for (const id of owner.setIds) {
       const ownerKeys = this.#ownersBySet.get(id) ?? new Set();

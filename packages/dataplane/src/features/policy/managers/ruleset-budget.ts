@@ -12,7 +12,7 @@ const MATCH_COST = 4;
 /** The cost of one nftables set. Programming time grows with the square of the number of sets. */
 const SET_COST = 80;
 
-type PolicyUpdate = Pick<Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>, "id" | "policy">;
+export type PolicyUpdate = Pick<Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>, "id" | "policy">;
 
 interface Cost {
   /** The cost of programming a policy's rules, CIDRs and ports. One nftables set element costs 1. */
@@ -47,13 +47,17 @@ export class RulesetBudget {
     this.#limit = limit;
   }
 
-  /** Charges the cost of a policy's rules to its namespace. Global and staged policies are not charged. */
-  set(policy: string, update: PolicyUpdate): void {
+  /**
+   * Charges the cost of a policy's rules to its namespace. Global and staged policies are not charged.
+   *
+   * @param shardsOf Returns the number of shards of an IP set, each of which adds an nftables rule wherever it is used.
+   */
+  set(policy: string, update: PolicyUpdate, shardsOf: (id: string) => number = () => 0): void {
     const { namespace } = update.id;
     if (namespace === "" || isStaged(update.id)) return;
     const rules = update.policy.inbound_rules.concat(update.policy.outbound_rules);
     const policies = this.#namespaces.get(namespace)?.policies ?? new Map<string, Cost>();
-    this.#namespaces.set(namespace, { policies: policies.set(policy, costOf(rules)), cost: undefined });
+    this.#namespaces.set(namespace, { policies: policies.set(policy, costOf(rules, shardsOf)), cost: undefined });
     this.#isDirty = true;
   }
 
@@ -135,7 +139,7 @@ function standalone({ sets, units }: Cost): number {
   return units + SET_COST * sets.size;
 }
 
-function costOf(rules: readonly DataplaneRule[]): Cost {
+function costOf(rules: readonly DataplaneRule[], shardsOf: (id: string) => number): Cost {
   const sets = new Set<string>();
   let units = 0;
   for (const rule of rules) {
@@ -143,8 +147,9 @@ function costOf(rules: readonly DataplaneRule[]): Cost {
     for (const side of ["src", "dst", "not_src", "not_dst"] as const) {
       const nets = rule[`${side}_net`] ?? [];
       const ports = rule[`${side}_ports`] ?? [];
-      const ipSets = (rule[`${side}_ip_set_ids`]?.length ?? 0) + (rule[`${side}_named_port_ip_set_ids`]?.length ?? 0);
-      units += ports.length + nets.length + MATCH_COST * (ipSets + Math.min(nets.length, MAX_INLINE_NETS));
+      const ipSets = [...(rule[`${side}_ip_set_ids`] ?? []), ...(rule[`${side}_named_port_ip_set_ids`] ?? [])];
+      for (const id of ipSets) units += (RULE_COST + MATCH_COST) * shardsOf(id);
+      units += ports.length + nets.length + MATCH_COST * (ipSets.length + Math.min(nets.length, MAX_INLINE_NETS));
       if (nets.length > MAX_INLINE_NETS) sets.add(nets.join());
       if (ports.length > 1) sets.add(ports.map(({ first, last }) => `${first}-${last}`).join());
     }

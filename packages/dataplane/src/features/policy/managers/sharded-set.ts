@@ -5,7 +5,7 @@ import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 
 /** The size above which a set is split. It is joined again at half of this size, so that it does not flap. */
 const MAX_UNSHARDED_ELEMENTS = 65_536;
-/** A rule has at most 128 expressions. A negated match needs two for each shard of the hash and the interval set. */
+/** Each shard adds a lookup to every rule that uses the set. */
 const SHARD_BITS = 4;
 
 /**
