@@ -76,7 +76,7 @@ export function calicoCases(apiVersion: string): readonly KindCase[] {
     kindCase(
       "ClusterInformation",
       (name) => (name === "default" ? "/calico/v1/config/ClusterGUID" : "/calico/v1/host/good/config/ClusterGUID"),
-      (n) => ({ calicoVersion: "v3.32.0", clusterGUID: `a${n}` }),
+      (n) => ({ calicoVersion: "v3.32.0", clusterGUID: `a${n}`, datastoreReady: true }),
       { calicoVersion: "v3.32.0", clusterGUID: { odd: 1 } },
       { names: ["node.good", "default"] },
     ),
