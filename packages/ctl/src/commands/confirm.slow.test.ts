@@ -90,11 +90,19 @@ test("confirm needs names while two changes are pending, and leaves the other ch
   await tryOut(policy("b", "Deny"), "6m");
   assert.match(
     (await run("confirm")).err,
-    /Several changes are pending: GlobalNetworkPolicy a .* GlobalNetworkPolicy b/,
+    /Several changes are unconfirmed: GlobalNetworkPolicy a .* GlobalNetworkPolicy b/,
   );
   assert.match((await run("confirm gnp a missing")).err, /missing does not exist: nothing was confirmed/);
   assert.equal((await run("confirm -f -", policy("a", "Deny"))).out, "globalnetworkpolicies/a confirmed\n");
   assert.equal((await run("confirm")).out, "globalnetworkpolicies/b confirmed\n");
+});
+
+test("confirm does not take another pending change for one that has expired", async (t) => {
+  const { run, tryOut } = setUp(t);
+  await tryOut(policy("mine", "Deny"));
+  await tryOut(policy("theirs", "Deny"), "1h");
+  t.mock.timers.tick(5 * MINUTE_MS);
+  assert.match((await run("confirm")).err, /Several changes are unconfirmed/);
 });
 
 test("apply --confirm-within writes nothing if a change could not be reverted, and says when nothing changed", async (t) => {

@@ -17,7 +17,7 @@ import { attemptWrite, printWriteResults } from "../store/write-result.ts";
 export const confirm: Command = withOutputFormat({
   usage: ["confirm [-n NAMESPACE] [-o FORMAT]", "confirm KIND NAME... [-n NAMESPACE]", "confirm -f PATH"],
   description: [
-    "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If changes with different deadlines are pending, name the policies.",
+    "Make the changes of `bulrushctl apply --confirm-within` permanent. Without names or -f, confirm the one change that is pending in any namespace, or in -n. If there are pending or expired changes with different deadlines, name the policies.",
     "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing or has expired, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
@@ -88,7 +88,7 @@ function getAll(writer: DatastoreWriter, ids: readonly ResourceId[], signal: Abo
   return pMap(ids, get, { concurrency: WRITE_CONCURRENCY });
 }
 
-/** Returns the policies of the pending change, or the expired policies if there is none. */
+/** Returns the policies of the only unconfirmed change, which may have expired. */
 async function findPendingChange(
   writer: DatastoreWriter,
   args: Arguments,
@@ -102,9 +102,10 @@ async function findPendingChange(
   );
   const unconfirmed = policies.filter((stored) => deadlineOf(stored) < Infinity);
   if (unconfirmed.length === 0) throw inputError("No change is waiting for confirmation");
-  const pending = unconfirmed.filter((stored) => deadlineOf(stored) > Date.now());
-  // Another deadline means another apply, possibly another person's.
-  if (new Set(pending.map(deadlineOf)).size > 1)
-    throw inputError(`Several changes are pending: ${describe(pending)}. Name the policies to confirm, or use -f`);
-  return pending.length > 0 ? pending : unconfirmed;
+  // Another deadline means another apply, possibly another person's. The caller's own change may be an expired one.
+  if (new Set(unconfirmed.map(deadlineOf)).size > 1)
+    throw inputError(
+      `Several changes are unconfirmed: ${describe(unconfirmed)}. Name the policies to confirm, or use -f`,
+    );
+  return unconfirmed;
 }
