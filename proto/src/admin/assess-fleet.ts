@@ -28,7 +28,7 @@ export interface ClusterFacts {
   readonly pendingRollout?: string | undefined;
 }
 
-/** What the caller wants to know. By default, the question is whether all nodes and all objects are healthy. */
+/** The question to assess. By default, it is whether all nodes and all objects are healthy. */
 export interface HealthScope {
   /** Replaces the expected Nodes. The agents of other nodes are ignored. */
   readonly nodes?: readonly string[] | undefined;

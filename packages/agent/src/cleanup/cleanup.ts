@@ -159,7 +159,8 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
     deleteTables(nft, tables);
     for (const { family, name } of tables) output.log(`Removed nftables table ${family} ${name}`);
     // A later migration must not start from the policy that was current before this rollback.
-    for (const path of await removePaths(await savedFiles(StateDir))) output.log(`Removed ${path}`);
+    for (const path of await removePaths(await savedFiles(StateDir), { recursive: true }))
+      output.log(`Removed ${path}`);
     output.log("No rules of bulrush-agent remain in the way of Felix");
     return EXIT.clean;
   } catch (error) {

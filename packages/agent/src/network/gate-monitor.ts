@@ -13,7 +13,7 @@ const MAX_SANDBOXES = 1024;
 const LOOPBACK_RESULT = /^cni-loopback-.+-lo$/;
 
 /**
- * What the container runtime has done with a CNI configuration since the file was written.
+ * The container runtime's use of a CNI configuration since the file was written.
  *
  * - `idle`: nothing was observed.
  * - `used`: it called the gate.

@@ -74,7 +74,7 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
         known.hosts,
         isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)],
       );
-      // What a changed pod inherits rarely decides, and trying it with every subject is slow.
+      // The labels that a changed pod inherits rarely decide, and trying them with every subject is slow.
       const changed = table.isEmpty ? possible.changedPods(known) : [];
       compareSubjects(explorer, changed);
       compareWith(explorer, changed);

@@ -21,7 +21,7 @@ export interface Input {
   readonly hasAllNodes?: boolean;
 }
 
-/** What the analysis of one or more states of a cluster needs to know about all of them. */
+/** The facts that the analysis needs about all compared states of a cluster. */
 export class Cluster implements Surroundings {
   readonly states: readonly OpenState[];
   readonly definedProfiles: ReadonlySet<string>;

@@ -28,7 +28,7 @@ import {
 } from "./conditions.ts";
 import type { OpenState } from "./open-state.ts";
 
-/** What the input says about one pod in one state. */
+/** The known facts about one pod in one state. */
 export type PodFacts = Pick<WorkloadEndpoint, "labels" | "ports">;
 
 /** The known attributes of a possible peer. All others are variables. */

@@ -28,7 +28,7 @@ export interface ProcessIo {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** What a running command reads from and writes to. */
+/** The input and output of a running command. */
 export interface CommandIo extends ProcessIo {
   /**
    * Lets the command continue, but prevents exit code 0. `reason` is printed as an error after the command's output;

@@ -40,7 +40,7 @@ export interface Hop {
   readonly translates: boolean;
   /** The flow of the outer packet, if `to` is a tunnel. */
   readonly outer?: Flow;
-  /** What only the node's kernel knows. Absent in an offline evaluation. */
+  /** Facts from the node's kernel. Absent in an offline evaluation. */
   readonly kernel?: KernelTunnels;
   /** Set if the node replaces the source address as the packet leaves. `source` is undefined if it is not known. */
   readonly masquerade?: { readonly source: Address | undefined };
