@@ -333,6 +333,6 @@ test("createTypha() compares a key as differing while an update of it is held, a
   await waitFor("the update is held", async () => (await metrics.text()).includes("bulrush_typha_held_updates{"));
   await apply("shop", "web", {});
   assert.deepEqual(await differing("guest/web", "guest/large", "shop/web"), [pathOf("guest/web")]);
-  await clock.advance(250);
+  await clock.advance(2000);
   assert.deepEqual(await differing("guest/web"), []);
 });

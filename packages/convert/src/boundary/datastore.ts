@@ -157,7 +157,7 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
     const findInvalidInSpec = (spec: unknown) => findInvalid({ ...envelope, spec }).map((path) => path.slice(1));
     // Apply defaults first, because the default policy types depend on the original rules.
     const written = specWithStrayFields(applyDefaults(resource), invalid);
-    return { ...resource, spec: failClosedPolicy(syntax, written, findInvalidInSpec) };
+    return { ...envelope, metadata: resource.metadata, spec: failClosedPolicy(syntax, written, findInvalidInSpec) };
   }
   if (repair === undefined) return dropInvalidFields(kind, resource, findInvalid);
   const written = specWithStrayFields(resource, invalid);

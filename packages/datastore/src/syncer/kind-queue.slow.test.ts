@@ -7,8 +7,8 @@ import fc from "fast-check";
 import { type Item, lazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
 
-/** The stored size of an object that costs a whole burst. Its memory is never touched. */
-const HUGE = Buffer.allocUnsafe(32_000_000);
+/** The stored size of a policy that costs a whole burst. Its memory is never touched. */
+const HUGE = Buffer.allocUnsafe(2_000_000);
 
 function policy(namespace: string, name: string, version: number, ports = 1): Resource {
   const ingress = [{ ports: Array.from({ length: ports }, (_, i) => ({ port: 1 + version + 2 * i })) }];
@@ -72,7 +72,7 @@ async function start() {
     expected: () => stateOf(convertResources([...stored.values()].map(({ resource }) => resource)).updates),
     /** Puts `guest` into debt for about 2 s. */
     async exhaust(): Promise<void> {
-      for (const bytes of [HUGE.subarray(2_000_000), HUGE]) {
+      for (const bytes of [HUGE.subarray(125_000), HUGE]) {
         const item = save(policy("guest", "burst", revision), false);
         const encoded = { key: item, bytes, read: () => item };
         h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));

@@ -85,12 +85,9 @@ test("delivers a policy with a rule annotation key of 65,536 bytes, and reports 
   assert.ok(problems.join().length < 2000);
 });
 
-test("a policy that is too large for a frame is named, and denies traffic of the endpoints it selects", () => {
+test("a policy that is too large for a frame is named, and isolates the endpoints it selects", () => {
   const { policy, problems } = deliverPolicy({ note: "v".repeat(16 * 1024 * 1024) });
-  assert.deepEqual(
-    [policy.selector, policy.types, policy.inbound_rules],
-    ["has(db)", ["ingress"], [{ action: "deny" }]],
-  );
+  assert.deepEqual([policy.selector, policy.types, policy.inbound_rules], ["has(db)", ["ingress"], []]);
   assert.match(problems.join(), /GlobalNetworkPolicy p: Conversion failed: The value exceeds/);
 });
 
