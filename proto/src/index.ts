@@ -1,5 +1,8 @@
 export type {
   AddressesReleased,
+  DomainTarget,
+  DomainTargetsUpdate,
+  ResolversUpdate,
   ConfigUpdate,
   DataplaneHostEndpoint,
   DataplanePolicy,

@@ -164,5 +164,5 @@ export type { EntityRule, RuleSpec } from "./v3/rule.ts";
 export { MAX_RESOURCE_NESTING, plainDataIssue } from "./validation/plain-data.ts";
 export { validateEnvelope, validateResource } from "./validation/validate-resource.ts";
 export { validateV1 } from "./validation/validate-v1.ts";
-export { canonicalDomain, isDomainPattern, patternsMatching } from "./v1/domain-name.ts";
+export { canonicalDomain, isDomainPattern, matchesDomain, patternsMatching } from "./v1/domain-name.ts";
 export { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "./standard-tunnels.ts";

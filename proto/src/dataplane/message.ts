@@ -22,6 +22,8 @@ export type ToDataplane =
   | WorkloadEndpointRemove
   | SandboxesUpdate
   | AddressesReleased
+  | DomainTargetsUpdate
+  | ResolversUpdate
   | HostEndpointUpdate
   | HostEndpointRemove
   | HostMetadataUpdate
@@ -240,6 +242,34 @@ export interface AddressesReleased {
   readonly addresses: readonly string[];
   /** The addresses of this message, or of a recent one, that now belong to another workload. */
   readonly reassigned: readonly string[];
+}
+
+/** An address or network that belongs to the cluster, and that a domain name therefore does not open as it is. */
+export type DomainTarget =
+  | { readonly kind: "pod" | "node" }
+  /**
+   * A cluster IP or load balancer address, which kube-proxy translates. `backends` has the addresses, in the same IP
+   * family, of the pods that the owning Services select. It does not depend on EndpointSlices or `externalIPs`.
+   */
+  | { readonly kind: "service"; readonly backends: readonly string[] };
+
+/**
+ * Changes the cluster's own addresses, by canonical address or, for a pod network, by canonical CIDR. `undefined`
+ * removes an entry. The entries exist only while an active rule has domain names: all of them are sent no later than
+ * the batch with the first such rule, and removed after the last.
+ */
+export interface DomainTargetsUpdate {
+  readonly msg: "DomainTargetsUpdate";
+  readonly targets: ReadonlyMap<string, DomainTarget | undefined>;
+}
+
+/** Replaces the resolvers that `DNSTrustedServers` names. Sent only while an active rule has domain names. */
+export interface ResolversUpdate {
+  readonly msg: "ResolversUpdate";
+  /** The canonical addresses to which pods send queries. */
+  readonly addresses: readonly string[];
+  /** The canonical addresses to which kube-proxy may translate them: the endpoints of the resolvers' Services. */
+  readonly endpoints: readonly string[];
 }
 
 /** Creates or replaces a workload endpoint. Sent after the policies, profiles and IP sets that it needs. */

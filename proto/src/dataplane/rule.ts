@@ -32,8 +32,9 @@ export interface DataplaneRule {
   readonly src_ports?: readonly PortRange[];
   readonly dst_net?: readonly string[];
   /**
-   * Lowercase domain names without a final dot, each optionally prefixed with `*.`. Matches the addresses that the
-   * source pod has resolved for any of them. Only in Allow rules, and never empty.
+   * Lowercase domain name patterns without a final dot. Matches the addresses that the source pod has resolved for any
+   * of them, and compares `dst_ports` with the port before DNAT. If the rule also has `dst_ip_set_ids`, the destination
+   * must match either those or these. Only in egress Allow rules, and never empty.
    */
   readonly dst_domains?: readonly string[];
   readonly dst_ports?: readonly PortRange[];

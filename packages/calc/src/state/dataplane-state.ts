@@ -237,6 +237,8 @@ export class DataplaneState {
         this.globalBgpConfig = message;
         return;
       case "AddressesReleased":
+      case "DomainTargetsUpdate":
+      case "ResolversUpdate":
         return;
       case "SandboxesUpdate":
         this.sandboxes = message;

@@ -50,6 +50,11 @@ const STARTUP = settings(
       default: "k8s-service:kube-system/kube-dns",
       doc: "Resolvers whose replies on port 53 open addresses for `domainNames` rules, as the pods address them. See [Allow egress by domain name](../../docs/how-to/domain-names.md).",
     },
+    DNSAllowedInternalNetworks: {
+      type: felix.cidrs(),
+      default: "",
+      doc: "Networks in which a domain name may open link-local, loopback, cloud metadata, node and pod addresses. By default it opens none of them.",
+    },
     DNSMinimumTTL: {
       type: int({ min: 0, max: 86_400 }),
       default: 30,

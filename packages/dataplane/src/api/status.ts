@@ -1,5 +1,6 @@
 import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
 import type { PodNotice, Protection } from "./protection.ts";
+import type { ReplyResult } from "./resolution.ts";
 
 /**
  * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Supports
@@ -46,6 +47,8 @@ export interface DataplaneCounters {
   routeWrites: number;
   /** Number of times that a recheck kept a connection because its verdict was uncertain. */
   uncertainFlows: number;
+  /** Number of inspected DNS replies, by result. */
+  dnsReplies: Partial<Record<ReplyResult, number>>;
   /** Number of drifted kernel objects found after the initial sync, by kind. */
   drift: Record<DriftKind, number>;
   chains: { readonly ip: number; readonly ip6: number };
@@ -70,6 +73,7 @@ export function zeroCounters(): DataplaneCounters {
     nftReads: 0,
     routeWrites: 0,
     uncertainFlows: 0,
+    dnsReplies: {},
     drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
     chains: { ip: 0, ip6: 0 },
     rules: { ip: 0, ip6: 0 },

@@ -68,8 +68,8 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     recordFirstInstall: () => recordFirstInstall(host),
   });
   const domainNames = new DomainNames(host, policy);
-  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, pattern) =>
-    domainNames.isResolved(flow, domainSet(pattern, flow.family).name),
+  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, patterns) =>
+    patterns.some((pattern) => domainNames.isResolved(flow, domainSet(pattern, flow.family).name)),
   );
   const released = new ReleasedAddresses(host, recheck);
   const pods = new PodAttachments(host, discovery, policy, released);

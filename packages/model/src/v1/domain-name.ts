@@ -25,3 +25,21 @@ export function patternsMatching(name: string): string[] {
   for (let dot = name.indexOf(".", 1); dot > 0; dot = name.indexOf(".", dot + 1)) patterns.push(`*${name.slice(dot)}`);
   return patterns;
 }
+
+const compiled = new WeakMap<readonly string[], { readonly plain: Set<string>; readonly infixes: string[][] }>();
+
+/** Returns true if a canonical name matches any of the canonical patterns. A `*` stands for one or more labels. */
+export function matchesDomain(patterns: readonly string[], name: string): boolean {
+  let index = compiled.get(patterns);
+  if (index === undefined) {
+    const infixes = patterns.filter((pattern) => pattern.indexOf("*") > 0).map((pattern) => pattern.split("*"));
+    compiled.set(patterns, (index = { plain: new Set(patterns), infixes }));
+  }
+  const { infixes, plain } = index;
+  return (
+    patternsMatching(name).some((pattern) => plain.has(pattern)) ||
+    infixes.some(
+      ([start = "", end = ""]) => name.length > start.length + end.length && name.startsWith(start) && name.endsWith(end),
+    )
+  );
+}

@@ -48,8 +48,8 @@ export interface RuleContext {
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
   /** If set, `nodes` peers also match the destination as if it were this address. */
   readonly destinationAsNode?: Address | undefined;
-  /** Returns whether the source has resolved the destination address for a domain name pattern. Defaults to false. */
-  readonly isResolved?: (pattern: string) => boolean;
+  /** Returns whether the source has resolved the destination address for any of the patterns. Defaults to false. */
+  readonly isResolved?: (patterns: readonly string[]) => boolean;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
@@ -210,7 +210,7 @@ function domainMismatch(
   { dst_domains: patterns }: DataplaneRule,
   { isResolved, packet }: RuleContext,
 ): string | undefined {
-  if (patterns === undefined || patterns.some((pattern) => isResolved?.(pattern))) return undefined;
+  if (patterns === undefined || isResolved?.(patterns)) return undefined;
   const { domain } = packet;
   if (domain === undefined)
     return `the rule matches only addresses that the source has resolved for ${patterns.join(", ")}`;

@@ -4,6 +4,7 @@ import { patternsMatching } from "@bulrush/model";
 import type { Flow, PacketQueue, QueuedPacket } from "@bulrush/netlink";
 import { failedWith, type Statement } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
+import type { Resolution } from "../../api/resolution.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
@@ -163,6 +164,19 @@ export class DomainNames implements Reconciler {
     const names = pod.learned.withdrawnNames(ends);
     if (names !== undefined) return names.some((name) => setsFor(pod, name).includes(set));
     return (mark & this.#host.config.marks.resolved) !== 0;
+  }
+
+  /** Returns the addresses that the local pods have resolved, including closed and recently expired ones. */
+  resolutions(): Resolution[] {
+    return [...this.#podsByAddress.keys()].flatMap((podAddress) => this.resolutionsOf(podAddress));
+  }
+
+  /** Returns the resolutions of a pod address, or only those that lead to `address`, directly or through a Service. */
+  resolutionsOf(podAddress: string, address?: string): Resolution[] {
+    const nowMs = this.#host.clock.monotonicMs();
+    return (this.#podsByAddress.get(podAddress)?.learned.entries ?? [])
+      .filter((entry) => entry.podAddress === podAddress && entry.address === (address ?? entry.address))
+      .map((entry) => ({ ...entry, names: [entry.name], expiresInMs: Math.max(0, entry.expiresAtMs - nowMs) }));
   }
 
   async stop(): Promise<void> {

@@ -19,8 +19,8 @@ export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
   readonly stateOf: (family: Family) => NodeFacts["state"] & Pick<DataplaneState, "ipamPools">;
   /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
   readonly workloadAt: (interfaceName: string, address: string) => Pick<Link, "workload" | "isPodBridge">;
-  /** Returns whether the flow's source resolved its destination for a domain name pattern, or `undefined` if unknown. */
-  readonly isResolved: (flow: Flow, pattern: string) => boolean | undefined;
+  /** Returns whether the flow's source resolved its destination for any of the patterns, or `undefined` if unknown. */
+  readonly isResolved: (flow: Flow, patterns: readonly string[]) => boolean | undefined;
 }
 
 /** A verdict that differs between the possibilities that the kernel leaves open. */
@@ -93,8 +93,8 @@ export class FlowEvaluator {
     for (const path of this.#firstPackets(flow)) {
       let hasGuessed = false;
       const evaluate = (guess: boolean): FlowVerdict => {
-        const isResolved = (pattern: string): boolean => {
-          const answer = this.#inputs.isResolved(flow, pattern);
+        const isResolved = (patterns: readonly string[]): boolean => {
+          const answer = this.#inputs.isResolved(flow, patterns);
           hasGuessed ||= answer === undefined;
           return answer ?? guess;
         };

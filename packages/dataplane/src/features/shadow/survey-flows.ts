@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { DataplaneState } from "@bulrush/calc";
 import { policyIdText } from "@bulrush/calc/id-text";
-import { patternsMatching } from "@bulrush/model";
+import { matchesDomain } from "@bulrush/model";
 import { type Flow, openConntrack, openRouteConnection } from "@bulrush/netlink";
 import { openNftConnection } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -14,7 +14,6 @@ import { type LearnedAddress, readLearnedAddresses } from "../domain-names/learn
 import { fallbackRules } from "../flow-recheck/enforced-policy.ts";
 import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
 import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
-import { domainSet } from "../policy/render/rule/domain-match.ts";
 
 /** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */
 const BATCH_SIZE = 100;
@@ -131,11 +130,11 @@ function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: Survey
         : byAddress.get(address),
       isPodBridge: bridges.has(name),
     }),
-    isResolved({ family, original, reply }, pattern) {
+    isResolved({ original, reply }, patterns) {
       learned ??= Map.groupBy(kernel.learnedAddresses(), ({ address, podAddress }) => `${podAddress} ${address}`);
       return learned
         .get(`${original.source} ${reply.source}`)
-        ?.some(({ name, set }) => set === domainSet(pattern, family).name || patternsMatching(name).includes(pattern));
+        ?.some(({ name }) => matchesDomain(patterns, name));
     },
   };
 }
