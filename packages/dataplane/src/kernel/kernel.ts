@@ -30,7 +30,7 @@ export type RouteAccess = Pick<
 >;
 
 /** The conntrack operations that the dataplane uses. */
-export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "deleteFlowsWhere">;
+export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "flowsWithMark" | "deleteFlowsWhere">;
 
 /** The WireGuard operations that the dataplane uses. */
 export interface WireguardAccess {

@@ -32,6 +32,10 @@ export class FakeFlows implements FlowAccess {
       }));
   }
 
+  flowsWithMark(mask: number): Flow[] {
+    return this.tracked.filter(({ mark }) => (~mark & mask) === 0);
+  }
+
   deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
     this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");

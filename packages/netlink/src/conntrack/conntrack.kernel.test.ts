@@ -11,7 +11,7 @@ import { openConntrack } from "./open-conntrack.ts";
 
 const CT_NEW = 1 << 8;
 /** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7 };
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7, MARK: 8 };
 
 /** Inserts a UDP conntrack entry, as the flow's first packet would. */
 function addFlow(
@@ -20,6 +20,7 @@ function addFlow(
   destination: string,
   port: number,
   replySource = destination,
+  mark = 0,
 ): void {
   const [from, to] = [parse(source), parse(destination)];
   socket.request("Add flow", CT_NEW, NLM_F.CREATE | NLM_F.EXCL, (writer) => {
@@ -27,6 +28,7 @@ function addFlow(
     writeTuple(writer, CTA.TUPLE_ORIG, from, to, 1000, port);
     writeTuple(writer, CTA.TUPLE_REPLY, parse(replySource), from, port, 1000);
     writer.attrU32be(CTA.TIMEOUT, 600);
+    writer.attrU32be(CTA.MARK, mark);
   });
 }
 
@@ -97,6 +99,21 @@ kernelTests(import.meta.filename, () => {
         zone: 0,
       },
     );
+  });
+
+  test("flowsWithMark() lists the flows of both families whose mark has every bit of the mask", () => {
+    const { socket } = seedFlows();
+    addFlow(socket, "10.0.0.1", "10.0.0.2", 1, undefined, 0x8010_0000);
+    addFlow(socket, "10.0.0.1", "10.0.0.2", 2, undefined, 0x0010_0000);
+    addFlow(socket, "fd00::1", "fd00::2", 3, undefined, 0x8010_0001);
+    const portsOf = (mask: number): unknown[] =>
+      openConntrack()
+        .flowsWithMark(mask)
+        .map(({ original }) => original.destinationPort)
+        .sort();
+    assert.deepEqual(portsOf(0x0010_0000), [1, 2, 3]);
+    assert.deepEqual(portsOf(0x8010_0000), [1, 3]);
+    assert.deepEqual(portsOf(2), []);
   });
 
   for (const [method, flowsPerFilter] of [

@@ -16,6 +16,7 @@ export const CTA = {
   TIMEOUT: 7,
   MARK: 8,
   ZONE: 18,
+  MARK_MASK: 21,
   FILTER: 25,
 } as const;
 const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;

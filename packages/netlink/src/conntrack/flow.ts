@@ -40,6 +40,8 @@ export interface FlowEntry {
 export interface ConntrackConnection {
   /** Returns the flows that were opened to a canonical address, or all IPv4 and IPv6 flows. */
   flows(filter?: { readonly originalDestination: string }): Flow[];
+  /** Returns the IPv4 and IPv6 flows whose mark has all bits of `mask`. The kernel skips the others. */
+  flowsWithMark(mask: number): Flow[];
   /** Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. */
   forEachFlow(visit: (flow: Flow) => void): void;
   /**

@@ -62,6 +62,15 @@ export function createConntrack(
     return dump(kernelFamily(family), (flow) => (flow.original.destination === address ? flow : undefined), filter);
   }
 
+  function flowsWithMark(mask: number): Flow[] {
+    const request = (writer: MessageWriter): void => {
+      writeNfgen(writer, AF_UNSPEC);
+      writer.attrU32be(CTA.MARK, mask);
+      writer.attrU32be(CTA.MARK_MASK, mask);
+    };
+    return socket.dump("List flows", CT_GET, request, decodeFlow);
+  }
+
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
     const wanted = new Set(addresses);
     const dumps = openSocket();
@@ -143,6 +152,7 @@ export function createConntrack(
 
   return {
     flows,
+    flowsWithMark,
     forEachFlow: (visit) =>
       void dump(AF_UNSPEC, (flow): undefined => {
         visit(flow);
