@@ -230,7 +230,7 @@ function ctl(dns: DnsLab, ...args: readonly string[]): string {
 }
 
 function learned(dns: DnsLab): { readonly address: string }[] {
-  return ctl(dns, "dns", "--json")
+  return ctl(dns, "dns", "--json", "--socket", dns.lab.socketOf())
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as { address: string });

@@ -219,9 +219,12 @@ export class Agent {
   }
 
   /** Lists the connections that staged policies would change. Returns undefined until there is a dataplane. */
-  staged(): Promise<StagedConnections> | undefined {
+  async staged(): Promise<StagedConnections | undefined> {
+    const { dataplane } = this;
+    if (dataplane === undefined) return undefined;
     const config = dataplaneConfig(this.#options.settings.current.values);
-    return this.dataplane && stagedConnections(this.dataplane.state, config, this.#driver.lookups.replacedByStaged);
+    const resolutions = await dataplane.resolutions();
+    return stagedConnections(dataplane.state, config, this.#driver.lookups.replacedByStaged, { resolutions });
   }
 
   /**

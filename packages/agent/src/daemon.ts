@@ -130,6 +130,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
       staged: () => agent.staged(),
+      resolutions: () => agent.dataplane?.resolutions(),
     });
     shutdown.onStop("admin socket", closeSocket);
   }

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
@@ -57,6 +60,18 @@ export class StandaloneAgentLab {
     return must(this.#agents.get(host), `an agent on ${host}`);
   }
 
+  /** Returns the path of an agent's admin socket. */
+  socketOf(host: string = this.#host): string {
+    return join(WORK_DIR, `agent-${host}.sock`);
+  }
+
+  /** Returns the JSON response of the first host's agent to a request on its admin socket. */
+  async query<T>(path: string): Promise<T> {
+    const [response] = (await once(get({ socketPath: this.socketOf(), path }), "response")) as [IncomingMessage];
+    assert.equal(response.statusCode, 200);
+    return (await json(response)) as T;
+  }
+
   /** Starts an agent on `host`, which defaults to the first host. */
   start(host: string = this.#host): void {
     const { namespace } = must(this.network.host(host), host);
@@ -70,7 +85,7 @@ export class StandaloneAgentLab {
         FELIX_FELIXHOSTNAME: host,
         FELIX_HEALTHENABLED: "true",
         FELIX_STATEDIR: join(WORK_DIR, `state-${host}`),
-        FELIX_ADMINSOCKETPATH: "none",
+        FELIX_ADMINSOCKETPATH: this.socketOf(host),
         ...this.#env,
       },
     });

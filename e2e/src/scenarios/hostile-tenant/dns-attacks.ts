@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { on, once } from "node:events";
 import { seededRandom } from "@bulrush/base";
-import { readLearnedAddresses } from "@bulrush/dataplane";
-import { openNftConnection } from "@bulrush/nftables";
+import type { Resolution } from "@bulrush/dataplane";
 import { waitFor } from "@bulrush/testkit";
 import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
 import { DNS_SERVICE, DnsLab, FLOODING_PODS, numbered } from "../../harness/lab/dns-lab.ts";
@@ -147,15 +146,8 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   await dns.expect(VICTIM, first, true);
   // A pod's packets stay in order, so the attacker's last reply has been handled after this lookup.
   await waitFor("the attacker's packets are handled", () => dns.resolve(ATTACKER, numbered("allowed", 0).name));
-  const nft = dns.node.run(openNftConnection);
-  // The other attackers' replies may still be changing the set, and only an undisturbed read is a snapshot.
-  const held = await waitFor("the learned addresses stop changing", () => {
-    const generation = nft.generation();
-    const learned = readLearnedAddresses(nft, 0);
-    assert.equal(nft.generation(), generation);
-    return learned.filter(({ pod }) => pod === ATTACKER).length;
-  });
-  nft.close();
+  const resolutions = await dns.lab.query<Resolution[]>("/api/v1/dns");
+  const held = resolutions.filter(({ closed, pod }) => pod === ATTACKER && closed === undefined).length;
   assert.ok(held > MAX_ADDRESSES / 2 && held <= MAX_ADDRESSES, `the attacker holds ${held} addresses`);
   delaysMs.sort((a, b) => a - b);
   const [median = 0, worst = 0] = [delaysMs[delaysMs.length >> 1], delaysMs.at(-1)];

@@ -56,6 +56,7 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     rejected: () => [],
     explain: () => undefined,
     staged: () => undefined,
+    resolutions: () => undefined,
     flows: () => undefined,
     ...options,
   });

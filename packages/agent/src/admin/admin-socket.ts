@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import type { Clock } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/verdict";
-import type { DriftReport, HostReport, ShadowReport, StagedConnections } from "@bulrush/dataplane";
+import type { DriftReport, HostReport, Resolution, ShadowReport, StagedConnections } from "@bulrush/dataplane";
 import {
   type HealthAggregator,
   type Logger,
@@ -34,7 +34,9 @@ export interface AdminSocketOptions {
   /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
   readonly explain: (flow: FlowText) => HostExplanation | undefined;
   /** Evaluates staged policies against current connections. Returns undefined until the dataplane has started. */
-  readonly staged: () => Promise<StagedConnections> | undefined;
+  readonly staged: () => Promise<StagedConnections | undefined> | undefined;
+  /** Returns the addresses that the local pods have resolved, or undefined until the dataplane has started. */
+  readonly resolutions: () => Promise<readonly Resolution[]> | undefined;
   /** Returns the buffer of recent flows, or undefined if flow logging is disabled. */
   readonly flows: () => FlowRing | undefined;
   /** Evaluates the agent's rules against current connections. Present only in shadow mode. */
@@ -44,6 +46,7 @@ export interface AdminSocketOptions {
 /**
  * Serves the agent's admin API on a Unix socket and returns a function that closes it.
  *
+ *     GET /api/v1/dns               the addresses that pods with domain name rules have resolved
  *     GET /api/v1/drift             differences between the desired and actual kernel state
  *     GET /api/v1/endpoints         local endpoints and their status
  *     GET /api/v1/explain?from=...  the verdict for a flow, given as `from`, `to`, `protocol`, `port` and so on
@@ -57,6 +60,7 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
   const { clock, logger, path, shadow } = options;
   const notEnforcing = shadow && textReply(409, "The agent is in shadow mode and programs no rules\n");
   const routes: Routes = {
+    "/api/v1/dns": async () => notEnforcing ?? jsonReply(await options.resolutions()),
     "/api/v1/drift": async () => notEnforcing ?? jsonReply(await options.inspect()),
     "/api/v1/endpoints": () => jsonReply(options.report()),
     "/api/v1/explain": (query) => {

@@ -11,6 +11,7 @@ import type {
   HostReport,
   PodNotice,
   Protection,
+  Resolution,
 } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
@@ -166,6 +167,10 @@ export class LiveDataplane implements DataplaneHandle {
       if (!(error instanceof FlowError)) throw error;
       return { problem: error.message };
     }
+  }
+
+  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
+    return this.#active.handle.resolutions?.(podAddress) ?? Promise.resolve([]);
   }
 
   /** The desired state. Callers must not modify it. */

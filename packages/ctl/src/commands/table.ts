@@ -127,8 +127,8 @@ const DEBUG: Groups = {
     },
     {
       name: "dns",
-      summary: "List the addresses that this node has learned from DNS",
-      load: async () => (await import("./dns.ts")).dns,
+      summary: "List the addresses that pods on this node have resolved",
+      load: async () => (await import("../agent/dns.ts")).dns,
     },
     {
       name: "staged",

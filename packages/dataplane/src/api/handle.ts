@@ -3,6 +3,7 @@ import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { ControlAddress } from "./control-address.ts";
 import type { DriftReport } from "./drift-report.ts";
 import type { FlowBatch } from "./flow-record.ts";
+import type { Resolution } from "./resolution.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
 
 /**
@@ -31,14 +32,17 @@ export interface DataplaneHandle {
   setInputStale?(isStale: boolean): void;
   /** Replaces the addresses that no message may divert (initially none). Does not start an idle dataplane. */
   setControlAddresses?(addresses: readonly ControlAddress[]): void;
+  /** Returns the addresses that the local pods have resolved, or those of one pod address. Never rejects. */
+  resolutions?(podAddress?: string): Promise<readonly Resolution[]>;
   /** Stops the dataplane. Resolves after the last event callback has run. */
   stop(): Promise<void>;
 }
 
-/** A dataplane that can report drift. */
+/** A dataplane that can report drift and resolved addresses. */
 export interface InspectableDataplane extends DataplaneHandle {
   /** Compares the kernel state with the desired state without repairing it. Never rejects. */
   inspect(): Promise<DriftReport>;
+  resolutions(podAddress?: string): Promise<readonly Resolution[]>;
 }
 
 /** Writes a structured log entry. */

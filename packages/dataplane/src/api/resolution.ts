@@ -1,3 +1,5 @@
+import { matchesDomain } from "@bulrush/model";
+
 /** The reasons why a resolved address is closed, each as a clause about the address. */
 export const CLOSED_REASONS = {
   "name-not-allowed": "no rule of the pod allows the name",
@@ -30,4 +32,12 @@ export interface Resolution {
   readonly expiresInMs: number;
   /** Absent if a rule's domain names match the address. The rule's ports still apply. */
   readonly closed?: ClosedReason;
+}
+
+/** Returns whether a rule with these patterns opens a resolved address, or would if it were enforced. */
+export function isOpenFor(
+  patterns: readonly string[],
+  { closed, names }: Pick<Resolution, "closed" | "names">,
+): boolean {
+  return (closed === undefined || closed === "name-not-allowed") && names.some((name) => matchesDomain(patterns, name));
 }

@@ -5,6 +5,7 @@ import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
 import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
+import type { Resolution } from "../api/resolution.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { repeat } from "../core/repeat.ts";
@@ -119,6 +120,10 @@ class DataplaneLoop implements InspectableDataplane {
 
   inspect(): Promise<DriftReport> {
     return new Promise((onReport) => this.#enqueue({ kind: "inspect", onReport }));
+  }
+
+  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
+    return Promise.resolve("pipeline" in this.#state ? this.#state.pipeline.resolutions(podAddress) : []);
   }
 
   async stop(): Promise<void> {

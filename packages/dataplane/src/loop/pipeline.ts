@@ -5,11 +5,13 @@ import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drif
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents } from "../api/handle.ts";
 import type { PodNotice, Protection } from "../api/protection.ts";
+import type { Resolution } from "../api/resolution.ts";
 import type { FromDataplane, RejectedPolicy } from "../api/status.ts";
 import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.ts";
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
+import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
 import { KernelSupport } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
@@ -171,6 +173,11 @@ export class Pipeline {
     const pending = isDirty || this.#steps.some(({ reconciler }) => reconciler.hasPendingWork === true);
     const omitted = items.length - differences.length;
     return { ready: true, pending, differences, omitted, problems, repairs: [...this.#repairs] };
+  }
+
+  resolutions(podAddress?: string): readonly Resolution[] {
+    const names = this.#steps.map(({ reconciler }) => reconciler).find((each) => each instanceof DomainNames);
+    return (podAddress === undefined ? names?.resolutions() : names?.resolutionsOf(podAddress)) ?? [];
   }
 
   async stop(): Promise<void> {

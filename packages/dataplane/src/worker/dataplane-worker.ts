@@ -52,9 +52,12 @@ port.on("message", (message: ToWorker) => {
     case "resync":
       dataplane.resync();
       return;
-    case "inspect":
-      void dataplane.inspect().then((report) => post({ kind: "report", requestId: message.requestId, report }));
+    case "inspect": {
+      const { query, requestId } = message;
+      const answer = query.of === "drift" ? dataplane.inspect() : dataplane.resolutions(query.podAddress);
+      void answer.then((report) => post({ kind: "report", requestId, report }));
       return;
+    }
     case "stop":
       void dataplane.stop().then(() => {
         kernel.close();

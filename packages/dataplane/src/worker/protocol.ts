@@ -1,9 +1,11 @@
 import type { ToDataplane } from "@bulrush/proto";
 import type { ControlAddress } from "../api/control-address.ts";
-import type { DriftReport } from "../api/drift-report.ts";
 import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
+
+/** Selects the report that answers an `inspect` message. */
+export type Query = { readonly of: "drift" } | { readonly of: "resolutions"; readonly podAddress: string | undefined };
 
 /** Messages from the main thread to the worker. `batch` and `requestId` match responses to requests. */
 export type ToWorker =
@@ -12,7 +14,7 @@ export type ToWorker =
   | { readonly kind: "resync" }
   | { readonly kind: "input-stale"; readonly isStale: boolean }
   | { readonly kind: "control-addresses"; readonly addresses: readonly ControlAddress[] }
-  | { readonly kind: "inspect"; readonly requestId: number }
+  | { readonly kind: "inspect"; readonly requestId: number; readonly query: Query }
   | { readonly kind: "stop" };
 
 /** Messages from the worker to the main thread, in event order. */
@@ -23,7 +25,7 @@ export type FromWorker =
   | { readonly kind: "applied"; readonly sequence: number }
   | { readonly kind: "message"; readonly message: FromDataplane }
   | { readonly kind: "flows"; readonly batch: FlowBatch }
-  | { readonly kind: "report"; readonly requestId: number; readonly report: DriftReport }
+  | { readonly kind: "report"; readonly requestId: number; readonly report: unknown }
   | {
       readonly kind: "log";
       readonly level: "debug" | "info" | "warn" | "error";

@@ -6,7 +6,8 @@ import type { ControlAddress } from "../api/control-address.ts";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
-import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
+import type { Resolution } from "../api/resolution.ts";
+import type { FromWorker, Query, ToWorker, WorkerData } from "./protocol.ts";
 
 /**
  * Starts the dataplane in a worker thread, in the process's network namespace. Resolves once the worker is running.
@@ -35,15 +36,12 @@ export function startDataplaneWorker(
   });
 }
 
-/**
- * Main-thread proxy for the dataplane worker. All pending `send` and `inspect` calls resolve when the worker exits, for
- * any reason.
- */
+/** Main-thread proxy for the dataplane worker. All pending calls resolve when the worker exits, for any reason. */
 class WorkerHandle implements InspectableDataplane {
   readonly #worker: Worker;
   readonly #events: DataplaneEvents;
   readonly #pendingSends = new Map<number, () => void>();
-  readonly #pendingInspections = new Map<number, (report: DriftReport) => void>();
+  readonly #pendingInspections = new Map<number, (report?: unknown) => void>();
   readonly #exited: Promise<void>;
   #nextBatch = 0;
   #nextRequestId = 0;
@@ -111,17 +109,26 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   inspect(): Promise<DriftReport> {
-    if (this.#isClosed) return Promise.resolve(NOT_READY);
-    const requestId = this.#nextRequestId++;
-    return new Promise((resolve) => {
-      this.#pendingInspections.set(requestId, resolve);
-      this.#post({ kind: "inspect", requestId });
-    });
+    return this.#request({ of: "drift" }, NOT_READY);
+  }
+
+  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
+    return this.#request({ of: "resolutions", podAddress }, []);
   }
 
   async stop(): Promise<void> {
     this.#post({ kind: "stop" });
     await this.#exited;
+  }
+
+  /** Resolves with the worker's report, or with `fallback` if the worker exits first. */
+  #request<T>(query: Query, fallback: T): Promise<T> {
+    if (this.#isClosed) return Promise.resolve(fallback);
+    const requestId = this.#nextRequestId++;
+    return new Promise((resolve) => {
+      this.#pendingInspections.set(requestId, (report = fallback) => resolve(report as T));
+      this.#post({ kind: "inspect", requestId, query });
+    });
   }
 
   #unsettle(): void {
@@ -182,7 +189,7 @@ class WorkerHandle implements InspectableDataplane {
     this.#isClosed = true;
     for (const resolve of this.#pendingSends.values()) resolve();
     this.#pendingSends.clear();
-    for (const resolve of this.#pendingInspections.values()) resolve(NOT_READY);
+    for (const resolve of this.#pendingInspections.values()) resolve();
     this.#pendingInspections.clear();
   }
 }

@@ -63,7 +63,7 @@ function report(state: DataplaneState, flows: readonly Flow[], replaced: readonl
   for (const destination of ["0.0.0.0/0", "::/0"]) routes.putRoute({ destination, device: 2 });
   for (const destination of ["10.0.0.9/32", "fd00::9/128"]) routes.putRoute({ destination, device: 5 });
   const forEachFlow = (visit: (flow: Flow) => void): void => flows.forEach(visit);
-  return stagedConnections(state, testConfig(), new Set(replaced), { routes, forEachFlow, learnedAddresses: () => [] });
+  return stagedConnections(state, testConfig(), new Set(replaced), { kernel: { routes, forEachFlow } });
 }
 
 test("stagedConnections() lists the connections that staged policies would deny, using post-DNAT destinations", async () => {

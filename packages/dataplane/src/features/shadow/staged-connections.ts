@@ -1,6 +1,7 @@
 import type { DataplaneState } from "@bulrush/calc";
 import type { NodeDecision } from "@bulrush/verdict/node";
 import type { StagedChange, StagedConnections } from "../../api/host-report.ts";
+import type { Resolution } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { type SurveyedKernel, surveyFlows } from "./survey-flows.ts";
 
@@ -16,7 +17,7 @@ export async function stagedConnections(
   state: DataplaneState,
   config: DataplaneConfig,
   replaced: ReadonlySet<string> = new Set(),
-  kernel?: SurveyedKernel,
+  { kernel, resolutions = [] }: { readonly kernel?: SurveyedKernel; readonly resolutions?: readonly Resolution[] } = {},
 ): Promise<StagedConnections> {
   const changes: StagedChange[] = [];
   // Connections that reach one backend through different addresses or from different ports count once.
@@ -27,6 +28,7 @@ export async function stagedConnections(
     config,
     {
       limit: MAX_EVALUATED,
+      resolutions,
       includes: ({ original, reply }) =>
         state.hostEndpoints.size > 0 || (podOf(original.source) ?? podOf(reply.source)) !== undefined,
       visit(flow, evaluator) {

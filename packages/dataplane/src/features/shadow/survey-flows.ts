@@ -1,16 +1,14 @@
 import { setImmediate } from "node:timers/promises";
 import type { DataplaneState } from "@bulrush/calc";
 import { policyIdText } from "@bulrush/calc/id-text";
-import { matchesDomain } from "@bulrush/model";
 import { type Flow, openConntrack, openRouteConnection } from "@bulrush/netlink";
-import { openNftConnection } from "@bulrush/nftables";
+import { isOpenFor, type Resolution } from "../../api/resolution.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { addressesOf, WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { isExcludedInterface, isWorkloadInterface } from "../../kernel/interface-names.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { readTunnelDevices } from "../../kernel/tunnel-devices.ts";
-import { type LearnedAddress, readLearnedAddresses } from "../domain-names/learned-addresses.ts";
 import { fallbackRules } from "../flow-recheck/enforced-policy.ts";
 import { FlowEvaluator, type FlowInputs } from "../flow-recheck/flow-evaluator.ts";
 import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
@@ -22,7 +20,6 @@ const BATCH_SIZE = 100;
 export interface SurveyedKernel {
   readonly routes: RouteAccess;
   readonly forEachFlow: (visit: (flow: Flow) => void) => void;
-  readonly learnedAddresses: () => readonly LearnedAddress[];
 }
 
 /** Selects and visits the connections of a survey. */
@@ -30,6 +27,8 @@ interface Survey {
   /** Maximum number of distinct connections to visit. */
   readonly limit: number;
   readonly includes?: (flow: Flow) => boolean;
+  /** The addresses that pods have resolved. A verdict that depends on the name of any other address is uncertain. */
+  readonly resolutions?: readonly Resolution[];
   /** Evaluates one connection. Returns false if its verdict is uncertain. */
   readonly visit: (flow: Flow, evaluator: FlowEvaluator) => boolean;
 }
@@ -43,11 +42,11 @@ interface Survey {
 export async function surveyFlows(
   state: DataplaneState,
   config: DataplaneConfig,
-  { includes, limit, visit }: Survey,
+  { includes, limit, resolutions = [], visit }: Survey,
   kernel: SurveyedKernel = openKernel(config),
 ): Promise<{ readonly evaluated: number; readonly skipped: number }> {
   try {
-    const evaluator = new FlowEvaluator(inputsOf(state, config, kernel));
+    const evaluator = new FlowEvaluator(inputsOf(state, config, kernel, resolutions));
     const flows = new Map<string, Flow>();
     let [evaluated, skipped] = [0, 0];
     kernel.forEachFlow((flow) => {
@@ -71,23 +70,26 @@ export async function surveyFlows(
 }
 
 function openKernel({ netlinkTimeoutMs: timeoutMs }: DataplaneConfig): SurveyedKernel {
-  const read = <Connection extends { close(): void }, T>(connection: Connection, use: (open: Connection) => T): T => {
-    try {
-      return use(connection);
-    } finally {
-      connection.close();
-    }
-  };
   return {
     routes: openRouteConnection({ timeoutMs }),
-    forEachFlow: (visit) => read(openConntrack({ timeoutMs }), (conntrack) => conntrack.forEachFlow(visit)),
-    learnedAddresses: () => read(openNftConnection({ timeoutMs }), (nft) => readLearnedAddresses(nft, 0)),
+    forEachFlow(visit) {
+      const conntrack = openConntrack({ timeoutMs });
+      try {
+        conntrack.forEachFlow(visit);
+      } finally {
+        conntrack.close();
+      }
+    },
   };
 }
 
 /** Takes a shallow copy of the state, which changes while the survey yields. */
-function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: SurveyedKernel): FlowInputs {
-  const { routes } = kernel;
+function inputsOf(
+  state: DataplaneState,
+  config: DataplaneConfig,
+  { routes }: SurveyedKernel,
+  resolutions: readonly Resolution[],
+): FlowInputs {
   const links = routes.links();
   const interfaces = new Interfaces();
   const byDevice = Map.groupBy(routes.addresses(), ({ device }) => device);
@@ -114,7 +116,7 @@ function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: Survey
     new Map(state.hostEndpoints),
   ];
   const bridges = new Set(links.flatMap(({ kind, name }) => (kind === "bridge" ? name : [])));
-  let learned: Map<string, LearnedAddress[]> | undefined;
+  const resolved = Map.groupBy(resolutions, ({ address, podAddress }) => `${podAddress} ${address}`);
   return {
     config,
     interfaces,
@@ -130,11 +132,10 @@ function inputsOf(state: DataplaneState, config: DataplaneConfig, kernel: Survey
         : byAddress.get(address),
       isPodBridge: bridges.has(name),
     }),
-    isResolved({ original, reply }, patterns) {
-      learned ??= Map.groupBy(kernel.learnedAddresses(), ({ address, podAddress }) => `${podAddress} ${address}`);
-      return learned
-        .get(`${original.source} ${reply.source}`)
-        ?.some(({ name }) => matchesDomain(patterns, name));
-    },
+    // Expiry does not end a connection.
+    isResolved: ({ original }, patterns) =>
+      resolved
+        .get(`${original.source} ${original.destination}`)
+        ?.some((each) => isOpenFor(patterns, each.closed === "expired" ? { names: each.names } : each)),
   };
 }

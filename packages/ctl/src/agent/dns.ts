@@ -1,0 +1,48 @@
+import { compareStrings } from "@bulrush/base";
+import { CLOSED_REASONS, type Resolution } from "@bulrush/dataplane";
+import type { Command } from "../cli/command.ts";
+import { printItems, withOutputFormat } from "../output/format.ts";
+import { printRows } from "../store/print-table.ts";
+import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
+
+export const dns: Command = withOutputFormat({
+  usage: ["dns [--node NAME | --socket PATH] [-o FORMAT]"],
+  description: [
+    "List the addresses that this node's pods have resolved, with the CNAME chain of each name, the seconds until the address expires, and the reason if it is closed. The agent inspects only the lookups of pods that a domain name rule selects.",
+    "An open address is still subject to the rule's ports and to earlier rules. To check a connection, use `explain --node`.",
+  ],
+  options: [SOCKET_OPTION, { name: "json", doc: "Same as -o ndjson." }],
+  formats: ["text", "json", "ndjson", "yaml"],
+  examples: [{ description: "Find out why an allowed name is denied", command: "bulrushctl debug dns --node node-1" }],
+  nodeArguments: [],
+  async run(args, io, format) {
+    const rows = (await queryAgent<Resolution[]>(args, "/api/v1/dns"))
+      .map(({ pod, names: [name = "", ...cnames], address, expiresInMs, closed }) => ({
+        pod,
+        name,
+        cnames,
+        address,
+        expiresInSeconds: Math.ceil(expiresInMs / 1000),
+        ...(closed && { closed, reason: CLOSED_REASONS[closed] }),
+      }))
+      .sort(
+        (a, b) =>
+          compareStrings(a.pod, b.pod) || compareStrings(a.name, b.name) || compareStrings(a.address, b.address),
+      );
+    if (format !== "text") await printItems(io.out, format, rows);
+    else if (rows.length === 0) await io.err.write("No pod with a domain name rule has resolved a name on this node\n");
+    else
+      await printRows(
+        io.out,
+        ["POD", "NAME", "ADDRESS", "EXPIRES", "STATUS"],
+        rows.map(({ address, cnames, expiresInSeconds, name, pod, reason }) => [
+          pod,
+          [name, ...cnames].join(" -> "),
+          address,
+          `${expiresInSeconds}s`,
+          reason === undefined ? "open" : `closed: ${reason}`,
+        ]),
+      );
+    return 0;
+  },
+});
