@@ -185,8 +185,17 @@ spec:
                               selector:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                          domains:
+                            type: array
+                            items:
+                              type: string
+                              pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
+                            minItems: 1
+                            description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
+                            message: domains cannot be combined with selectors, nets, service accounts or services
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
                             message: services cannot be combined with selectors, nets, service accounts or ports
                       destination:
@@ -247,8 +256,17 @@ spec:
                               selector:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                          domains:
+                            type: array
+                            items:
+                              type: string
+                              pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
+                            minItems: 1
+                            description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
+                            message: domains cannot be combined with selectors, nets, service accounts or services
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
                             message: services cannot be combined with selectors, nets, service accounts or ports
                       http:
@@ -289,8 +307,12 @@ spec:
                         message: HTTP conditions need action Allow
                       - rule: "!has(self.protocol) || self.protocol == 'TCP' || self.protocol == 'tcp' || self.protocol == '6' || self.protocol == 6 || self.protocol == 'UDP' || self.protocol == 'udp' || self.protocol == '17' || self.protocol == 17 || self.protocol == 'SCTP' || self.protocol == 'sctp' || self.protocol == '132' || self.protocol == 132 || !((has(self.source) && has(self.source.ports) && size(self.source.ports) > 0) || (has(self.source) && has(self.source.notPorts) && size(self.source.notPorts) > 0) || (has(self.destination) && has(self.destination.ports) && size(self.destination.ports) > 0) || (has(self.destination) && has(self.destination.notPorts) && size(self.destination.notPorts) > 0))"
                         message: ports need protocol TCP, UDP or SCTP
+                      - rule: "!has(self.source) || !has(self.source.domains)"
+                        message: domains is not allowed in a source
                       - rule: "!has(self.destination) || !has(self.destination.services)"
                         message: services is not allowed in the destination of an ingress rule
+                      - rule: "!has(self.destination) || !has(self.destination.domains)"
+                        message: domains is not allowed in an ingress rule
                     anyOf:
                       - required:
                           - protocol
@@ -436,8 +458,17 @@ spec:
                               selector:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                          domains:
+                            type: array
+                            items:
+                              type: string
+                              pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
+                            minItems: 1
+                            description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
+                            message: domains cannot be combined with selectors, nets, service accounts or services
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
                             message: services cannot be combined with selectors, nets, service accounts or ports
                       destination:
@@ -498,8 +529,17 @@ spec:
                               selector:
                                 type: string
                             x-kubernetes-preserve-unknown-fields: true
+                          domains:
+                            type: array
+                            items:
+                              type: string
+                              pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
+                            minItems: 1
+                            description: Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "!has(self.domains) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && !has(self.serviceAccounts) && !has(self.services))"
+                            message: domains cannot be combined with selectors, nets, service accounts or services
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
                             message: services cannot be combined with selectors, nets, service accounts or ports
                       http:
@@ -540,10 +580,14 @@ spec:
                         message: HTTP conditions need action Allow
                       - rule: "!has(self.protocol) || self.protocol == 'TCP' || self.protocol == 'tcp' || self.protocol == '6' || self.protocol == 6 || self.protocol == 'UDP' || self.protocol == 'udp' || self.protocol == '17' || self.protocol == 17 || self.protocol == 'SCTP' || self.protocol == 'sctp' || self.protocol == '132' || self.protocol == 132 || !((has(self.source) && has(self.source.ports) && size(self.source.ports) > 0) || (has(self.source) && has(self.source.notPorts) && size(self.source.notPorts) > 0) || (has(self.destination) && has(self.destination.ports) && size(self.destination.ports) > 0) || (has(self.destination) && has(self.destination.notPorts) && size(self.destination.notPorts) > 0))"
                         message: ports need protocol TCP, UDP or SCTP
+                      - rule: "!has(self.source) || !has(self.source.domains)"
+                        message: domains is not allowed in a source
                       - rule: "!has(self.source) || !has(self.source.services)"
                         message: services is not allowed in the source of an egress rule
                       - rule: "!has(self.http)"
                         message: HTTP conditions are allowed only in ingress rules
+                      - rule: "!has(self.destination) || !has(self.destination.domains) || self.action == 'Allow'"
+                        message: domains needs action Allow
                     anyOf:
                       - required:
                           - protocol
@@ -586,6 +630,8 @@ spec:
               x-kubernetes-validations:
                 - rule: "!(has(self.preDNAT) && self.preDNAT && has(self.doNotTrack) && self.doNotTrack)"
                   message: preDNAT and doNotTrack are mutually exclusive
+                - rule: "!(has(self.doNotTrack) && self.doNotTrack && has(self.egress)) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))"
+                  message: domains is not allowed in a preDNAT or doNotTrack policy
                 - rule: "!((has(self.preDNAT) && self.preDNAT) || (has(self.doNotTrack) && self.doNotTrack)) || (has(self.applyOnForward) && self.applyOnForward)"
                   message: preDNAT and doNotTrack need applyOnForward
                 - rule: "!(has(self.preDNAT) && self.preDNAT) || ((!has(self.egress) || size(self.egress) == 0) && (!has(self.types) || !('Egress' in self.types)))"

@@ -44,6 +44,12 @@ spec:
                       - format: ipv4
                       - format: ipv6
                   description: The members of the set.
+                allowedEgressDomains:
+                  type: array
+                  items:
+                    type: string
+                    pattern: "^((\\*\\.)?[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?|([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+\\*)(\\.[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?)*\\.?$"
+                  description: Domain names that an egress Allow rule matches if its destination selects the set. Other rules ignore them.
               x-kubernetes-preserve-unknown-fields: true
       additionalPrinterColumns:
         - name: Age

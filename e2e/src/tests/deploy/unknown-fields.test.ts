@@ -135,8 +135,13 @@ describe("unknown fields", { skip: skipWithoutKube() }, () => {
     await assertRefused({ ...policy({}), selector: "app == 'db'" }, "selector");
     await assertRefused(policy({ selecter: null }), "spec.selecter");
     await assertRefused(policy({ description: "text" }), "spec.description");
-    const egress = [{ action: "Log" }, { action: "Log" }, { action: "Deny", destination: { domains: ["a.example"] } }];
-    await assertRefused(policy({ egress }), "spec.egress[2].destination.domains");
+    const egress = [
+      { action: "Log" },
+      { action: "Log" },
+      { action: "Deny", destination: { domainNames: ["a.example"] } },
+    ];
+    await assertRefused(policy({ egress }), "spec.egress[2].destination.domainNames");
+    await assertRefused(calico("GlobalNetworkSet", { domains: ["a.example"] }), "spec.domains");
     const ingress = [{}, { from: [{ podSelector: {} }, { podSelector: { app: "db" } }] }];
     await assertRefused(
       calico("StagedKubernetesNetworkPolicy", { ingress }),

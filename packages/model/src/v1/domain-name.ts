@@ -1,18 +1,30 @@
-/** Domain name patterns, as ClusterNetworkPolicy defines them: a name, optionally prefixed with `*.`. */
+/** Domain name patterns: a name in which at most one label is `*`, which stands for one or more labels. */
 import { expect } from "../schema/builders.ts";
 
-/** The pattern of `DomainName` in sigs.k8s.io/network-policy-api. */
-const PATTERN = /^(\*\.)?([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\.)+[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\.?$/;
+const LABEL = "[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?";
 /** Maximum length of a name with its final dot (RFC 1035, section 2.3.4). */
 const MAX_LENGTH = 254;
 
-export function isDomainPattern(text: string): boolean {
-  return text.length <= MAX_LENGTH && PATTERN.test(text);
+function format(expects: string, pattern: string) {
+  const regex = new RegExp(pattern);
+  return expect<string>(expects, (text) => text.length <= MAX_LENGTH && regex.test(text), { pattern });
 }
 
-export const domainPattern = expect<string>("a domain name, such as example.com or *.example.com", isDomainPattern, {
-  pattern: PATTERN.source,
-});
+/** A pattern of a Calico policy or network set. The wildcard can be in any position, but not the only label. */
+export const domainPattern = format(
+  "a domain name with at most one * as a whole label, such as example.com, *.example.com or api.*.example.com",
+  `^((\\*\\.)?${LABEL}|(${LABEL}\\.)+\\*)(\\.${LABEL})*\\.?$`,
+);
+
+/** The pattern of `DomainName` in sigs.k8s.io/network-policy-api: two or more labels, optionally after `*.`. */
+export const kubernetesDomainPattern = format(
+  "a domain name, such as example.com or *.example.com",
+  `^(\\*\\.)?(${LABEL}\\.)+${LABEL}\\.?$`,
+);
+
+export function isDomainPattern(text: string): boolean {
+  return domainPattern.test(text);
+}
 
 /** Returns a name or pattern without its final dot and with ASCII letters in lowercase (RFC 4343). */
 export function canonicalDomain(text: string): string {
@@ -26,20 +38,23 @@ export function patternsMatching(name: string): string[] {
   return patterns;
 }
 
-const compiled = new WeakMap<readonly string[], { readonly plain: Set<string>; readonly infixes: string[][] }>();
+const compiled = new WeakMap<readonly string[], { readonly exact: Set<string>; readonly wildcards: string[][] }>();
 
-/** Returns true if a canonical name matches any of the canonical patterns. A `*` stands for one or more labels. */
+/**
+ * Returns true if a canonical name matches any of the canonical patterns, which must not change afterward. It takes one
+ * lookup, and one comparison for each wildcard. A pattern, used as a name, matches the patterns that cover all its names.
+ */
 export function matchesDomain(patterns: readonly string[], name: string): boolean {
   let index = compiled.get(patterns);
   if (index === undefined) {
-    const infixes = patterns.filter((pattern) => pattern.indexOf("*") > 0).map((pattern) => pattern.split("*"));
-    compiled.set(patterns, (index = { plain: new Set(patterns), infixes }));
+    const wildcards = patterns.filter((pattern) => pattern.includes("*")).map((pattern) => pattern.split("*"));
+    compiled.set(patterns, (index = { exact: new Set(patterns), wildcards }));
   }
-  const { infixes, plain } = index;
   return (
-    patternsMatching(name).some((pattern) => plain.has(pattern)) ||
-    infixes.some(
-      ([start = "", end = ""]) => name.length > start.length + end.length && name.startsWith(start) && name.endsWith(end),
+    index.exact.has(name) ||
+    index.wildcards.some(
+      ([start = "", end = ""]) =>
+        name.length > start.length + end.length && name.endsWith(end) && name.startsWith(start),
     )
   );
 }

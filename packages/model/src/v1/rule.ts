@@ -122,6 +122,9 @@ export const rule = strictObject(
     // Nothing obliges a pod to look a name up, so a name cannot deny traffic.
     if (isPresent(value.dst_domains) && value.action !== "allow")
       report("Domain names need action allow", "dst_domains");
+    // The dataplane would match either of them.
+    if (value.dst_domains?.length && (value.dst_selector || value.dst_node_selector))
+      report("Domain names cannot be combined with a selector", "dst_domains");
   }),
   inspect((value, report) => {
     const message = "An ICMP code requires an ICMP type";

@@ -42,6 +42,7 @@ import { allocationsHaveOwners } from "../v3/ipam.ts";
 import { anyResource } from "../v3/resource.ts";
 import type { KeyType } from "./key.ts";
 import type { Protocol } from "./protocol.ts";
+import { domainPattern } from "./domain-name.ts";
 import { labelMap, rule } from "./rule.ts";
 
 const endpointPort = object({
@@ -169,6 +170,8 @@ export type ProfileRules = Infer<typeof profileRules>;
 
 const networkSet = object({
   nets: expected(list(string(net))),
+  /** Domain name patterns, which count only for the egress allow rules of policies that select the set. */
+  allowedEgressDomains: list(string(domainPattern)),
   labels: expected(labelMap),
   /** A namespaced network set inherits labels from its namespace's profile. */
   profile_ids: list(string(nonEmpty)),

@@ -32,7 +32,7 @@ import {
   portName,
   portNumber,
 } from "../schema/formats.ts";
-import { domainPattern } from "../v1/domain-name.ts";
+import { kubernetesDomainPattern } from "../v1/domain-name.ts";
 import { parsePort } from "../v1/protocol.ts";
 import { isPresent } from "./json-object.ts";
 import { emptyOnDelete, stagedAction } from "./policy.ts";
@@ -180,7 +180,7 @@ const egressPeer = clusterPeer({
   ...workloads,
   nodes: labelSelector,
   networks: list(string(net, enforceable(cidr)), hasEntries, maxItems(100)),
-  domainNames: list(string(domainPattern), hasEntries, maxItems(25)),
+  domainNames: list(string(kubernetesDomainPattern), hasEntries, maxItems(25)),
 });
 export type ClusterPolicyPeer = Infer<typeof egressPeer>;
 

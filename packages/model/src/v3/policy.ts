@@ -33,6 +33,7 @@ import {
   SUBDOMAIN,
   v1Name,
 } from "../schema/formats.ts";
+import { domainPattern } from "../v1/domain-name.ts";
 import { NAME_LABEL, NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX, SERVICE_ACCOUNT_LABEL_PREFIX } from "../v1/well-known.ts";
 import { isObject, isPresent, type JsonObject } from "./json-object.ts";
 import { BUILT_IN_TIERS } from "./policy-defaults.ts";
@@ -95,6 +96,14 @@ const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
     field: "preDNAT",
     violated: (spec) => spec.preDNAT === true && spec.doNotTrack === true,
     cel: "!(has(self.preDNAT) && self.preDNAT && has(self.doNotTrack) && self.doNotTrack)",
+  }),
+  constraint({
+    message: "domains is not allowed in a preDNAT or doNotTrack policy",
+    violated: ({ preDNAT, doNotTrack, egress }) =>
+      (preDNAT === true || doNotTrack === true) &&
+      (egress ?? []).flatMap((rule, i) => (rule.destination?.domains ? [["egress", i, "destination", "domains"]] : [])),
+    // Another rule keeps a preDNAT policy from having egress rules.
+    cel: "!(has(self.doNotTrack) && self.doNotTrack && has(self.egress)) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))",
   }),
   enforceable(
     constraint({
@@ -207,13 +216,19 @@ const inheritedLabelSyntax = inspect<StringMap>((labels, report) => {
 });
 
 export const profileSpec = strictObject({
-  ...ruleFieldsFor("global"),
+  ...ruleFieldsFor("profile"),
   labelsToApply: refine(record(string()), enforceable(inheritedLabelSyntax)),
 });
 export type ProfileSpec = Infer<typeof profileSpec>;
 export type ProfileResource = ResourceOf<ProfileSpec>;
 
-export const networkSetSpec = strictObject({ nets: describe("The members of the set.", list(string(net))) });
+export const networkSetSpec = strictObject({
+  nets: describe("The members of the set.", list(string(net))),
+  allowedEgressDomains: describe(
+    "Domain names that an egress Allow rule matches if its destination selects the set. Other rules ignore them.",
+    list(string(domainPattern)),
+  ),
+});
 export type NetworkSetSpec = Infer<typeof networkSetSpec>;
 
 export const noNamespaceLabel = enforceable(

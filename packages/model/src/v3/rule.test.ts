@@ -16,6 +16,38 @@ function egress(rule: object, ...paths: string[]): ValidationCase {
   ];
 }
 
+const domains = ["example.com"];
+const BY_NAME = { action: "Allow", destination: { domains } };
+
+describeCases("domain names", [
+  ...["example.com.", "intranet", "*.com", "*.example.com", "www.*.com", "example.*"].map((name) =>
+    egress({ destination: { domains: [name] } }),
+  ),
+  ...["", "*", "*.", "*.*.com", "a.*.b.*", "w*.com", "a..com", "https://a.com", `${"a.".repeat(127)}com`].map((name) =>
+    egress({ destination: { domains: [name] } }, "destination.domains[0]"),
+  ),
+  egress({ protocol: "TCP", destination: { domains, notNets: ["10.0.0.0/8"], ports: [443], notPorts: ["admin"] } }),
+  ...[
+    { domains: [] },
+    { nets: ["10.0.0.0/8"] },
+    { selector: "all()" },
+    { notSelector: "has(a)" },
+    { namespaceSelector: "all()" },
+    { serviceAccounts: { names: ["a"] } },
+    { services: { name: "a", namespace: "b" } },
+  ].map((more) => egress({ destination: { domains, ...more } }, "destination.domains")),
+  ...["Deny", "Pass", "Log"].map((action) => egress({ ...BY_NAME, action }, "destination.domains")),
+  egress({ source: { domains } }, "source.domains"),
+  ingress({ source: { domains } }, "source.domains"),
+  ingress(BY_NAME, "destination.domains"),
+  [buildResource("Profile", { egress: [BY_NAME] }), "spec.egress[0].destination.domains"],
+  [
+    buildResource("GlobalNetworkPolicy", { doNotTrack: true, applyOnForward: true, egress: [BY_NAME] }),
+    "spec.egress[0].destination.domains",
+  ],
+  [buildResource("NetworkSet", { allowedEgressDomains: ["a.*.com", "*"] }), "spec.allowedEgressDomains[1]"],
+]);
+
 describeCases("actions and protocols", [
   ...["Allow", "Deny", "Log", "Pass"].map((action) => ingress({ action })),
   ingress({ action: "allow" }, "action"),

@@ -35,6 +35,7 @@ import {
   safeName,
   selector,
 } from "../schema/formats.ts";
+import { domainPattern } from "../v1/domain-name.ts";
 import { isNumericPort, parseProtocol, protocolNumber } from "../v1/protocol.ts";
 import { isPresent } from "./json-object.ts";
 
@@ -80,6 +81,9 @@ const accountNames = list(
 
 const serviceAccountMatch = strictObject({ names: accountNames, selector });
 
+const celHasNoText = (name: string): string => `(!has(self.${name}) || self.${name} == '')`;
+const celHasNoEntries = (name: string): string => `(!has(self.${name}) || size(self.${name}) == 0)`;
+
 const entityRule = strictObject(
   {
     nets: list(ruleNet),
@@ -94,7 +98,28 @@ const entityRule = strictObject(
     ports: list(rulePort),
     notPorts: list(rulePort),
     serviceAccounts: serviceAccountMatch,
+    domains: describe(
+      "Matches the addresses that the pod has resolved for these names. Only in the destination of an egress Allow rule.",
+      // An empty list would allow every destination.
+      list(
+        string(domainPattern),
+        expect("at least one domain name", ({ length }) => length > 0, { minItems: 1 }),
+      ),
+    ),
   },
+  constraint({
+    message: "domains cannot be combined with selectors, nets, service accounts or services",
+    field: "domains",
+    violated: (side) =>
+      isPresent(side.domains) &&
+      (SELECTOR_FIELDS.some((name) => side[name]) ||
+        Boolean(side.nets?.length || side.serviceAccounts || side.services)),
+    cel: `!has(self.domains) || (${[
+      ...SELECTOR_FIELDS.map(celHasNoText),
+      celHasNoEntries("nets"),
+      "!has(self.serviceAccounts) && !has(self.services)",
+    ].join(" && ")})`,
+  }),
   enforceable(
     constraint({
       message: "services cannot be combined with selectors, nets, service accounts or ports",
@@ -106,8 +131,8 @@ const entityRule = strictObject(
           ...(side.serviceAccounts ? [["serviceAccounts"]] : []),
         ],
       cel: `!has(self.services) || (${[
-        ...SELECTOR_FIELDS.map((name) => `(!has(self.${name}) || self.${name} == '')`),
-        ...[...NET_FIELDS, ...PORT_FIELDS].map((name) => `(!has(self.${name}) || size(self.${name}) == 0)`),
+        ...SELECTOR_FIELDS.map(celHasNoText),
+        ...[...NET_FIELDS, ...PORT_FIELDS].map(celHasNoEntries),
         "!has(self.serviceAccounts)",
       ].join(" && ")})`,
     }),
@@ -275,6 +300,22 @@ function noServicesIn(side: (typeof SIDES)[number], direction: string): Check<Ru
   );
 }
 
+function noDomainsIn(side: (typeof SIDES)[number], where: string): Check<RuleSpec> {
+  return constraint({
+    message: `domains is not allowed in ${where}`,
+    violated: (rule) => isPresent(rule[side]?.domains) && [[side, "domains"]],
+    cel: `!has(self.${side}) || !has(self.${side}.domains)`,
+  });
+}
+
+/** Nothing obliges a pod to look a name up, so a name cannot deny traffic. */
+const domainsOnlyAllow = constraint<RuleSpec>({
+  message: "domains needs action Allow",
+  violated: ({ action, destination }) =>
+    isPresent(destination?.domains) && action.toLowerCase() !== "allow" && [["destination", "domains"]],
+  cel: "!has(self.destination) || !has(self.destination.domains) || self.action == 'Allow'",
+});
+
 const noHttp = constraint<RuleSpec>({
   message: "HTTP conditions are allowed only in ingress rules",
   field: "http",
@@ -293,14 +334,22 @@ const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
 const MAX_RULES = 10_000;
 
 /**
- * Returns the schemas of the ingress and egress rule lists. In global scope, a service match must specify its
- * namespace.
+ * Returns the schemas of the ingress and egress rule lists. Outside a namespace, a service match must specify
+ * its namespace.
  */
-export function ruleFieldsFor(scope: "namespaced" | "global") {
-  const rule = scope === "global" ? refine(anyRule, servicesHaveNamespace) : anyRule;
-  const rules = (...checks: Check<RuleSpec>[]) => list(refine(rule, ...checks), maxItems(MAX_RULES));
+export function ruleFieldsFor(scope: "namespaced" | "global" | "profile") {
+  const rule = scope === "namespaced" ? anyRule : refine(anyRule, servicesHaveNamespace);
+  const rules = (...checks: Check<RuleSpec>[]) =>
+    list(refine(rule, noDomainsIn("source", "a source"), ...checks), maxItems(MAX_RULES));
+  const egressDomains = scope === "profile" ? noDomainsIn("destination", "a profile") : domainsOnlyAllow;
   return {
-    ingress: describe("Ingress rules, in evaluation order.", rules(noServicesIn("destination", "ingress"))),
-    egress: describe("Egress rules, in evaluation order.", rules(noServicesIn("source", "egress"), noHttp)),
+    ingress: describe(
+      "Ingress rules, in evaluation order.",
+      rules(noServicesIn("destination", "ingress"), noDomainsIn("destination", "an ingress rule")),
+    ),
+    egress: describe(
+      "Egress rules, in evaluation order.",
+      rules(noServicesIn("source", "egress"), noHttp, egressDomains),
+    ),
   };
 }
