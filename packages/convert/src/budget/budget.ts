@@ -29,7 +29,11 @@ export const BUDGET_VARIABLE = "BULRUSH_BUDGET";
 export type Use = number | readonly string[];
 
 /** The use of each count by one version of an object. */
-export type Charge = Readonly<Record<Exclude<Count, "sets">, number>> & { readonly sets: readonly string[] };
+export type Charge = Readonly<Record<Exclude<Count, "sets">, number>> & {
+  readonly sets: readonly string[];
+  /** The number of rules that change if the domain names of a NetworkSet do, at most. It has no limit. */
+  readonly setSelectors: number;
+};
 
 const WARNING_SHARE = 0.8;
 const CONDITIONS_PER_SET = 8;
@@ -37,7 +41,7 @@ const CONDITIONS_PER_SET = 8;
 const MAX_INLINE_NETS = 4;
 
 const ADVICE: Readonly<Record<Count, string>> = {
-  rules: "Combine or delete rules",
+  rules: "Combine or delete rules and domain names",
   sets: "Reuse selectors and port lists",
   addresses: "Aggregate CIDRs, use port ranges or a GlobalNetworkSet",
   bytes: "Shorten or delete policies and NetworkSets",
@@ -82,9 +86,9 @@ export function isCharged(kind: DatastoreKind): boolean {
 /** Counts a converted resource of a kind that {@link isCharged}, without its rollback. */
 export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
   if (kind === "NetworkSet") {
-    const { nets } = (resource.spec ?? {}) as NetworkSetSpec;
+    const { nets, allowedEgressDomains } = (resource.spec ?? {}) as NetworkSetSpec;
     const bytes = jsonBytes([resource.spec, resource.metadata.labels]);
-    return { rules: 1, sets: [], addresses: nets?.length ?? 0, bytes };
+    return { rules: allowedEgressDomains?.length || 1, sets: [], addresses: nets?.length ?? 0, bytes, setSelectors: 0 };
   }
   const spec = (
     kind === "StagedKubernetesNetworkPolicy" ? stagedSpec(resource) : (resource.spec ?? {})
@@ -99,6 +103,11 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
   for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
     // Each combination of named source and destination ports can need its own kernel rule.
     rules += (namesIn(source?.ports).length || 1) * (namesIn(destination?.ports).length || 1);
+    // A DNS reply is matched against each distinct list, and against each wildcard in it.
+    if (destination?.domains) {
+      rules += destination.domains.length - 1;
+      addSet(destination.domains);
+    }
     for (const side of [source ?? {}, destination ?? {}]) {
       const { selector, notSelector, namespaceSelector, serviceAccounts, services } = side;
       const selectors = [selector, notSelector, namespaceSelector, serviceAccounts?.selector];
@@ -116,7 +125,12 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
       }
     }
   }
-  return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec) };
+  // The peers of a Kubernetes policy match no NetworkSet.
+  const egress = kind.includes("Kubernetes") ? [] : (spec.egress ?? []);
+  const setSelectors = egress.filter(
+    ({ destination: to }) => to?.selector || to?.notSelector || to?.namespaceSelector,
+  ).length;
+  return { rules: rules || 1, sets: [...sets], addresses, bytes: jsonBytes(resource.spec), setSelectors };
 }
 
 function stagedSpec(policy: Resource): unknown {

@@ -65,6 +65,7 @@ interface Account {
   readonly entries: Map<string, Entry>;
   readonly quotas: readonly Quota[];
   readonly retention: Quota;
+  setSelectors: number;
 }
 
 /**
@@ -84,6 +85,11 @@ export class BudgetLedger {
   usageOf(namespace: string): Budget {
     const { quotas } = this.#accountOf(namespace);
     return perCount((_, i) => must(quotas[i], "a quota").requested.total);
+  }
+
+  /** Returns the number of a namespace's rules that may get the domain names of its NetworkSets. */
+  setSelectorsOf(namespace: string): number {
+    return this.#accounts.get(namespace)?.setSelectors ?? 0;
   }
 
   /**
@@ -123,6 +129,7 @@ export class BudgetLedger {
         entries: new Map(),
         quotas: COUNTS.map((count) => new Quota(count, this.budget[count])),
         retention: new Quota("bytes", RETAINED_BUDGETS * this.budget.bytes),
+        setSelectors: 0,
       }
     );
   }
@@ -154,6 +161,8 @@ export class BudgetLedger {
     const { entries, quotas, retention } = account;
     const entryOf = ({ id }: Version): Entry => must(entries.get(id), "a charged object");
     const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
+    for (const { charge } of removed) account.setSelectors -= charge.setSelectors;
+    for (const { charge } of added) account.setSelectors += charge.setSelectors;
     if (entry) entries.set(idOf(key), entry);
     else entries.delete(idOf(key));
     if (entries.size > 0) this.#accounts.set(key.namespace, account);

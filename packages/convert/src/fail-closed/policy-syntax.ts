@@ -35,7 +35,15 @@ export interface PolicySyntax {
 
 const FALLBACK_TIERS = { first: UNKNOWN_TIER, last: LAST_TIER, mayDeny: true };
 const POD_CONDITIONS = ["selector", "notSelector", "serviceAccounts"];
-const PEER_CONDITIONS = new Set<unknown>([...POD_CONDITIONS, "nets", "notNets", "ports", "notPorts", "services"]);
+const PEER_CONDITIONS = new Set<unknown>([
+  ...POD_CONDITIONS,
+  "nets",
+  "notNets",
+  "ports",
+  "notPorts",
+  "services",
+  "domains",
+]);
 
 /** The spec of a Calico v3 policy: namespaced or global, staged or enforced. */
 export const CALICO_SYNTAX: PolicySyntax = {

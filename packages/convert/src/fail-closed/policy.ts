@@ -35,9 +35,11 @@ type Doubt = "selector" | "tier" | "order" | "types" | "flag" | "conditions" | "
 export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInvalid: FindInvalid): JsonObject {
   const { rules: lists, order, types, flags = [], deny, tiers } = syntax;
   const { policy, written, directions, doubts } = readPolicy(syntax, input, findInvalid);
+  // The hook of a policy limits the conditions that its rules can have.
+  const hook = Object.fromEntries(flags.map((flag) => [flag, policy[flag]]));
   const sides = lists.map((list, direction) => {
     const findInvalidInRule: FindInvalid = (rule) =>
-      findInvalid({ [list]: [rule] })
+      findInvalid({ ...hook, [list]: [rule] })
         .filter((path) => path.length === 0 || (path[0] === list && path[1] === 0))
         .map((path) => path.slice(2));
     const value = written[direction] ?? [];

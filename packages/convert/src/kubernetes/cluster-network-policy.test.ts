@@ -151,7 +151,7 @@ test("keeps domain names apart from other peers when it merges a large rule", ()
   const to = [...domainNames.map((name) => ({ domainNames: [name] })), { networks: ["10.0.0.0/8"] }];
   assert.deepEqual(convert({ egress: [{ action: "Accept", to }] }).spec?.egress, [
     { action: "Allow", destination: { nets: ["10.0.0.0/8"], notNets: [] } },
-    { action: "Allow", destination: { domainNames } },
+    { action: "Allow", destination: { domains: domainNames } },
   ]);
 });
 

@@ -66,7 +66,7 @@ function convertRule(
 }
 
 function convertPeer(peer: ClusterPolicyPeer): Peer {
-  if (peer.domainNames) return { domainNames: peer.domainNames };
+  if (peer.domainNames) return { domains: peer.domainNames };
   if (peer.nodes) return { nodeSelector: namespaceSelectorText(peer.nodes) };
   return peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer);
 }

@@ -2,8 +2,8 @@ import { type Cidr, compareCidrs, containsCidr, formatCidr, outermostCidrs, pars
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
-/** The peer of a converted rule. Only conversion sets the extra fields: the schemas of Calico policies reject them. */
-export type Peer = EntityRule & { readonly nodeSelector?: string; readonly domainNames?: readonly string[] };
+/** The peer of a converted rule. Only conversion sets `nodeSelector`: the schemas of Calico policies reject it. */
+export type Peer = EntityRule & { readonly nodeSelector?: string };
 
 /**
  * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
@@ -21,14 +21,14 @@ export function mergePeers(peers: readonly Peer[], namespace: string): Peer[] {
   return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes), ...mergeNames(names)];
 }
 
-function kindOf({ domainNames, nets, nodeSelector }: Peer): "blocks" | "names" | "nodes" | "pods" {
-  if (domainNames) return "names";
+function kindOf({ domains, nets, nodeSelector }: Peer): "blocks" | "names" | "nodes" | "pods" {
+  if (domains) return "names";
   if (nodeSelector) return "nodes";
   return nets ? "blocks" : "pods";
 }
 
 function mergeNames(peers: readonly Peer[]): readonly Peer[] {
-  return peers.length < 2 ? peers : [{ domainNames: peers.flatMap((peer) => peer.domainNames ?? []) }];
+  return peers.length < 2 ? peers : [{ domains: peers.flatMap((peer) => peer.domains ?? []) }];
 }
 
 function mergeNodes(peers: readonly Peer[]): readonly Peer[] {

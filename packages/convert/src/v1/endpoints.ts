@@ -1,4 +1,5 @@
 import {
+  canonicalDomain,
   type EndpointPort,
   type EndpointPortSpec,
   type HostEndpoint,
@@ -6,6 +7,7 @@ import {
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
   NAMESPACE_PROFILE_PREFIX,
+  type NetworkSet,
   type NetworkSetSpec,
   ORCHESTRATOR_LABEL,
   parseProtocol,
@@ -163,9 +165,11 @@ export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec
 export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metadata, spec }, { namespace, name }) => {
   const nets = [...new Set(spec?.nets?.map(normalizeCidr))];
   const labels = metadata.labels ?? {};
-  if (namespace === "") return globalSetParts(name, nets, labelsOf(labels));
+  const allowedEgressDomains = [...new Set(spec?.allowedEgressDomains?.map(canonicalDomain))];
+  const members = { nets, ...(allowedEgressDomains.length > 0 && { allowedEgressDomains }) };
+  if (namespace === "") return globalSetParts(name, { ...members, labels: labelsOf(labels) });
   const value = {
-    nets,
+    ...members,
     labels: labelsOf(labels, { [NAMESPACE_LABEL]: namespace }),
     profile_ids: [NAMESPACE_PROFILE_PREFIX + namespace],
   };
@@ -178,15 +182,16 @@ const SET_PARTS = 31;
 
 /**
  * Splits a GlobalNetworkSet that may be too large to send into sets named `NAME#N`. They have the same labels, so rules
- * match their union. A CIDR's part depends only on its text, so editing the set does not move other CIDRs.
+ * match their union. A CIDR's part depends only on its text, so editing the set does not move other CIDRs. Domain
+ * names stay under the set's own name.
  */
-function globalSetParts(name: string, nets: readonly string[], labels: ReadonlyMap<string, string>): KeyValue[] {
-  const parts =
-    nets.length <= MAX_UNSPLIT_NETS ? new Map([[name, nets]]) : Map.groupBy(nets, (net) => `${name}#${partOf(net)}`);
-  return Array.from(parts, ([part, members]) => ({
-    key: { type: "NetworkSet", name: part },
-    value: { nets: members, labels },
-  }));
+function globalSetParts(name: string, set: NetworkSet): KeyValue[] {
+  const entry = (part: string, value: NetworkSet): KeyValue => ({ key: { type: "NetworkSet", name: part }, value });
+  if (set.nets.length <= MAX_UNSPLIT_NETS) return [entry(name, set)];
+  const parts = [...Map.groupBy(set.nets, partOf)].map(([n, nets]) =>
+    entry(`${name}#${n}`, { nets, labels: set.labels }),
+  );
+  return set.allowedEgressDomains ? [entry(name, { ...set, nets: [] }), ...parts] : parts;
 }
 
 function partOf(net: string): number {

@@ -111,8 +111,8 @@ function convertRule(rule: RuleSpec, namespace: string): Rule {
   if (typeof notICMP?.code === "number") out["!icmp_code"] = notICMP.code;
   if (source) convertSide(out, SOURCE, source, namespace);
   if (destination) convertSide(out, DESTINATION, destination, namespace);
-  const { domainNames, nodeSelector }: Peer = destination ?? {};
-  if (domainNames) out.dst_domains = [...new Set(domainNames.map(canonicalDomain))];
+  const { domains, nodeSelector }: Peer = destination ?? {};
+  if (domains) out.dst_domains = [...new Set(domains.map(canonicalDomain))];
   if (nodeSelector) out.dst_node_selector = nodeSelector;
   if (http) out.http = convertHttp(http);
   const annotations = rule.metadata?.annotations;

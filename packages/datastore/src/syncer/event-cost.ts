@@ -14,6 +14,8 @@ const COST = {
   programmedByte: 1,
   /** A rule can need an IP set, whose selector is matched against every endpoint. */
   rule: 500,
+  /** A rule is programmed again if the domain names that it gets from NetworkSets change. */
+  domainsInRule: 120,
   /** An address can join each IP set of its namespace. Few addresses join all of them. */
   addressInSet: 1,
   /** A change of labels is matched against each selector of the namespace. */
@@ -36,11 +38,14 @@ interface Work {
   readonly sentBytes: number;
   /** The number of IP sets that the policies of the namespace use. */
   readonly sets?: number;
+  /** The number of the namespace's rules that may get the domain names of its NetworkSets. */
+  readonly setSelectors?: number;
 }
 
 /** Estimates the cost of a watch event, for the fair queue. */
-export function eventCost({ kind, item, storedBytes = 0, sentBytes, sets = 0 }: Work): number {
-  const { ingress, egress, nets } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec & NetworkSetSpec;
+export function eventCost({ kind, item, storedBytes = 0, sentBytes, sets = 0, setSelectors = 0 }: Work): number {
+  const { ingress, egress, nets, allowedEgressDomains } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec &
+    NetworkSetSpec;
   const perSet =
     kind === "WorkloadEndpoint" || kind === "Profile" ? COST.podInSet : COST.addressInSet * (nets?.length ?? 0);
   const pairs = kind === "KubernetesEndpointSlice" && item?.value ? countPairs(item.value) : 0;
@@ -50,6 +55,7 @@ export function eventCost({ kind, item, storedBytes = 0, sentBytes, sets = 0 }: 
     (isCharged(kind) ? COST.programmedByte : COST.sentByte) * sentBytes +
     COST.rule * ((ingress?.length ?? 0) + (egress?.length ?? 0)) +
     perSet * sets +
+    (allowedEgressDomains ? COST.domainsInRule * setSelectors : 0) +
     COST.servicePair * Math.max(0, pairs - FREE_SERVICE_PAIRS);
   return Math.min(cost, MAX_EVENT_COST);
 }

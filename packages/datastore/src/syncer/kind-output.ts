@@ -89,6 +89,10 @@ export class KindOutput {
     return this.#options.ledger.usageOf(namespace).sets;
   }
 
+  setSelectorsIn(namespace: string): number {
+    return this.#options.ledger.setSelectorsOf(namespace);
+  }
+
   /** Returns the paths of the v1 keys that an item has produced. */
   pathsOf(item: ItemKey): string[] {
     return this.#tracker.keysOf(item)?.map(formatKey) ?? [];

@@ -15,6 +15,8 @@ interface Target {
   delete(key: ItemKey, revision: string): number;
   /** Returns the number of IP sets that the policies of a namespace use. */
   setsIn(namespace: string): number;
+  /** Returns the number of a namespace's rules that may get the domain names of its NetworkSets. */
+  setSelectorsIn(namespace: string): number;
   /** Passes on the updates of an event that was held. */
   flush(): void;
 }
@@ -116,7 +118,8 @@ export class KindQueue {
   #apply(item: Item, storedBytes = 0): number {
     const sentBytes = this.#target.set(item);
     const sets = this.#target.setsIn(namespaceOf(item));
-    const cost = eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets });
+    const setSelectors = this.#target.setSelectorsIn(namespaceOf(item));
+    const cost = eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets, setSelectors });
     return Math.max(cost, this.#swapCost(item, cost));
   }
 

@@ -138,6 +138,7 @@ export class WatcherCache {
       set: (item) => sumOf((output) => output.set(item)),
       delete: (key, revision) => sumOf((output) => output.delete(key, revision)),
       setsIn: (namespace) => sumOf((output) => output.setsIn(namespace)),
+      setSelectorsIn: (namespace) => sumOf((output) => output.setSelectorsIn(namespace)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
   }
