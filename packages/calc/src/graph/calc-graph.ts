@@ -33,6 +33,7 @@ import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { type LabeledItem, MemberIndex, NO_PORTS } from "../sets/member-index.ts";
 import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
+import { domainSet, SetDomains } from "../sets/set-domains.ts";
 import { type AddressHolder, AddressReleases, holderOf } from "./address-releases.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -167,6 +168,7 @@ export class CalcGraph {
       this.#profileLabels,
       this.#services,
       this.#sets,
+      new SetDomains(this.#sets, this.#members, options.hostname === "*" ? Infinity : config.limits.setDomains),
       this.#sequencer,
       this.#resolver,
       // The guard protects one node, so skip it when the graph covers all hosts ("*").
@@ -229,6 +231,7 @@ export class CalcGraph {
     this.#overBudgetPeers.flush();
     this.#rules.flush();
     this.#sets.flush();
+    this.#rules.flushDomains();
     this.#routes?.flush();
     this.#vteps?.flush();
     if (this.#inSync) {
@@ -368,7 +371,7 @@ export class CalcGraph {
       if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS))
         this.#stats.onHostEndpoint(key.hostname, 1);
     });
-    this.#dispatcher.on("NetworkSet", (_key, value, path) => {
+    this.#dispatcher.on("NetworkSet", (key, value, path) => {
       if (value === undefined) members.removeItem(path);
       else {
         const nets = maskedNets(value.nets ?? []);
@@ -379,6 +382,7 @@ export class CalcGraph {
           nets,
           NO_PORTS,
         );
+        members.setDomains(path, domainSet(key.name, value.allowedEgressDomains));
       }
     });
     this.#dispatcher.on("Resource", (key, value, path) => this.#onResource(key, value, path));

@@ -8,6 +8,8 @@ export interface GuardLimits {
   readonly bindings: number;
   /** Maximum number of (address, port) pairs in the EndpointSlices of a namespace's Services that rules name. */
   readonly serviceMembers: number;
+  /** Maximum number of domain names that rules get from network sets. It also applies to the cluster-scoped policies. */
+  readonly setDomains: number;
 }
 
 /** The host settings that the calculation graph depends on. Changing any of them requires a new graph. */
@@ -37,6 +39,7 @@ export interface CalcGraphConfig {
 const MAX_REPEATED_MEMBERS = 40_000;
 const MAX_BINDINGS = 15_000;
 const MAX_SERVICE_MEMBERS = 50_000;
+const MAX_SET_DOMAINS = 100_000;
 
 /** Calico's defaults with all encapsulation disabled, so that no routes are computed. */
 export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
@@ -50,5 +53,10 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   programClusterRoutes: "EnabledIPIPOnly",
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
-  limits: { members: MAX_REPEATED_MEMBERS, bindings: MAX_BINDINGS, serviceMembers: MAX_SERVICE_MEMBERS },
+  limits: {
+    members: MAX_REPEATED_MEMBERS,
+    bindings: MAX_BINDINGS,
+    serviceMembers: MAX_SERVICE_MEMBERS,
+    setDomains: MAX_SET_DOMAINS,
+  },
 };

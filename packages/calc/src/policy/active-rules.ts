@@ -18,6 +18,7 @@ import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
+import type { SetDomains } from "../sets/set-domains.ts";
 import { isStaged, policyIdText } from "../state/id-text.ts";
 import { OverloadGuard, type Reviewer } from "./overload-guard.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
@@ -65,6 +66,7 @@ export class ActiveRules {
   readonly #guards = new Map<string, OverloadGuard>();
   readonly #rejections = new Map<PolicyState | ProfileState, Rejection>();
   readonly #sets: IpSetRegistry;
+  readonly #domains: SetDomains;
   readonly #sequencer: EventSequencer;
   readonly #listener: PlacementListener;
   readonly #matcher: PolicyMatcher;
@@ -81,6 +83,7 @@ export class ActiveRules {
     profiles: ProfileLabels,
     services: ServiceIndex,
     sets: IpSetRegistry,
+    domains: SetDomains,
     sequencer: EventSequencer,
     listener: PlacementListener,
     guardOptions: GuardOptions | undefined,
@@ -88,6 +91,7 @@ export class ActiveRules {
     this.#services = services;
     this.#guardOptions = guardOptions;
     this.#sets = sets;
+    this.#domains = domains;
     this.#sequencer = sequencer;
     this.#listener = listener;
     this.#matcher = new PolicyMatcher({
@@ -208,6 +212,11 @@ export class ActiveRules {
     this.#dirtyProfiles.clear();
   }
 
+  /** Queues updates for the policies that get other domain names from network sets. Call it after flushing the IP sets. */
+  flushDomains(): void {
+    for (const policy of this.#domains.flush()) this.#sendPolicy(policy, undefined);
+  }
+
   /** Queues a policy for the next flush. An inactive policy is skipped until it matches an endpoint or is deleted. */
   #markDirty(policy: PolicyState): void {
     if (policy.value === undefined || policy.isNeeded || policy.sentValue !== undefined)
@@ -296,12 +305,13 @@ export class ActiveRules {
     const problem = overload && `The policies of namespace ${policy.id.namespace} ${overload} on this node`;
     const compiled =
       precompiled && !problem && !omitted ? precompiled : this.#compilePolicy(policy, { problem, omitted });
+    const egress = this.#domains.apply(policy, compiled.rules.outbound_rules);
     this.#sequencer.policies.update(policy.text, {
       msg: "ActivePolicyUpdate",
       id: policy.id,
       policy: {
         inbound_rules: compiled.rules.inbound_rules,
-        outbound_rules: compiled.rules.outbound_rules,
+        outbound_rules: egress.rules,
         untracked: value.untracked ?? false,
         pre_dnat: value.pre_dnat ?? false,
         namespace: value.namespace ?? policy.id.namespace,
@@ -311,13 +321,14 @@ export class ActiveRules {
         ...(value.annotations && { annotations: value.annotations }),
       },
     });
-    this.#commit(policy, compiled);
+    this.#commit(policy, { ...compiled, problem: compiled.problem ?? egress.problem });
   }
 
   #deactivatePolicy(policy: PolicyState): void {
     if (policy.value === undefined) this.#policies.delete(policy.path);
     if (policy.sentValue === undefined) return;
     this.#sequencer.policies.remove(policy.text, { msg: "ActivePolicyRemove", id: policy.id });
+    this.#domains.apply(policy, []);
     this.#commit(policy, undefined);
     policy.sets = policy.sentSets;
     policy.sentValue = undefined;

@@ -1,6 +1,6 @@
 import { assert, hashSuffix, InternPool, must } from "@bulrush/base";
 import { type Address, cidrOf, containsAddress, formatAddress, formatCidr, parseCidr } from "@bulrush/ip";
-import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
+import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX, sameValue } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
@@ -32,6 +32,16 @@ export interface LabeledItem {
   readonly labels: LabelMap;
 }
 
+/** The domain names of a network set. */
+export interface DomainSet {
+  /** The name in the set's v1 key, which includes its namespace. */
+  readonly name: string;
+  readonly namespace: string;
+  readonly domains: readonly string[];
+  /** The cost of `domains` in one rule. */
+  readonly cost: number;
+}
+
 /** A selector and the IP sets derived from it, which hold either addresses or named ports. */
 export class MemberSelector extends IndexedSelector {
   sets: readonly ActiveIpSet[] = [];
@@ -43,6 +53,10 @@ export class MemberSelector extends IndexedSelector {
    * a namespace, or "" for cluster-scoped items, followed by a space and a key path for a large network set.
    */
   readonly costs: Map<string, { addresses: number; ports: number }> = new Map();
+  /** The matching network sets that have domain names. Created with the first of them. */
+  domainSets: Set<DomainSet> | undefined;
+  /** The value of {@link MemberIndex.domainChanges} after the last change to `domainSets`. */
+  domainsChangedAt = 0;
 }
 
 /** An endpoint or network set, with the addresses and ports that it contributes to matching IP sets. */
@@ -52,6 +66,7 @@ class MemberItem extends IndexedItem<MemberSelector> {
   source = "";
   /** Distinguishes pods with the same name. */
   uidHash: number | undefined;
+  domains: DomainSet | undefined;
 }
 
 /**
@@ -76,6 +91,8 @@ export class MemberIndex {
   #pendingCount = 0;
   /** Running total of the absolute cost changes of IP sets. It determines when the last guard must check again. */
   matchChurn = 0;
+  /** The number of times that a selector has gained or lost a network set with domain names. */
+  domainChanges = 0;
 
   constructor(profiles: ProfileLabels) {
     this.#index = new LabelIndex(
@@ -156,6 +173,20 @@ export class MemberIndex {
     return isNew;
   }
 
+  /** Sets the domain names of a network set that was added with `setItem`. */
+  setDomains(path: string, domains: DomainSet | undefined): void {
+    const item = must(this.#items.get(path), "a network set");
+    if (sameValue(item.domains, domains)) return;
+    for (const selector of item.matches) this.#onDomains(selector, item, -1);
+    item.domains = domains;
+    for (const selector of item.matches) this.#onDomains(selector, item, 1);
+  }
+
+  /** Returns the state of the selector of an IP set that is being tracked. */
+  activeSelector({ text }: Selector): MemberSelector {
+    return must(this.#selectors.get(text), "the selector of an IP set");
+  }
+
   /** Removes an endpoint or network set. Returns true if it existed. */
   removeItem(path: string): boolean {
     const item = this.#items.get(path);
@@ -192,7 +223,7 @@ export class MemberIndex {
 
   /** Stops tracking an IP set, without reporting the removal of individual members. */
   removeSet(set: ActiveIpSet): void {
-    const selector = must(this.#selectors.get(selectorOfSet(set).text), `the selector of IP set ${set.id}`);
+    const selector = this.activeSelector(selectorOfSet(set));
     selector.sets = selector.sets.filter((other) => other !== set);
     this.release(selector);
   }
@@ -233,8 +264,16 @@ export class MemberIndex {
     return selector;
   }
 
+  #onDomains(selector: MemberSelector, { domains }: MemberItem, sign: 1 | -1): void {
+    if (domains === undefined) return;
+    if (sign > 0) (selector.domainSets ??= new Set()).add(domains);
+    else selector.domainSets?.delete(domains);
+    selector.domainsChangedAt = ++this.domainChanges;
+  }
+
   #onMatch(selector: MemberSelector, item: MemberItem, sign: 1 | -1): void {
     if (selector.refCount === 0) return;
+    this.#onDomains(selector, item, sign);
     let costs = selector.costs.get(item.source);
     if (costs === undefined) selector.costs.set(item.source, (costs = { addresses: 0, ports: 0 }));
     costs.addresses += sign * (item.nets.length || 1);

@@ -4,7 +4,7 @@ export { mustCidr } from "./brute-force/items.ts";
 export { hasType, orderedTiers, policiesFor } from "./brute-force/policies.ts";
 export { V4, V6 } from "./brute-force/random-endpoint.ts";
 export { PORT_NUMBERS } from "./brute-force/random-rule.ts";
-export { actionOf, ipVersionOf, sideOf } from "./brute-force/rules.ts";
+export { actionOf, ipVersionOf, sideOf, withSetDomains } from "./brute-force/rules.ts";
 export { type Sequence, randomContents } from "./brute-force/sequence.ts";
 export { type SetSpec, netsOf, nodeMembers, portMembers, serviceNets, servicePorts } from "./brute-force/sets.ts";
 export { shrink } from "./brute-force/shrink.ts";

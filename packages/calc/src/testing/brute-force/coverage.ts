@@ -138,7 +138,7 @@ const POLICY: Fields<Omit<Policy, "rollback">> = {
 
 const TIER: Fields<Tier> = { order: true, defaultAction: true };
 const PROFILE_RULES: Fields<ProfileRules> = { inbound_rules: true, outbound_rules: true };
-const NETWORK_SET: Fields<NetworkSet> = { nets: true, labels: true, profile_ids: true };
+const NETWORK_SET: Fields<NetworkSet> = { nets: true, allowedEgressDomains: true, labels: true, profile_ids: true };
 
 const POOL: Fields<IPPool> = {
   cidr: true,

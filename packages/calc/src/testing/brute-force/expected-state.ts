@@ -4,7 +4,7 @@ import { expectedConfig, expectedEncapsulation, expectedPassthrough } from "./pa
 import { type Plain, plain, plainRule } from "./plain.ts";
 import { activePolicies, activeProfiles, tierOf } from "./policies.ts";
 import { expectedRoutes } from "./routes.ts";
-import { expectedRule, setsOf } from "./rules.ts";
+import { expectedRule, setsOf, withSetDomains } from "./rules.ts";
 import { expectedSet, type SetSpec, setId } from "./sets.ts";
 import { expectedVteps } from "./vteps.ts";
 import type { Rule } from "@bulrush/model";
@@ -34,7 +34,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
         key.namespace === "" ? `${key.kind}/${key.name}` : `${key.kind}/${key.namespace}/${key.name}`,
         {
           inbound_rules: expectedRules(policy.inbound_rules),
-          outbound_rules: expectedRules(policy.outbound_rules),
+          outbound_rules: expectedRules(withSetDomains(contents, policy)),
           untracked: policy.untracked ?? false,
           pre_dnat: policy.pre_dnat ?? false,
           namespace: policy.namespace ?? "",

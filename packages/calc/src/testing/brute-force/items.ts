@@ -7,6 +7,7 @@ export interface Item {
   readonly labels: LabelMap;
   readonly nets: readonly Cidr[];
   readonly ports: readonly EndpointPort[];
+  readonly domains?: readonly string[];
 }
 
 /**
@@ -57,6 +58,7 @@ function findItems(contents: Contents): readonly Item[] {
       labels: labelsOf(contents, value.labels, value.profile_ids),
       nets: value.nets.flatMap((net) => splitZeroPrefix(mustCidr(net))),
       ports: [],
+      domains: value.allowedEgressDomains ?? [],
     });
   return items;
 }

@@ -1,7 +1,7 @@
 import type { EndpointPort, HostEndpoint, NetworkSet, QoSControls, WorkloadEndpoint } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { HOST, type KV } from "../harness.ts";
-import { NAMESPACES, NETS, PORT_NAMES, PORT_NUMBERS } from "./random-rule.ts";
+import { NAMESPACES, NETS, PORT_NAMES, PORT_NUMBERS, DOMAINS } from "./random-rule.ts";
 import { LABEL_NAMES, LABEL_VALUES } from "./random-selector.ts";
 
 export const HOSTS: readonly string[] = [HOST, "other-1", "other-2"];
@@ -81,6 +81,7 @@ export function randomNetworkSet(d: Choices): KV {
   const value: NetworkSet = {
     // Include a CIDR with host bits to check that IP set members are masked.
     nets: d.subset([...NETS, "10.0.0.7/30", "10.0.0.2", "192.168.0.1/32", "FD00:0::2/128"], 4),
+    ...(d.chance(0.6) && { allowedEgressDomains: d.subset(DOMAINS, 3) }),
     labels: randomLabels(d),
     ...(d.chance(0.5) && { profile_ids: d.subset(PROFILES, 2) }),
   };

@@ -18,7 +18,7 @@ export const PORT_NUMBERS = [53, 80, 443, 1500] as const;
 const PORTS: readonly Port[] = [53, 80, "443", "1000:2000", "web", "dns"];
 const NAMED: readonly Port[] = PORT_NAMES;
 const WITH_PORTS = ["tcp", "udp", "sctp", 6, 17, 132] as const;
-const DOMAINS = ["example.com", "*.example.com", "api.example.com"] as const;
+export const DOMAINS = ["example.com", "*.example.com", "api.example.com", "a.*.com", "example.*"] as const;
 export const SERVICES = ["svc-1", "svc-2"] as const;
 export const NAMESPACES = ["ns1", "ns2"] as const;
 
@@ -49,7 +49,8 @@ export function randomRule(d: Choices, p = 0.15): Rule {
       ...(d.chance(0.7) && { methods: d.subset(["GET", "PUT"]) }),
       ...(d.chance(0.7) && { paths: d.subset([{ exact: "/a" }, { prefix: "/b" }]) }),
     };
-  if (rule.action === "allow" && d.chance(p)) rule.dst_domains = d.subset(DOMAINS, 2);
+  if (rule.action === "allow" && d.chance(p) && !rule.dst_selector && !rule.dst_node_selector)
+    rule.dst_domains = d.subset(DOMAINS, 2);
   if (d.chance(p / 3)) rule.metadata = { annotations: new Map(d.subset([["why", "because"] as const])) };
   return rule;
 }

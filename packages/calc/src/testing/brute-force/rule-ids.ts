@@ -91,6 +91,8 @@ const TEXT_FIELDS: readonly (readonly [keyof DataplaneRule, number])[] = [
 function bytesOfRule(rule: DataplaneRule): number[] {
   const fields = new Map<number, Field>();
   for (const [name, number] of TEXT_FIELDS) fields.set(number, rule[name] as string | readonly string[] | undefined);
+  // Names beside a selector come from network sets, whose contents do not affect the ID.
+  if (rule.dst_ip_set_ids !== undefined) fields.delete(1000);
   for (const [name, number] of PORT_FIELDS) {
     const ranges = rule[name] as DataplaneRule["src_ports"];
     fields.set(

@@ -1,5 +1,8 @@
-import type { Port, Protocol, Rule } from "@bulrush/model";
+import type { Policy, Port, Protocol, Rule } from "@bulrush/model";
 import type { DataplaneRule, PortRange, RuleProtocol } from "@bulrush/proto";
+import type { Contents } from "./contents.ts";
+import { itemsOf } from "./items.ts";
+import { naiveMatch } from "./naive-selector.ts";
 import { type SetSpec, setId } from "./sets.ts";
 
 /** A rule's source or destination conditions, with selectors, named ports and services expressed as IP sets. */
@@ -68,6 +71,19 @@ export function setsOf(rule: Rule): SetSpec[] {
     ...side.notNamedPorts,
     ...side.services,
   ]);
+}
+
+/** Returns a policy's egress rules, in which allow rules have the domain names of the network sets that they select. */
+export function withSetDomains(contents: Contents, policy: Policy): readonly Rule[] {
+  return policy.outbound_rules.map((rule) => {
+    const [set, ...others] = sideOf(rule, "dst").sets;
+    if (actionOf(rule) !== "allow" || policy.untracked || policy.pre_dnat) return rule;
+    if (set?.kind !== "selector" || others.length > 0) return rule;
+    const domains = itemsOf(contents).flatMap(({ labels, domains = [] }) =>
+      domains.length > 0 && naiveMatch(set.selector, labels) ? domains : [],
+    );
+    return domains.length === 0 ? rule : { ...rule, dst_domains: [...new Set(domains)].sort() };
+  });
 }
 
 /** Returns the expected dataplane rule without its ID. Use `plainRule` to remove its empty fields. */
