@@ -122,6 +122,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const contextOf = (hop?: Hop): MatchContext => ({
     state,
     packet: hop?.packet ?? packet,
+    originalPort: original?.port,
     describeIpSet,
     itemsAt,
   });

@@ -13,6 +13,7 @@ export type FlowEnd =
   | { readonly address: string }
   /** A destination outside the cluster whose canonical domain name the source has just resolved. */
   | { readonly domain: string }
+  | { readonly domain: string; readonly address: string }
   /** An end that is not in the state, such as a pod that the input does not list. */
   | { readonly assumed: ResolvedEnd };
 
@@ -35,6 +36,8 @@ export interface Flow {
   readonly ipVersion?: 4 | 6;
   /** Set if a node translates the destination (DNAT). `destination` and `port` are then those of the backend. */
   readonly original?: OriginalDestination;
+  /** The canonical DNS names of the Services that the source looked up to find the destination. */
+  readonly aliases?: readonly string[];
 }
 
 /** The destination that a client addressed, such as a Service's cluster IP and port. */

@@ -185,7 +185,7 @@ export function evaluateStage(
   const base = { endpoint: id, direction, stage };
   // A packet of the host itself is translated before it returns through the loopback interface.
   const isBeforeDnat = stage === "untracked" || (stage === "pre-dnat" && hop.from !== "host");
-  const context = { ...flowContext, packet: isBeforeDnat ? hop.arriving : hop.packet };
+  const context = { ...flowContext, packet: isBeforeDnat ? hop.arriving : hop.packet, isHostPolicy: true };
   const exemption =
     (stage === "normal" ? tunnelExemption(context.state, hop, direction) : undefined) ??
     failsafeReason(context.packet, direction, stage, hop.settings);

@@ -65,7 +65,7 @@ export function knownEnds(
 
 /** Returns true for a domain name. A numeric last label indicates a mistyped address instead. */
 export function isDomainName(text: string): boolean {
-  return isDomainPattern(text) && !/^\*|\.\d+\.?$/.test(text);
+  return isDomainPattern(text) && /\../.test(text) && !/\*|\.\d+\.?$/.test(text);
 }
 
 function missingEndpointReason(pod: PodResource): string {

@@ -1,7 +1,7 @@
-import { isNonEmpty } from "@bulrush/base";
+import { formatList, isNonEmpty } from "@bulrush/base";
 import type { CalcGraph, IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
-import { hasPorts, patternsMatching } from "@bulrush/model";
+import { hasPorts, matchesDomain } from "@bulrush/model";
 import {
   type DataplanePolicy,
   type DataplaneProfile,
@@ -50,9 +50,14 @@ export interface RuleContext {
   readonly destinationAsNode?: Address | undefined;
   /** Returns whether the source has resolved the destination address for any of the patterns. Defaults to false. */
   readonly isResolved?: (patterns: readonly string[]) => boolean;
+  /** The destination port before DNAT, if a node translated the packet. A match by domain name compares it. */
+  readonly originalPort?: number | undefined;
+  /** Set for the policy of a host endpoint. Only pods learn addresses, so the names in `packet` match no pattern. */
+  readonly isHostPolicy?: boolean;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
+const MAX_LISTED_DOMAINS = 10;
 
 /** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */
 export function matchRule(rule: DataplaneRule, context: RuleContext): RuleResult {
@@ -61,8 +66,7 @@ export function matchRule(rule: DataplaneRule, context: RuleContext): RuleResult
   const why =
     protocolMismatch(rule, context.packet) ??
     sideMismatch(rule, "source", sourceOf(rule, context.packet), context) ??
-    sideMismatch(rule, "destination", destinationOf(rule, context.packet), context) ??
-    domainMismatch(rule, context) ??
+    destinationMismatch(rule, context) ??
     servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
 }
@@ -110,6 +114,8 @@ interface Side {
   /** The domain name that stands for an unknown address. */
   readonly domain?: string | undefined;
   readonly port: number | undefined;
+  /** The port to compare with `ports` and `notPorts`, if it is not `port`. */
+  readonly numericPort?: number | undefined;
   readonly nets: readonly string[] | undefined;
   readonly sets: readonly string[] | undefined;
   readonly ports: readonly PortRange[] | undefined;
@@ -173,7 +179,8 @@ function sideMismatch(
   context: RuleContext,
 ): string | undefined {
   const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
-  const port = side.port === undefined ? "none" : String(side.port);
+  const { numericPort = side.port } = side;
+  const port = numericPort === undefined ? "none" : String(numericPort);
   const named = (id: string): string =>
     setText(id, context, context.describeIpSet && writtenSelectors(rule, label === "source" ? "src" : "dst"));
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
@@ -185,7 +192,7 @@ function sideMismatch(
     if (!inSet(id, side.address, context))
       return `${label} ${text} is not in ${named(id)}${memberText(id, side.address, context)}`;
   if (isNonEmpty(side.ports) || isNonEmpty(side.namedPorts)) {
-    const numeric = inPorts(side.ports ?? [], side.port);
+    const numeric = inPorts(side.ports ?? [], numericPort);
     const isNamed = (side.namedPorts ?? []).some((id) => inPortSet(id, side.address, side.port, context));
     if (!numeric && !isNamed) {
       const expected = [...(side.ports ?? []).map(rangeText), ...(side.namedPorts ?? []).map(named)];
@@ -198,24 +205,38 @@ function sideMismatch(
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
       return `${label} ${text} is in ${named(id)}, which is excluded${memberText(id, side.address, context)}`;
-  if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, side.port))
+  if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, numericPort))
     return `${label} port ${port} is in ${side.notPorts.map(rangeText).join(", ")}, which is excluded`;
   for (const id of side.notNamedPorts ?? [])
     if (inPortSet(id, side.address, side.port, context))
-      return `${label} port ${port} of ${text} is in ${named(id)}, which is excluded`;
+      return `${label} port ${side.port ?? port} of ${text} is in ${named(id)}, which is excluded`;
   return undefined;
 }
 
+/** A destination matches either a rule's IP sets or its domain names. The other conditions apply to both. */
+function destinationMismatch(rule: DataplaneRule, context: RuleContext): string | undefined {
+  const [side, patterns] = [destinationOf(rule, context.packet), rule.dst_domains];
+  const byAddress = patterns && !isNonEmpty(side.sets) ? "" : sideMismatch(rule, "destination", side, context);
+  if (patterns === undefined || byAddress === undefined) return byAddress;
+  const byName =
+    sideMismatch(rule, "destination", { ...side, sets: undefined, numericPort: context.originalPort }, context) ??
+    domainMismatch(patterns, context, byAddress === "");
+  // The address of a name is in no IP set, which goes without saying.
+  if (byName === undefined || byAddress === "" || byAddress === byName || side.address === undefined) return byName;
+  return `${byAddress}, and ${byName}`;
+}
+
 function domainMismatch(
-  { dst_domains: patterns }: DataplaneRule,
-  { isResolved, packet }: RuleContext,
+  patterns: readonly string[],
+  { isHostPolicy, isResolved, packet: { domain, aliases = [] } }: RuleContext,
+  hasOnlyNames: boolean,
 ): string | undefined {
-  if (patterns === undefined || isResolved?.(patterns)) return undefined;
-  const { domain } = packet;
-  if (domain === undefined)
-    return `the rule matches only addresses that the source has resolved for ${patterns.join(", ")}`;
-  const isMatch = patternsMatching(domain).some((pattern) => patterns.includes(pattern));
-  return isMatch ? undefined : `destination ${domain} does not match ${patterns.join(", ")}`;
+  if (isResolved?.(patterns)) return undefined;
+  if (isHostPolicy) return "domain names match nothing in the policy of a host endpoint";
+  if ([domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name))) return undefined;
+  const list = formatList(patterns, MAX_LISTED_DOMAINS);
+  if (domain !== undefined) return `destination ${domain} does not match ${list}`;
+  return `the rule ${hasOnlyNames ? "" : "otherwise "}matches only addresses that the source has resolved for ${list}`;
 }
 
 function servicePortMismatch(rule: DataplaneRule, context: RuleContext): string | undefined {

@@ -16,8 +16,10 @@ export interface Packet {
   /** The source address, or undefined if the endpoint has no address of this IP version. */
   readonly source: Address | undefined;
   readonly destination: Address | undefined;
-  /** The name that the source resolved. The destination address is then unknown. */
+  /** The name that the source resolved. The destination address is then usually unknown. */
   readonly domain?: string;
+  /** The names of the Services that the source resolved. Domain name rules match them too. */
+  readonly aliases?: readonly string[];
   readonly protocol: number;
   readonly sourcePort: number | undefined;
   readonly port: number | undefined;
@@ -68,6 +70,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       source: from[ipVersion],
       destination: to[ipVersion],
       ...("domain" in flow.destination && { domain: flow.destination.domain }),
+      ...(flow.aliases && { aliases: flow.aliases }),
       protocol: parseProtocol(flow.protocol, ipVersion),
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),

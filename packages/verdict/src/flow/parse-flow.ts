@@ -14,6 +14,8 @@ export interface FlowText {
   readonly ipVersion?: unknown;
   /** An `OriginalDestination`. Set by `Services.targetsOf`, never by the user. */
   readonly original?: unknown;
+  /** As in `Flow`. Also set only by `Services.targetsOf`. */
+  readonly aliases?: readonly string[] | undefined;
 }
 
 export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };
@@ -65,6 +67,7 @@ export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
       ...(icmp !== undefined && { icmp }),
       ...(ipVersion !== undefined && { ipVersion }),
       ...(isObject(text.original) && { original: text.original }),
+      ...(Array.isArray(text.aliases) && { aliases: text.aliases.map(String) }),
     },
   };
 }

@@ -144,6 +144,7 @@ export class NodeEvaluator {
         packet,
         describeIpSet: undefined,
         isResolved,
+        originalPort: original?.port,
         destinationAsNode: isLocal ? LOCAL_NODE : undefined,
       };
     };

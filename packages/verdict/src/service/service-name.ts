@@ -27,6 +27,12 @@ export function serviceNames(text: string, namespace: string | undefined): Servi
     .map((parts) => ({ service: `${parts.at(-1)}/${parts.at(-2)}`, hostname: parts.at(-3) }));
 }
 
+/** Returns the name that a resolver finds for `text`, a name of `service`. The cluster domain defaults to `cluster.local`. */
+export function fullName(text: string, service: string): string {
+  const name = canonicalDomain(text);
+  return name.includes(".svc.") ? name : `${service.split("/").reverse().join(".")}.svc.cluster.local`;
+}
+
 /** Returns whether a name has the form of a name in a cluster domain, whether or not it exists. */
 export function isClusterName(text: string): boolean {
   return /\.svc(?:\.|$)|\.cluster\.local$/.test(canonicalDomain(text));

@@ -47,7 +47,10 @@ const CLUSTER: readonly KV[] = [
   policy("names", {
     selector: "app == 'queue'",
     types: ["egress"],
-    outbound_rules: [{ action: "allow", dst_domains: ["*.svc.example.com"] }],
+    outbound_rules: [
+      { action: "allow", dst_domains: ["*.svc.example.com"] },
+      { action: "allow", protocol: "tcp", dst_domains: ["open.*.local", "cloud.*.local"], dst_ports: [80] },
+    ],
   }),
   service(
     "db",
@@ -67,6 +70,7 @@ const CLUSTER: readonly KV[] = [
     ports: [{ name: "pg", port: 80, targetPort: "sql" }],
   }),
   service("queue", { selector: { app: "queue" }, clusterIP: "None" }),
+  service("open", { selector: { app: "web" }, ports: PORTS.map(({ port }) => ({ port, targetPort: 8080 })) }),
   service("empty", { selector: { app: "none" }, ports: [{ port: 80 }] }),
   service("alias", { type: "ExternalName", externalName: "db.shop.svc.cluster.local" }),
   service("cloud", { type: "ExternalName", externalName: "db.example.com." }),
@@ -148,6 +152,14 @@ test("a name, port or backend that the input does not have is a problem", () => 
     ["shop/web", "loop", 80, /leads back to itself/],
   ] as const)
     assert.match(resolve(from, to, port), problem);
+});
+
+test("a domain name rule matches the DNS name and the port of a Service, but not its backends", () => {
+  assert.equal(resolve("shop/queue", "open.shop.svc.cluster.local", 80), "10.0.0.1 8080 allow");
+  assert.equal(resolve("shop/queue", "open", 80), "10.0.0.1 8080 allow");
+  assert.equal(resolve("shop/queue", "10.0.0.1", 8080), "10.0.0.1 8080 deny");
+  assert.equal(resolve("shop/queue", "cloud", 80), "db.example.com. 80 allow");
+  assert.equal(resolve("shop/queue", "db.example.com", 80), "db.example.com 80 deny");
 });
 
 test("other names, addresses and ports of nodes are left alone", () => {

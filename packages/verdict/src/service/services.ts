@@ -4,7 +4,7 @@ import { formatAddress, parseAddress } from "@bulrush/ip";
 import {
   canonicalDomain,
   type EndpointSliceResource,
-  patternsMatching,
+  matchesDomain,
   serviceOfSlice,
   type ServiceResource,
   type Update,
@@ -16,7 +16,7 @@ import { endAddresses, protocolText, resolveEnd } from "../flow/packet.ts";
 import type { FlowText } from "../flow/parse-flow.ts";
 import { type Frontend, translations } from "./kube-proxy.ts";
 import { clusterIPsOf, isAssumedSlice, selectablePods, selectedSlices } from "./selected-slices.ts";
-import { isClusterName, podRecordAddress, type ServiceName, serviceNames } from "./service-name.ts";
+import { fullName, isClusterName, podRecordAddress, type ServiceName, serviceNames } from "./service-name.ts";
 
 /** The flows that a flow stands for, with the Service (`namespace/name`) that leads to them, or an error message. */
 export type FlowTargets =
@@ -70,7 +70,7 @@ export class Services {
    * `service:NAMESPACE/NAME`, a DNS name, one of its addresses, or a node and a node port. The port can be a name.
    * Returns any other flow unchanged, and a problem for a name, a port or backends that the input does not have.
    */
-  targetsOf(flow: FlowText, aliases = 0): FlowTargets {
+  targetsOf(flow: FlowText, depth = 0): FlowTargets {
     if (typeof flow.to !== "string") return { flows: [flow] };
     const podAddress = podRecordAddress(flow.to);
     if (parseAddress(podAddress ?? "")) return { flows: [{ ...flow, to: podAddress }] };
@@ -88,11 +88,16 @@ export class Services {
       return {
         problem: `${flow.to} is the Service "${service}", whose backends the agent does not know; use --live, or name a backend`,
       };
-    if (resource.spec?.type !== "ExternalName") return this.#backendFlows(flow, resource, target, source);
-    if (aliases >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
+    const alias =
+      target.frontend !== "cluster-ip" || target.address || flow.to.startsWith("service:")
+        ? undefined
+        : fullName(flow.to, service);
+    const named = alias && this.#isInRule(alias) ? { ...flow, aliases: [...(flow.aliases ?? []), alias] } : flow;
+    if (resource.spec?.type !== "ExternalName") return this.#backendFlows(named, resource, target, source);
+    if (depth >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
     const name = canonicalDomain(resource.spec.externalName ?? "");
     const port = portOf(resource, flow, "port")?.port ?? flow.port;
-    const targets = this.targetsOf({ ...flow, port, to: parseAddress(name) ? name : `${name}.` }, aliases + 1);
+    const targets = this.targetsOf({ ...named, port, to: parseAddress(name) ? name : `${name}.` }, depth + 1);
     return "problem" in targets ? targets : { service, note: `Service ${service} is an alias of ${name}`, ...targets };
   }
 
@@ -130,9 +135,9 @@ export class Services {
   }
 
   #isInRule(domain: string): boolean {
-    const patterns = patternsMatching(canonicalDomain(domain));
+    const name = canonicalDomain(domain);
     return [...this.#state.policies.values()].some(({ policy }) =>
-      policy.outbound_rules.some(({ dst_domains }) => dst_domains?.some((pattern) => patterns.includes(pattern))),
+      policy.outbound_rules.some(({ dst_domains }) => dst_domains && matchesDomain(dst_domains, name)),
     );
   }
 
@@ -175,6 +180,8 @@ export class Services {
     const nodes = [...this.#state.hostMetadata.keys()].sort(compareStrings);
     const flows = [...backends.values()].flatMap(({ to, port: number, end }): FlowText[] => {
       const direct = { ...flow, to, port: number };
+      // A name opens no pod's own address, and a Service's address only toward the pods that the Service selects.
+      if (end.workload ? isDirect || !resource.spec?.selector : !isDirect || end.host) delete direct.aliases;
       if (isDirect) return [direct];
       const clientPort = target.frontend === "node-port" ? port?.nodePort : port?.port;
       return translations(resource, target, source, end, nodes).map((translation) => ({

@@ -30,10 +30,15 @@ export interface Packet {
 export type RuleMismatch = { readonly outcome: "omitted" | "not-matched"; readonly why: string };
 
 /** Evaluates a rule directly against the datastore contents. Returns the mismatch, or undefined if the rule matches. */
-export function findRuleMismatch(contents: Contents, rule: Rule, packet: Packet): RuleMismatch | undefined {
+export function findRuleMismatch(
+  contents: Contents,
+  rule: Rule,
+  packet: Packet,
+  isPod: boolean,
+): RuleMismatch | undefined {
   const omitted = omissionReason(rule, packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
-  const failed = failedCondition(contents, rule, packet);
+  const failed = failedCondition(contents, rule, packet, isPod);
   return failed === undefined ? undefined : { outcome: "not-matched", why: failed };
 }
 
@@ -52,7 +57,7 @@ function omissionReason(rule: Rule, family: 4 | 6): string | undefined {
   return undefined;
 }
 
-function failedCondition(contents: Contents, rule: Rule, packet: Packet): string | undefined {
+function failedCondition(contents: Contents, rule: Rule, packet: Packet, isPod: boolean): string | undefined {
   if (rule.protocol !== undefined && numberOf(rule.protocol) !== packet.protocol) return "protocol";
   const negated = rule["!protocol"];
   if (negated !== undefined && numberOf(negated) === packet.protocol) return "!protocol";
@@ -69,7 +74,9 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
     if (side.nets.length > 0 && !side.nets.some(inNet)) return `${end}_nets`;
     if (side.notNets.some(inNet)) return `!${end}_nets`;
     const unmatched = side.sets.find((spec) => !inSet(spec));
-    if (unmatched) return unmatched.kind === "node" ? "dst_node_selector" : `${end}_selector`;
+    // A rule with domain names has them in place of its destination's selector, or as an alternative to it.
+    if (unmatched && !(isName && rule.dst_domains?.length))
+      return unmatched.kind === "node" ? "dst_node_selector" : `${end}_selector`;
     if (side.notSets.some(inSet)) return `!${end}_selector`;
     if (!side.services.every(inSet)) return `${end}_service`;
     const hasPortMatch = side.ports.length + side.namedPorts.length > 0;
@@ -80,8 +87,9 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
   }
   const { domain = "" } = packet;
   const matchesDomain = (pattern: string): boolean =>
-    pattern.startsWith("*.") ? domain.endsWith(pattern.slice(1)) : domain === pattern;
-  if (rule.dst_domains?.length && !rule.dst_domains.some(matchesDomain)) return "dst_domains";
+    new RegExp(`^${pattern.replaceAll(".", "\\.").replace("*", ".+")}$`).test(domain);
+  const isSelected = packet.domain === undefined && sideOf(rule, "dst").sets.length > 0;
+  if (rule.dst_domains?.length && !isSelected && !(isPod && rule.dst_domains.some(matchesDomain))) return "dst_domains";
   return undefined;
 }
 

@@ -1,4 +1,12 @@
-import { entriesOf, type View, hasType, orderedTiers, policiesFor, actionOf } from "@bulrush/calc/testing";
+import {
+  entriesOf,
+  type View,
+  hasType,
+  orderedTiers,
+  policiesFor,
+  actionOf,
+  withSetDomains,
+} from "@bulrush/calc/testing";
 import type { HostEndpoint, Policy, Rule, WorkloadEndpoint } from "@bulrush/model";
 import type { ExplainStep } from "../flow/flow.ts";
 import { findRuleMismatch, type Packet } from "./packet.ts";
@@ -70,7 +78,7 @@ export function evaluateNaively(
   /** Returns the step of the first matching allow, deny or pass rule, if any. */
   const tryRules = (tier: string, policy: string, rules: readonly Rule[]): NaiveStep | undefined => {
     for (const [index, rule] of rules.entries()) {
-      const mismatch = findRuleMismatch(view.contents, rule, packet);
+      const mismatch = findRuleMismatch(view.contents, rule, packet, "state" in endpoint);
       if (mismatch !== undefined) {
         steps.push({ tier, policy, rule: index, outcome: mismatch.outcome, action: "none" });
         reasons.push(mismatch.outcome === "omitted" ? mismatch.why : `not-matched ${mismatch.why}`);
@@ -99,7 +107,8 @@ export function evaluateNaively(
         continue;
       }
       isEnforced = true;
-      const step = tryRules(tier.name, text, policy[lists]);
+      const rules = direction === "egress" ? withSetDomains(view.contents, policy) : policy.inbound_rules;
+      const step = tryRules(tier.name, text, rules);
       if (step?.action === "pass") {
         reasons.push("pass");
         continue tiers;
