@@ -1,6 +1,6 @@
 import { compareStrings, must } from "@bulrush/base";
 import { type Family, isHostCidr, parseCidr } from "@bulrush/ip";
-import { canonicalDomain, patternsMatching } from "@bulrush/model";
+import { canonicalDomain, matchesDomain } from "@bulrush/model";
 import { AddressTraits } from "../classes/address-traits.ts";
 import type { Endpoint } from "../classes/endpoint-classes.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
@@ -216,17 +216,16 @@ function targetFilter(
   if (filter === undefined) return () => true;
   const named = new Set(shares.filter((share) => isShareNamed(share, filter)));
   const cidr = parseCidr(filter);
-  const isDomain =
-    field === "to" && named.size === 0 && filter.includes(".") && isDomainName(filter.replace(/^\*/, "x"));
+  const isDomain = field === "to" && named.size === 0 && filter.includes(".") && isDomainName(filter.replace("*", "x"));
   if (named.size === 0 && cidr === undefined && !isDomain)
     throw new FlowError(`No namespace, workload, pod or host endpoint is named "${filter}"`, {
       code: "FLOW_ENDPOINT_UNKNOWN",
       data: { name: filter },
     });
-  const patterns = isDomain ? patternsMatching(canonicalDomain(filter)) : [];
+  const isPattern = (pattern: string): boolean => isDomain && matchesDomain([pattern], canonicalDomain(filter));
   const isEndpointAddress = cidr !== undefined && isHostCidr(cidr) && named.size > 0;
   return (target) => {
-    if ("peer" in target) return target.peer.kind === "domain" ? patterns.includes(target.peer.id) : named.has(target);
+    if ("peer" in target) return target.peer.kind === "domain" ? isPattern(target.peer.id) : named.has(target);
     // A name can resolve to any address, so it also selects the addresses that no rule lists.
     if (isDomain) return target.blocks[0].parent === undefined;
     return cidr !== undefined && !isEndpointAddress && target.blocks.some((block) => overlaps(block, cidr));

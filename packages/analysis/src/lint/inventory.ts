@@ -22,6 +22,8 @@ interface Member {
   /** Labels of the endpoint or network set, including labels inherited from profiles. */
   readonly labels: Labels;
   readonly ports: readonly { readonly name: string; readonly protocol: string }[];
+  /** The name of a network set that has domain names. */
+  readonly domainSet?: string | undefined;
 }
 
 /** The stored objects that resources are linted against. They get no warnings themselves. */
@@ -76,8 +78,9 @@ export function buildInventory(
     if (key.type === "WorkloadEndpoint") list.push(endpoint("workload", value as WorkloadEndpoint, profiles));
     else if (key.type === "HostEndpoint") list.push(endpoint("host", value as HostEndpoint, profiles));
     else if (key.type === "NetworkSet") {
-      const { labels, profile_ids = [] } = value as NetworkSet;
-      list.push({ kind: "set", labels: withInherited(labels, profile_ids, profiles), ports: [] });
+      const { labels, profile_ids = [], allowedEgressDomains } = value as NetworkSet;
+      const domainSet = allowedEgressDomains && key.name;
+      list.push({ kind: "set", labels: withInherited(labels, profile_ids, profiles), ports: [], domainSet });
     }
   };
   const pods = resources

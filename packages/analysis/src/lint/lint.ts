@@ -1,6 +1,7 @@
 import type { ManifestResource } from "@bulrush/convert";
 import type { Policy, Update } from "@bulrush/model";
 import { compatibilityWarnings } from "./checks/compatibility.ts";
+import { domainWarnings } from "./checks/domains.ts";
 import { hostWarnings } from "./checks/hosts.ts";
 import { namespaceWarnings } from "./checks/namespaces.ts";
 import { networkWarnings } from "./checks/networks.ts";
@@ -24,6 +25,7 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
   portNameWarnings,
   shadowWarnings,
   networkWarnings,
+  domainWarnings,
   poolWarnings,
   namespaceWarnings,
   servicePortWarnings,

@@ -17,6 +17,8 @@ export const WARNING_CODES = [
   "zero-address-network",
   /** A `notNets` entry does not overlap the rule's `nets`. */
   "except-outside",
+  /** A rule selects a network set with domain names, but no egress Allow rule does. */
+  "ignored-domains",
   /** A peer selector is on the wrong side of a rule, such as `destination` in an ingress rule. */
   "selector-on-own-side",
   /** A policy is never evaluated because an earlier policy matches all traffic. */

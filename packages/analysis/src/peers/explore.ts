@@ -1,8 +1,9 @@
 import { must } from "@bulrush/base";
 import { type Address, type Family, parseAddress } from "@bulrush/ip";
-import { allNodeAddresses, NAMESPACE_LABEL } from "@bulrush/model";
+import { allNodeAddresses, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import { type Direction, isNodeAddress } from "@bulrush/verdict";
 import type { Trait } from "../classes/address-traits.ts";
+import type { ExternalClass } from "../classes/external-addresses.ts";
 import type { Cluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
 import { Distinctions } from "./distinctions.ts";
@@ -13,6 +14,7 @@ import type { Difference, Search } from "./search.ts";
 
 /** The most alternatives of one selector, such as the values of an `In` term, that are reported separately. */
 export const MAX_ALTERNATIVES = 20;
+const NONE: readonly string[] = [];
 
 /** Receives each difference with its parties. It may receive one difference more than once. */
 export type Report = (found: Difference, source: Party, destination: Party) => void;
@@ -81,10 +83,7 @@ export class Explorer {
   knownPeers(subject: Party, direction: Direction): void {
     if (!subject.families.includes(this.#family)) return;
     const [end] = subject.ends;
-    const rules = this.#search.rulesOf(end, direction);
-    if (direction === "egress")
-      for (const domain of new Set(rules.flatMap((rule) => rule.dst_domains ?? [])))
-        this.pair(subject, direction, domainParty(this.#cluster, domain));
+    if (direction === "egress") this.#domains(subject, [undefined]);
     for (const kind of this.#kindsOf(this.#distinctions(end, direction))) {
       const [sample] = kind;
       const { addresses } = must(sample, "peer");
@@ -99,6 +98,25 @@ export class Explorer {
       if (!differs) continue;
       for (const party of new Set([...kind].map((peer) => peer.party))) this.pair(subject, direction, party);
     }
+  }
+
+  /** Reports the differences for domain names that resolve to a network that the subject's rules list. */
+  domainsInNetworks(subject: Party): void {
+    if (!subject.families.includes(this.#family)) return;
+    this.#domains(subject, this.#cluster.networksFor(this.#distinctions(subject.ends[0], "egress"), this.#family));
+  }
+
+  /** Evaluates one of the patterns that match the same rules, and the others only if it has a difference. */
+  #domains(subject: Party, networks: readonly (ExternalClass | undefined)[]): void {
+    const lists = [...new Set(this.#search.rulesOf(subject.ends[0], "egress").map((rule) => rule.dst_domains ?? NONE))];
+    const kinds = Map.groupBy(new Set(lists.flat()), (name) => lists.map((list) => matchesDomain(list, name)).join());
+    for (const network of networks)
+      for (const names of kinds.values())
+        for (const name of names) {
+          let differs = false;
+          this.pair(subject, "egress", domainParty(this.#cluster, name, network), () => (differs = true));
+          if (!differs) break;
+        }
   }
 
   /** Reports the differences that the subject's own policy causes for pods and network sets outside the input. */

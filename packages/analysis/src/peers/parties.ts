@@ -109,10 +109,17 @@ export function partyOf(ends: readonly End[], rank: number): Party {
   };
 }
 
-/** Returns the party of the names whose most specific pattern is `domain`. A wildcard pattern stands for such a name. */
-export function domainParty({ states }: Cluster, domain: string): Party {
-  const versions = states.map(() => ({ addresses: [], hosts: [], resolve: () => ({ domain }) }));
-  return { ...partyOf([{ name: domain, versions }], 0), families: [4, 6] };
+/**
+ * Returns the party of the names that match only `domain` and the patterns that cover it. Names only allow, so if two
+ * states differ for a name that matches further patterns, they also differ for one of those patterns.
+ *
+ * @param network What the names resolve to. By default, an address that no rule lists.
+ */
+export function domainParty({ states }: Cluster, domain: string, network?: ExternalClass): Party {
+  const end = { domain, ...(network && { address: formatAddress(network.address) }) };
+  const name = network ? `${domain} at an address in ${formatCidr(network.blocks[0].cidr)}` : domain;
+  const versions = states.map(() => ({ addresses: network ? [network.address] : [], hosts: [], resolve: () => end }));
+  return { ...partyOf([{ name, versions }], 0), families: [4, 6] };
 }
 
 /**

@@ -302,6 +302,34 @@ test("diff --enforce-staged uses the last staged policy of a name, and reports n
   assert.equal(both.code, 2);
 });
 
+test("diff finds a changed name in a Calico rule or a network set, wherever the name must resolve to", async () => {
+  const calico = (kind: string, spec: object): object => ({
+    apiVersion: "projectcalico.org/v3",
+    kind,
+    metadata: { name: "names", namespace: "shop", labels: { set: "names" } },
+    spec,
+  });
+  const allow = (destination: object) =>
+    calico("NetworkPolicy", { selector: "app == 'web'", egress: [{ action: "Allow", destination }] });
+  const set = (...allowedEgressDomains: string[]) => calico("NetworkSet", { allowedEgressDomains });
+  const changes = async (before: object[], after: object): Promise<string[]> => {
+    const old = before.flatMap((object, i) => ["--against", manifest(`names-${i}`, object)]);
+    const { out } = await runCli(["diff", "--against", SHOP, ...old, "-f", manifest("names-new", after)]);
+    return out.match(/^[+-] .* shop\/web -> .*/gm)?.sort() ?? [];
+  };
+  assert.deepEqual(await changes([allow({ domains: ["api.*.com"] })], allow({ domains: ["api.*", "api.a.com"] })), [
+    "+ deny -> allow  shop/web -> api.*  all traffic",
+  ]);
+  assert.deepEqual(await changes([allow({ selector: "has(set)" }), set("*.com")], set("www.*.com", "a.org", "b.org")), [
+    "+ deny -> allow  shop/web -> a.org  all traffic",
+    "+ deny -> allow  shop/web -> b.org  all traffic",
+    "- allow -> deny  shop/web -> *.com  all traffic",
+  ]);
+  const inNetwork = allow({ selector: "has(set)", nets: ["198.51.100.0/24"] });
+  const [added] = await changes([inNetwork, set("a.org")], set("a.org", "b.org"));
+  assert.match(added ?? "", /^\+ .* b.org at an address in 198.51.100.0\/24 /);
+});
+
 test("diff compares flows to domain names", async () => {
   const allowing = (name: string, ...domainNames: readonly string[]): string =>
     manifest(name, {

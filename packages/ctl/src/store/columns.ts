@@ -36,8 +36,8 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   StagedNetworkPolicy: [...POLICY, spec("ACTION", "stagedAction")],
   StagedGlobalNetworkPolicy: [...POLICY, spec("ACTION", "stagedAction")],
   Tier: [spec("ORDER", "order"), spec("DEFAULT", "defaultAction")],
-  NetworkSet: [spec("NETS", "nets")],
-  GlobalNetworkSet: [spec("NETS", "nets")],
+  NetworkSet: [spec("NETS", "nets"), spec("DOMAINS", "allowedEgressDomains")],
+  GlobalNetworkSet: [spec("NETS", "nets"), spec("DOMAINS", "allowedEgressDomains")],
   HostEndpoint: [spec("NODE", "node"), spec("INTERFACE", "interfaceName"), spec("IPS", "expectedIPs")],
   WorkloadEndpoint: [spec("NODE", "node"), spec("INTERFACE", "interfaceName"), spec("NETWORKS", "ipNetworks")],
   IPPool: [

@@ -29,6 +29,7 @@ const MAX_DISTINCT_MEMBERS = 5000;
 const MAX_SELECTOR_BYTES = 512 * 1024;
 /** Maximum product of those two, which bounds the time to match selectors. */
 const MAX_MATCH_WORK = 30_000_000;
+const KIND_FIELDS = ["state", "allowedEgressDomains", "nets"];
 const WORD = /^[\w./-]+$/;
 
 /**
@@ -104,8 +105,8 @@ export class StoredIndex {
     for (const scope of scopes)
       for (const kv of this.#templatesOf(scope)) {
         const { labels, profile_ids = [], ports = [] } = kv.value as Member;
-        // Network sets and host endpoints may have the same labels.
-        let id = `${Object.hasOwn(kv.value as object, "nets")} ${Object.hasOwn(kv.value as object, "state")}${signatureOf(labels)}`;
+        // Network sets, with and without domain names, and host endpoints may have the same labels.
+        let id = `${KIND_FIELDS.find((field) => Object.hasOwn(kv.value as object, field))}${signatureOf(labels)}`;
         for (const name of profile_ids) {
           const signature = inherited.get(name) ?? signatureOf(this.#profiles.get(name));
           inherited.set(name, signature);

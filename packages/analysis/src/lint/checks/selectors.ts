@@ -100,7 +100,16 @@ function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefi
 }
 
 const SELECTOR_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"];
-const ENTITY_FIELDS = [...SELECTOR_FIELDS, "notSelector", "nets", "notNets", "ports", "notPorts", "services"];
+const ENTITY_FIELDS = [
+  ...SELECTOR_FIELDS,
+  "notSelector",
+  "nets",
+  "notNets",
+  "ports",
+  "notPorts",
+  "services",
+  "domains",
+];
 
 /**
  * Warns about a selector on the wrong side of a rule. For example, an ingress rule with no source, whose destination

@@ -1,7 +1,29 @@
-import { allow, knp, np, pool, set, type LintCase } from "./manifests.ts";
+import { allow, gnp, knp, np, pool, set, type LintCase } from "./manifests.ts";
 
-/** Lint test cases for CIDRs and IP pools. */
+const NAMES = { ...set([], { set: "names" }), spec: { allowedEgressDomains: ["example.com"] } };
+const toNames = (action: string) => ({ action, destination: { selector: "has(set)" } });
+const PASS_REST = { action: "Pass" };
+
+/** Lint test cases for CIDRs, domain names and IP pools. */
 export const NETWORK_CASES: readonly LintCase[] = [
+  [
+    "only a Deny rule selects a set with names",
+    "ignored-domains",
+    [NAMES, gnp("p", { egress: [toNames("Deny"), PASS_REST] })],
+    "spec.egress[0].destination.selector",
+  ],
+  [
+    "only an ingress rule selects a set with names",
+    "ignored-domains",
+    [NAMES, gnp("p", { ingress: [{ action: "Allow", source: { selector: "has(set)" } }] })],
+    "spec.ingress[0].source.selector",
+  ],
+  [
+    "an egress Allow rule also selects the set",
+    "ignored-domains",
+    [NAMES, gnp("p", { egress: [toNames("Deny")] }), gnp("q", { egress: [toNames("Allow")] })],
+    undefined,
+  ],
   ["a set has a network with host bits", "unmasked-network", [set(["10.0.0.0/8", "10.1.2.3/16"])], "spec.nets[1]"],
   [
     "a Kubernetes ipBlock has host bits",

@@ -1,0 +1,31 @@
+import type { LintContext } from "../context.ts";
+import { peerSelectors } from "../peer-selectors.ts";
+import { actionOf, activeRules } from "../policy-view.ts";
+import type { Warning } from "../warning.ts";
+
+/** Warns about a rule that selects a network set with domain names, if no rule gives those names an effect. */
+export function* domainWarnings({ policies, knownPolicies, inventory }: LintContext): Iterable<Warning> {
+  const unused = new Map(inventory.members.flatMap(({ domainSet }, i) => (domainSet ? [[i, domainSet]] : [])));
+  if (unused.size === 0) return;
+  const selected = (selector: string): number[] => [...unused.keys()].filter((i) => inventory.select(selector)?.has(i));
+  for (const policy of knownPolicies)
+    for (const rule of policy.v1.untracked ? [] : activeRules(policy, "egress")) {
+      const { dst_selector: selector, "!dst_selector": excluded } = rule;
+      if (actionOf(rule) !== "allow" || !selector) continue;
+      for (const i of selected(selector)) if (!excluded || !inventory.select(excluded)?.has(i)) unused.delete(i);
+    }
+  for (const { policy, path, selector } of peerSelectors(policies.filter(({ isCalico }) => isCalico))) {
+    const name = unused.get(selected(selector)[0] ?? -1);
+    // A rule that also selects endpoints, such as with all(), is not about the set.
+    if (
+      name === undefined ||
+      inventory
+        .select(selector)
+        ?.values()
+        .some((i) => inventory.members[i]?.kind !== "set")
+    )
+      continue;
+    const message = `The allowedEgressDomains of network set ${name} have no effect: they count only for the destination of an egress Allow rule with connection tracking`;
+    yield { code: "ignored-domains", entry: policy.entry, path, message };
+  }
+}
