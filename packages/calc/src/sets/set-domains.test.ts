@@ -33,7 +33,7 @@ function start(config = {}) {
     policyOf,
     domainsOf: (name: string) => policyOf(name)?.outbound_rules.map((rule) => rule.dst_domains),
     /** Returns the names of the policies that the new state sends. */
-    send(...state: State): string[] {
+    send: (...state: State): string[] => {
       harness.setState([POD, ...state]);
       harness.flush();
       return harness.messages.flatMap((message) => (message.msg === "ActivePolicyUpdate" ? message.id.name : []));
