@@ -34,12 +34,13 @@ const CTL_BUILD = {
   "manifest-worker": "packages/datastore/src/manifest/manifest-worker.ts",
 };
 /**
- * The entry points of one build share chunks, and each loads all the code in them. The agent's two threads run on every
+ * The entry points of one build share chunks, and each loads all the code in them. The agent's threads run on every
  * node, so they are built separately. The code that starts a worker expects its script beside it, under this name.
  */
 const BUILDS: readonly Record<string, string>[] = [
   { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
+  { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-typha", "bulrushctl"];

@@ -34,6 +34,7 @@ export type {
 export { errnoName } from "./system/errno.ts";
 export { type Ethtool, openEthtool } from "./system/ethtool.ts";
 export { type LegacyTable, readLegacyTable } from "./system/legacy-iptables.ts";
+export { type LoopbackSender, openLoopbackSender } from "./system/loopback-sender.ts";
 export { trimNativeHeap } from "./system/native.ts";
 export {
   openPacketQueue,

@@ -23,10 +23,8 @@ export interface SetShape {
 export interface ExpiringElement {
   /** The element in canonical text. */
   readonly element: string;
-  /** Milliseconds until the kernel removes the element. Must be at least 1. */
+  /** Milliseconds until the kernel removes the element. */
   readonly timeoutMs: number;
-  /** A comment of at most 253 bytes, or "". */
-  readonly comment: string;
 }
 
 /** A verdict map without its elements. */
@@ -87,13 +85,6 @@ export type NftOperation =
       readonly set: SetShape;
       readonly elements: readonly string[];
     }
-  /** Adds elements to a set with timeouts. Whether an existing element is renewed depends on the kernel version. */
-  | {
-      readonly kind: "add-expiring-elements";
-      readonly table: TableRef;
-      readonly set: SetShape;
-      readonly elements: readonly ExpiringElement[];
-    }
   /** Removes elements from a set. Fails with ENOENT if any element is missing. */
   | {
       readonly kind: "delete-elements";
@@ -146,7 +137,6 @@ export function describeOperation(operation: NftOperation): string {
     case "flush-set":
       return `${prefix} ${operation.set}`;
     case "add-elements":
-    case "add-expiring-elements":
     case "delete-elements":
       return `${prefix} ${operation.set.name} (${operation.elements.length})`;
     case "add-map":

@@ -75,7 +75,7 @@ export interface SetState {
    */
   readonly size?: number;
   /**
-   * Whether the set's elements expire. They are then written with `Transaction.addExpiringElements` and are not part of
+   * Whether the set's elements expire. They are then written by `update-set` statements and are not part of
    * the desired state: `elements` is empty, and a plan leaves the kernel's elements alone.
    */
   readonly timeout?: true;

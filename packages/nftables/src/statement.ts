@@ -34,15 +34,27 @@ export type MetaKey = "mark" | "iif" | "iifname" | "oifname" | "skuid" | "l4prot
 
 /**
  * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};
- * `direction` is "original" or "reply".
+ * `direction` is "original" or "reply". The original destination is the one before DNAT, and the reply source the one
+ * after it.
  */
-export type CtKey = "state" | "status" | "mark" | "direction";
+export type CtKey =
+  | "state"
+  | "status"
+  | "mark"
+  | "direction"
+  | `original ${"ip" | "ip6"} daddr`
+  | `reply ${"ip" | "ip6"} saddr`
+  | "original proto-dst";
 
 /** The left-hand side of a match: the packet property to test. */
 export type Operand =
   | { readonly kind: "payload"; readonly field: PayloadField }
   | { readonly kind: "meta"; readonly key: MetaKey }
   | { readonly kind: "ct"; readonly key: CtKey }
+  /** Bytes at an offset from the start of the transport header. */
+  | { readonly kind: "raw"; readonly offset: number; readonly bytes: number }
+  /** A fixed value of type `mark`, for a concatenation. nft has no syntax for one, so it is `meta mark & 0 | value`. */
+  | { readonly kind: "constant"; readonly value: number }
   /** The result of a route lookup: the output interface index, or the address type such as "local" or "unicast". */
   | {
       readonly kind: "fib";
@@ -106,6 +118,11 @@ export type Statement =
   | { readonly kind: "verdict"; readonly verdict: Verdict }
   /** Looks up the operand in a verdict map of the same table. If the key is absent, the next rule runs. */
   | { readonly kind: "vmap"; readonly key: Operand; readonly map: string }
+  /**
+   * Adds or renews an element of a set with timeouts, or deletes it if `timeoutMs` is 0. This needs no transaction and
+   * does not change the ruleset's generation. If the set is full, the rule ends.
+   */
+  | { readonly kind: "update-set"; readonly set: string; readonly key: Operand; readonly timeoutMs: number }
   /**
    * Sets the packet mark, or with `of` the conntrack mark, to `(mark & ~mask) | value`. `value` must have no bits
    * outside `mask`. For an untracked packet, changing part of the conntrack mark ends the rule.

@@ -1,12 +1,4 @@
-import type {
-  ExpiringElement,
-  FlowtableShape,
-  MapShape,
-  NftOperation,
-  RuleHandle,
-  SetShape,
-  TableRef,
-} from "./operation.ts";
+import type { FlowtableShape, MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
 import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -91,11 +83,6 @@ export class Transaction {
   /** Adds elements to a set. Does nothing if the list is empty. */
   addElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
     return elements.length === 0 ? this : this.push({ kind: "add-elements", table, set, elements });
-  }
-
-  /** Adds elements to a set with timeouts. Does nothing if the list is empty. */
-  addExpiringElements(table: TableRef, set: SetShape, elements: readonly ExpiringElement[]): this {
-    return elements.length === 0 ? this : this.push({ kind: "add-expiring-elements", table, set, elements });
   }
 
   /** Removes elements from a set. Does nothing if the list is empty. */

@@ -8,6 +8,7 @@ import {
   dataplaneConfig,
   deleteTables,
   enforcementRecord,
+  resolutionsRecord,
   findHandOverTables,
   statusDirectory,
   takeoverRecord,
@@ -180,6 +181,7 @@ async function savedFiles(directory: string): Promise<string[]> {
     join(directory, MANIFESTS_DIRECTORY),
     takeoverRecord(directory),
     enforcementRecord(directory),
+    resolutionsRecord(directory),
   ];
   return paths.filter((path) => existsSync(path));
 }

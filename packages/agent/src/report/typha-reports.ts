@@ -11,8 +11,8 @@ import {
   truncateProblem,
 } from "@bulrush/proto";
 
-/** Most nodes refuse the same objects, so each lists only a few. */
-const MAX_REFUSALS = 3;
+/** Most nodes have the same notices of these kinds, so each lists only a few. */
+const MAX_PER_KIND = 3;
 
 /** Builds the node report within the protocol's limits. It lists one policy per namespace ahead of the rest. */
 export function nodeReport(
@@ -39,8 +39,9 @@ export function nodeReport(
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
 function noticesWithin(report: NodeReport, notices: readonly PodNotice[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
-  const refused = notices.filter(({ kind }) => kind === "AddressRefused").slice(0, MAX_REFUSALS);
-  const others = [...refused, ...notices.filter(({ kind }) => kind === "ConnectionsKept")];
+  const others = ["AddressRefused", "ConnectionsKept", "DomainNamesIgnored"].flatMap((listedKind) =>
+    notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),
+  );
   const listed = [
     ...blocked.slice(0, NODE_REPORT_LIMITS.notices - 1 - others.length),
     ...others,

@@ -20,7 +20,13 @@ export interface ProtectionProblem {
 }
 
 /** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
-export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity", "AddressRefused", "ConnectionsKept"] as const;
+export const POD_NOTICE_KINDS = [
+  "BlockedPod",
+  "DegradedIdentity",
+  "AddressRefused",
+  "ConnectionsKept",
+  "DomainNamesIgnored",
+] as const;
 
 /**
  * A local pod that needs attention although policy is enforced on it. Unlike a {@link ProtectionProblem}, it leaves the
@@ -30,6 +36,7 @@ export const POD_NOTICE_KINDS = ["BlockedPod", "DegradedIdentity", "AddressRefus
  * - `DegradedIdentity`: the container runtime or the datastore did not say who the pod is.
  * - `AddressRefused`: an object, which `subject` describes, covers an address of a node or of the control plane.
  * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
+ * - `DomainNamesIgnored`: domain name rules open nothing for a pod that uses an untrusted resolver, or a host endpoint.
  */
 export interface PodNotice extends Omit<ProtectionProblem, "kind"> {
   readonly kind: (typeof POD_NOTICE_KINDS)[number];

@@ -3,6 +3,7 @@ import {
   openConntrack,
   openEthtool,
   openLogMonitor,
+  openLoopbackSender,
   openPacketQueue,
   openRouteConnection,
   openRouteMonitor,
@@ -53,6 +54,7 @@ export function openHostKernel(options: ConnectionOptions = {}): Kernel {
       openNftWatch,
       openLogMonitor,
       openPacketQueue,
+      openLoopbackSender,
       close,
     };
   } catch (error) {

@@ -3,6 +3,7 @@ import type {
   Ethtool,
   LogMonitor,
   LogMonitorOptions,
+  LoopbackSender,
   PacketQueue,
   PacketQueueOptions,
   RouteConnection,
@@ -76,6 +77,8 @@ export interface Kernel {
   openLogMonitor(options: Pick<LogMonitorOptions, "groups" | "onPackets" | "onLost" | "onError">): LogMonitor;
   /** Binds an NFQUEUE. Absent if unsupported. Throws on failure. Callbacks never run from inside this call. */
   openPacketQueue?(options: PacketQueueOptions): PacketQueue;
+  /** Opens a socket whose datagrams carry a packet mark. Absent if unsupported. */
+  openLoopbackSender?(mark: number, port: number): LoopbackSender;
   /** Closes the kernel connections. Callers must close the watches and monitors that they opened. */
   close(): void;
 }

@@ -19,7 +19,6 @@ import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { PacketHold } from "../features/pod-discovery/packet-hold.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
-import { domainSet } from "../features/policy/render/rule/domain-match.ts";
 import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
 import { TunnelDiscovery } from "../features/policy/tunnel-discovery.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
@@ -69,7 +68,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   });
   const domainNames = new DomainNames(host, policy);
   const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, patterns) =>
-    patterns.some((pattern) => domainNames.isResolved(flow, domainSet(pattern, flow.family).name)),
+    domainNames.isResolved(flow, patterns),
   );
   const released = new ReleasedAddresses(host, recheck);
   const pods = new PodAttachments(host, discovery, policy, released);

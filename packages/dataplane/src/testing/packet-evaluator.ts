@@ -27,9 +27,11 @@ export interface FirstPacket {
   /** Returns true for an address of this host. If absent, rules that match on address types have an unknown outcome. */
   readonly isLocal?: (address: string) => boolean;
   /**
-   * Returns true if the destination counts as a member of a set that is learned from DNS. If absent, it always does.
+   * Returns true if the source has resolved the destination for a list of domain names. If absent, it always has.
    */
-  readonly isResolved?: (set: string) => boolean;
+  readonly isResolved?: (listId: string) => boolean;
+  /** The destination port before DNAT, if it differs. */
+  readonly originalPort?: number | undefined;
 }
 
 /** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
@@ -150,6 +152,7 @@ export class PacketEvaluator {
         case "counter":
         case "log":
         case "notrack":
+        case "update-set":
         case "set-dscp":
         case "flow-offload":
           // These statements change neither the verdict nor any packet field that the evaluator tracks.
@@ -214,7 +217,15 @@ export class PacketEvaluator {
           skuid: undefined,
         }[operand.key];
       case "ct":
-        return { state: CT_STATE.new, status: packet.status, mark: undefined, direction: "original" }[operand.key];
+        if (operand.key === "state") return CT_STATE.new;
+        if (operand.key === "status") return packet.status;
+        if (operand.key === "direction") return "original";
+        if (operand.key === "original proto-dst") return packet.originalPort ?? packet.destinationPort;
+        return operand.key === "mark" ? undefined : packet.destination;
+      case "raw":
+        return undefined;
+      case "constant":
+        return operand.value.toString(16).padStart(8, "0");
       case "concat": {
         const parts = operand.parts.map((part) => this.#value(part, { mark, packet }));
         return parts.includes(undefined) ? undefined : parts.join(" . ");
@@ -253,7 +264,8 @@ export class PacketEvaluator {
       }
       case "set":
         // The elements of a set with timeouts are learned from DNS, and are not part of the table's state.
-        if (this.#table.sets.get(right.name)?.timeout) return packet.isResolved?.(right.name) ?? true;
+        if (this.#table.sets.get(right.name)?.timeout)
+          return packet.isResolved?.(String(value).split(" . ", 2).join("")) ?? true;
         return this.#sets.has(right.name, String(value)) ?? "unknown";
     }
   }

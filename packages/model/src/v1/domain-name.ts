@@ -39,7 +39,8 @@ export function matchesDomain(patterns: readonly string[], name: string): boolea
   return (
     patternsMatching(name).some((pattern) => plain.has(pattern)) ||
     infixes.some(
-      ([start = "", end = ""]) => name.length > start.length + end.length && name.startsWith(start) && name.endsWith(end),
+      ([start = "", end = ""]) =>
+        name.length > start.length + end.length && name.startsWith(start) && name.endsWith(end),
     )
   );
 }

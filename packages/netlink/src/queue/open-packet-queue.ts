@@ -9,7 +9,7 @@ import { errnoOf, systemError } from "../system/errno.ts";
 
 /** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
 const NFQNL_MSG = { PACKET: 0x300, VERDICT: 0x301, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
-const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, IFINDEX_INDEV: 5, IFINDEX_PHYSINDEV: 7, PAYLOAD: 10 } as const;
+const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, MARK: 3, IFINDEX_INDEV: 5, IFINDEX_PHYSINDEV: 7, PAYLOAD: 10 } as const;
 const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3 } as const;
 const NFQNL_CFG_CMD_BIND = 1;
 const NFQNL_COPY_PACKET = 2;
@@ -27,6 +27,8 @@ export interface QueuedPacket {
   readonly isPrerouting: boolean;
   /** The index of the interface or bridge port on which the packet arrived, or 0 if the hook has none. */
   readonly inputDevice: number;
+  /** The packet mark. */
+  readonly mark: number;
   /** The packet, from its IP header on. */
   readonly bytes: Uint8Array;
   /** Lets the packet continue unchanged, or drops it. Call it exactly once. Does nothing after the queue has closed. */
@@ -118,15 +120,17 @@ function decodePacket(message: MessageReader): (Omit<QueuedPacket, "release"> & 
   let header: Buffer | undefined;
   let bytes: Uint8Array = new Uint8Array(0);
   let device = 0;
+  let mark = 0;
   let port: number | undefined;
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next())
     if (attributes.type === NFQA.PACKET_HDR) header = Buffer.from(attributes.bytes());
+    else if (attributes.type === NFQA.MARK) mark = attributes.u32be();
     else if (attributes.type === NFQA.IFINDEX_INDEV) device = attributes.u32be();
     else if (attributes.type === NFQA.IFINDEX_PHYSINDEV) port = attributes.u32be();
     else if (attributes.type === NFQA.PAYLOAD) bytes = Buffer.from(attributes.bytes());
   // struct nfqnl_msg_packet_hdr: be32 packet_id, be16 hw_protocol, u8 hook.
   if (header === undefined) return undefined;
   const isPrerouting = header[6] === NF_INET_PRE_ROUTING;
-  return { id: header.readUInt32BE(0), isPrerouting, inputDevice: port ?? device, bytes };
+  return { id: header.readUInt32BE(0), isPrerouting, inputDevice: port ?? device, mark, bytes };
 }

@@ -8,6 +8,7 @@ export interface Native {
   setsockopt(fd: number, level: number, option: number, value: Uint8Array, length: number): number;
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
+  sendto(fd: number, data: Uint8Array, length: number, flags: number, to: Uint8Array, toLength: number): number;
   setns(fd: number, type: number): number;
   /** Calls ioctl() with a `struct ifreq` whose `ifr_data` points to `data`, which the kernel may overwrite. */
   deviceIoctl(fd: number, request: number, device: { name: string; data: Uint8Array; padding: Uint8Array }): number;
@@ -29,6 +30,9 @@ export function native(): Native {
     setsockopt: libc.func("int setsockopt(int, int, int, const void *, uint32_t)") as Native["setsockopt"],
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)") as Native["getsockopt"],
     recv: libc.func("int64_t recv(int, void *, uint64_t, int)") as unknown as Native["recv"],
+    sendto: libc.func(
+      "int64_t sendto(int, const void *, uint64_t, int, const void *, uint32_t)",
+    ) as unknown as Native["sendto"],
     setns: libc.func("int setns(int, int)") as Native["setns"],
     deviceIoctl: libc.func("int ioctl(int, unsigned long, const ifreq *)") as Native["deviceIoctl"],
     errno: () => koffi.errno(),

@@ -14,6 +14,7 @@ export const SOCKET = {
   SO_RCVTIMEO: 20,
   SO_SNDBUFFORCE: 32,
   SO_RCVBUFFORCE: 33,
+  SO_MARK: 36,
 } as const;
 
 const MSG_DONTWAIT = 0x40;

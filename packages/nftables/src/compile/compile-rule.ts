@@ -3,6 +3,7 @@ import { addressBytes, parseAddress } from "@bulrush/ip";
 import type { Expression } from "../expression/expression.ts";
 import { NAT_FULLY_RANDOM } from "../expression/masq.ts";
 import { CT_KEY } from "../expression/ct.ts";
+import { DYNSET_OP } from "../expression/dynset.ts";
 import { META_KEY } from "../expression/meta.ts";
 import { queueExpression } from "../expression/queue.ts";
 import { xtUdpExpression } from "../expression/xt-udp.ts";
@@ -76,6 +77,13 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
       loadOperand(builder, statement.key);
       out.push({ name: "lookup", sreg: REG_1, set: statement.map, map: true, inverted: false });
       return;
+    case "update-set": {
+      const { key, set, timeoutMs } = statement;
+      loadOperand(builder, key);
+      const op = timeoutMs === 0 ? DYNSET_OP.delete : DYNSET_OP.update;
+      out.push({ name: "dynset", sreg: REG_1, set, op, timeoutMs, flags: 0 });
+      return;
+    }
     case "set-mark":
       compileSetMark(out, statement);
       return;

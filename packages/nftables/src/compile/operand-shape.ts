@@ -19,6 +19,8 @@ export interface OperandShape {
   readonly datatype: number;
   /** For a bit field, the mask of its bits and the left shift that aligns a value with them. */
   readonly field?: { readonly mask: Uint8Array; readonly shift: number };
+  /** For a constant, the bytes that replace the loaded value. */
+  readonly constant?: Uint8Array;
   /** Encodes a literal in the operand's size and byte order. Throws NFT_INVALID for an invalid value. */
   readonly encode: (value: Literal) => Uint8Array;
   /** The IP version that the rule must match before it loads this operand. */
@@ -141,21 +143,41 @@ const METAS: Readonly<Record<MetaKey, OperandShape>> = {
   nfproto: meta("nfproto", 1, DATATYPE.nfproto, enumEncoder("network protocol", { ipv4: 2, ipv6: 10 }, 1, "big")),
 };
 
-function ct(key: CtKey, bytes: number, datatype: number, encode: OperandShape["encode"]): OperandShape {
+function ct(
+  { key, tuple }: { readonly key: number; readonly tuple?: number },
+  bytes: number,
+  datatype: number,
+  encode: OperandShape["encode"],
+): OperandShape {
   return {
-    load: (register) => ({ name: "ct", direction: "load", key: CT_KEY[key], register }),
+    load: (register) => ({ name: "ct", direction: "load", key, register, tuple }),
     bytes,
-    order: "host",
+    order: tuple === undefined ? "host" : "big",
     datatype,
     encode,
   };
 }
 
 const CTS: Readonly<Record<CtKey, OperandShape>> = {
-  state: ct("state", 4, DATATYPE.ct_state, unsignedEncoder("ct state", 4, "host")),
-  status: ct("status", 4, DATATYPE.ct_status, unsignedEncoder("ct status", 4, "host")),
-  mark: ct("mark", 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
-  direction: ct("direction", 1, DATATYPE.ct_dir, enumEncoder("ct direction", { original: 0, reply: 1 }, 1, "host")),
+  state: ct({ key: CT_KEY.state }, 4, DATATYPE.ct_state, unsignedEncoder("ct state", 4, "host")),
+  status: ct({ key: CT_KEY.status }, 4, DATATYPE.ct_status, unsignedEncoder("ct status", 4, "host")),
+  mark: ct({ key: CT_KEY.mark }, 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
+  direction: ct(
+    { key: CT_KEY.direction },
+    1,
+    DATATYPE.ct_dir,
+    enumEncoder("ct direction", { original: 0, reply: 1 }, 1, "host"),
+  ),
+  "original ip daddr": ct({ key: CT_KEY.daddr4, tuple: 0 }, 4, DATATYPE.ipv4_addr, addressEncoder(4)),
+  "original ip6 daddr": ct({ key: CT_KEY.daddr6, tuple: 0 }, 16, DATATYPE.ipv6_addr, addressEncoder(6)),
+  "reply ip saddr": ct({ key: CT_KEY.saddr4, tuple: 1 }, 4, DATATYPE.ipv4_addr, addressEncoder(4)),
+  "reply ip6 saddr": ct({ key: CT_KEY.saddr6, tuple: 1 }, 16, DATATYPE.ipv6_addr, addressEncoder(6)),
+  "original proto-dst": ct(
+    { key: CT_KEY.dport, tuple: 0 },
+    2,
+    DATATYPE.inet_service,
+    unsignedEncoder("port", 2, "big"),
+  ),
 };
 
 /** Route types (RTN_* in linux/rtnetlink.h), keyed by their nft names. */
@@ -193,6 +215,10 @@ export function operandShape(operand: Exclude<Operand, { kind: "concat" }>): Ope
       return METAS[operand.key];
     case "ct":
       return CTS[operand.key];
+    case "raw":
+      return payload("transport", operand.offset, operand.bytes, DATATYPE.integer);
+    case "constant":
+      return { ...METAS.mark, constant: METAS.mark.encode(operand.value) };
     case "fib":
       return fib(operand);
     default:

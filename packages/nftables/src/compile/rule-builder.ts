@@ -29,7 +29,17 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShap
   for (const shape of shapes) requireProtocols(builder, shape);
   let word = 0;
   for (const shape of shapes) {
-    builder.expressions.push(shape.load(registerAt(word)));
+    const [register, xor] = [registerAt(word), shape.constant];
+    builder.expressions.push(shape.load(register));
+    if (xor !== undefined)
+      builder.expressions.push({
+        name: "bitwise",
+        sreg: register,
+        dreg: register,
+        mask: new Uint8Array(4),
+        xor,
+        op: 0,
+      });
     word += align4(shape.bytes) / 4;
   }
   return shapes;

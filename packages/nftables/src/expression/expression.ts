@@ -6,6 +6,7 @@ import type { Codec, SetText } from "./codec.ts";
 import { CONNLIMIT_CODEC, type ConnlimitExpression } from "./connlimit.ts";
 import { COUNTER_CODEC, type CounterExpression } from "./counter.ts";
 import { CT_CODEC, type CtExpression } from "./ct.ts";
+import { DYNSET_CODEC, type DynsetExpression } from "./dynset.ts";
 import { FIB_CODEC, type FibExpression } from "./fib.ts";
 import { FLOW_OFFLOAD_CODEC, type FlowOffloadExpression } from "./flow-offload.ts";
 import { IMMEDIATE_CODEC, type ImmediateExpression } from "./immediate.ts";
@@ -28,6 +29,7 @@ export type Expression =
   | ConnlimitExpression
   | CounterExpression
   | CtExpression
+  | DynsetExpression
   | FibExpression
   | FlowOffloadExpression
   | ImmediateExpression
@@ -50,6 +52,7 @@ const CODECS: Readonly<Record<Exclude<Expression["name"], "unknown">, Codec<Expr
   connlimit: CONNLIMIT_CODEC,
   counter: COUNTER_CODEC,
   ct: CT_CODEC,
+  dynset: DYNSET_CODEC,
   fib: FIB_CODEC,
   flow_offload: FLOW_OFFLOAD_CODEC,
   immediate: IMMEDIATE_CODEC,

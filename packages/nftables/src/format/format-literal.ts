@@ -23,7 +23,9 @@ export function formatLiteral(operand: Operand, value: Literal): string {
       return value === 2 ? "ipv4" : value === 10 ? "ipv6" : String(value);
     case "ct":
       if (operand.key === "direction") return value === 0 ? "original" : value === 1 ? "reply" : String(value);
-      return typeof value === "number" ? `0x${value.toString(16)}` : value;
+      return typeof value === "number" && operand.key !== "original proto-dst"
+        ? `0x${value.toString(16)}`
+        : String(value);
     case "fib":
       if (operand.result === "oif" || typeof value === "string") return String(value);
       return Object.entries(FIB_TYPES).find(([, number]) => number === value)?.[0] ?? String(value);
@@ -33,6 +35,8 @@ export function formatLiteral(operand: Operand, value: Literal): string {
       if (operand.field === "ip dscp" || operand.field === "ip6 dscp")
         return `0x${Number(value).toString(16).padStart(2, "0")}`;
       return String(value);
+    case "raw":
+    case "constant":
     case "concat":
       return String(value);
   }

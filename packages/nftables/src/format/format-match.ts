@@ -35,6 +35,10 @@ export function formatOperand(operand: Operand): string {
       return operand.key === "iifname" || operand.key === "oifname" ? operand.key : `meta ${operand.key}`;
     case "ct":
       return `ct ${operand.key}`;
+    case "raw":
+      return `@th,${operand.offset * 8},${operand.bytes * 8}`;
+    case "constant":
+      return `meta mark & 0x00000000 | ${hex32(operand.value)}`;
     case "fib":
       return `fib ${operand.flags.join(" . ")} ${operand.result}`;
     case "concat":

@@ -29,7 +29,11 @@ function formatStatement(statement: Statement, family: TableFamily): string {
       return verdictText(statement.verdict);
     case "vmap":
       return `${formatOperand(statement.key)} vmap @${statement.map}`;
-
+    case "update-set": {
+      const { key, set, timeoutMs } = statement;
+      const element = formatOperand(key);
+      return timeoutMs === 0 ? `delete @${set} { ${element} }` : `update @${set} { ${element} timeout ${timeoutMs}ms }`;
+    }
     case "set-mark":
       return formatSetMark(`${statement.of ?? "meta"} mark`, statement.mask, statement.value);
     case "log": {

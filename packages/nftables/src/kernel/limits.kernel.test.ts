@@ -69,9 +69,7 @@ kernelTests(import.meta.filename, () => {
         nft.run(new Transaction().addTable(T).addSet(T, timeout ? { ...SET, timeout } : SET));
         for (let start = 0; start < count; start += 250) {
           const added = elements.slice(start, start + 250);
-          const expiring = added.map((element) => ({ element, timeoutMs: 600_000, comment: "a comment" }));
-          const transaction = new Transaction();
-          nft.run(timeout ? transaction.addExpiringElements(T, SET, expiring) : transaction.addElements(T, SET, added));
+          nft.run(new Transaction().addElements(T, SET, added));
         }
         const listed = timeout
           ? nft.timeoutSets("ip", "t")[0]?.expiring?.map(({ element }) => element)

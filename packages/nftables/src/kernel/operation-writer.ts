@@ -3,8 +3,7 @@ import { type MessageWriter, NLM_F, writeNfgen } from "@bulrush/netlink";
 import { ANONYMOUS_SET_NAME } from "../compile/compile-match.ts";
 import { compileRule } from "../compile/compile-rule.ts";
 import { areIndependent } from "../compile/shared-statement.ts";
-import { invalid } from "../invalid.ts";
-import { encodeKey, keyShape } from "../element/key-shape.ts";
+import { keyShape } from "../element/key-shape.ts";
 import { encodeMapElements, encodeSetElements, ipv4Words, setKeyShape } from "../element/set-elements.ts";
 import { writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, writeElements, writeElementsHeader, writeIPv4Elements } from "../object/element-codec.ts";
@@ -90,15 +89,6 @@ export class OperationWriter {
         );
       case "add-elements":
         return this.#writeSetElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.set, operation.elements);
-      case "add-expiring-elements": {
-        const shape = setKeyShape(operation.set);
-        const elements = operation.elements.map(({ element, timeoutMs, comment }) => {
-          // To the kernel, a timeout of 0 means that the element never expires.
-          if (!(timeoutMs >= 1)) throw invalid("element timeout", timeoutMs);
-          return { key: encodeKey(shape, element), end: false, timeoutMs, comment };
-        });
-        return this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.set.name, elements);
-      }
       case "delete-elements":
         return this.#writeSetElements(NFT_MSG.DELSETELEM, 0, table, operation.set, operation.elements);
       case "add-map-elements": {

@@ -366,8 +366,8 @@ function setReadback(
     const shape = keyShape(key);
     const expiring = elements
       .get(set.name)
-      ?.flatMap(({ comment = "", timeoutMs = Infinity, ...element }) =>
-        element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs, comment }],
+      ?.flatMap(({ timeoutMs = Infinity, ...element }) =>
+        element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs }],
       );
     return {
       name: set.name,

@@ -117,6 +117,7 @@ function sameObjects(a: readonly Statement[], b: readonly Statement[]): boolean 
 function usesAny(rule: RuleState, names: ReadonlySet<string>): boolean {
   return rule.statements.some((statement) => {
     if (statement.kind === "vmap") return names.has(statement.map);
+    if (statement.kind === "update-set") return names.has(statement.set);
     if (statement.kind === "flow-offload") return names.has(flowtableKey(statement.flowtable));
     return statement.kind === "match" && statement.right.kind === "set" && names.has(statement.right.name);
   });

@@ -40,7 +40,6 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
   "delete-set": true,
   "flush-set": true,
   "add-elements": true,
-  "add-expiring-elements": true,
   "delete-elements": true,
   "add-map": true,
   "delete-map": true,

@@ -227,7 +227,7 @@ function chainReadback(name: string, chain: FakeChain, family: TableFamily): Cha
 
 function setReadback(set: FakeSet): SetReadback {
   const { name, key, interval, size, timeout } = set.shape;
-  if (timeout) return { name, key, interval, timeout, elements: new Set() };
+  if (timeout) return { name, key, interval, ...(size === undefined ? {} : { size }), timeout, elements: new Set() };
   const shape = setKeyShape(set.shape);
   const elements = new Set<string>();
   for (const { range } of set.elements.values())

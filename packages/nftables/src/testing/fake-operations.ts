@@ -142,11 +142,6 @@ export class FakeOperations {
       }
       case "add-elements":
         return addElements(table, operation.set, operation.elements);
-      case "add-expiring-elements": {
-        // The fake has no clock, so these elements never expire.
-        const elements = operation.elements.map(({ element }) => element);
-        return addElements(table, operation.set, elements);
-      }
       case "delete-elements":
         return deleteElements(table, operation.set, operation.elements);
       case "add-map-elements":

@@ -84,6 +84,7 @@ export function ruleSets(rule: RuleState): SetUse[] {
   const sets: SetUse[] = [];
   for (const statement of rule.statements) {
     if (statement.kind === "vmap") sets.push({ name: statement.map, use: "map" });
+    else if (statement.kind === "update-set") sets.push({ name: statement.set, use: "set" });
     else if (statement.kind === "match" && statement.right.kind === "set")
       sets.push({ name: statement.right.name, use: "set" });
   }

@@ -57,11 +57,6 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     run: (tx) => tx.addElements(T, HASH, ["10.0.0.1", "10.0.0.2"]),
   },
   {
-    name: "add-expiring-elements adds to a set with timeouts",
-    before: (tx) => tx.addSet(T, { ...HASH, timeout: true }),
-    run: (tx) => tx.addExpiringElements(T, HASH, [{ element: "10.0.0.1", timeoutMs: 60_000, comment: "a" }]),
-  },
-  {
     name: "add-elements fills a set to its size",
     before: (tx) => tx.addSet(T, SIZED),
     run: (tx) => tx.addElements(T, SIZED, ["10.0.0.1", "10.0.0.2"]),

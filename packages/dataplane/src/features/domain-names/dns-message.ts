@@ -1,78 +1,134 @@
-import { formatAddress, parseAddress } from "@bulrush/ip";
+import { addressFromBytes, canonicalAddress, formatAddress } from "@bulrush/ip";
 import { canonicalDomain } from "@bulrush/model";
-import { type DecodedPacket, decode, encode } from "dns-packet";
+import { decode } from "dns-packet";
+
+/** The record types that carry addresses, by number, each with its name in the DNS library. */
+const TYPES: Readonly<Record<number, string>> = { 1: "A", 28: "AAAA", 64: "UNKNOWN_64", 65: "UNKNOWN_65" };
+/** The size of an address in each parameter of an SVCB or HTTPS record that has hints (RFC 9460, section 7.3). */
+const HINT_BYTES: Readonly<Record<number, number>> = { 4: 4, 6: 16 };
 
 /** The question of an address lookup. `name` is canonical. */
 export interface Question {
   readonly name: string;
-  readonly type: "A" | "AAAA";
+  readonly type: string;
 }
 
-/** An address in a reply. `ttlSeconds` is the lowest TTL along the CNAME chain that leads to it. */
-export interface ResolvedAddress {
-  readonly address: string;
-  readonly ttlSeconds: number;
+/** The addresses that a reply gives for a question. */
+export interface Answer {
+  /** The name in the question, followed by the targets of its CNAME chain. All are canonical. */
+  readonly names: readonly string[];
+  /** `ttlSeconds` is the lowest TTL along the chain. */
+  readonly addresses: readonly { readonly address: string; readonly ttlSeconds: number }[];
 }
 
 export const HEADER_BYTES = 12;
-/** The QR, opcode, TC and RCODE bits of the header's flags (RFC 1035, section 4.1.1). */
-const STATUS_BITS = 0xfa0f;
-const STATUS = { query: 0, reply: 0x8000 } as const;
-/** Limits on the number of answer records to decode, which bound the cost of one message. */
-const MAX_ANSWERS = { query: 0, reply: 512 } as const;
+/** Bits of the header's flags (RFC 1035, section 4.1.1). */
+const FLAGS = { reply: 0x8000, opcode: 0x7800, truncated: 0x200, error: 0xf } as const;
+const CLASS_IN = 1;
+/** Limits that bound the cost of one message. */
+const MAX_ANSWERS = 512;
 const MAX_CNAMES = 16;
+const MAX_NAME_BYTES = 255;
 
-/** Returns the question of a standard A or AAAA query, or `undefined` for any other input. */
-export function parseQuery(message: Buffer): Question | undefined {
-  return parse(message, "query")?.question;
+/** Returns the question of a standard query or reply that asks for addresses, or `undefined` for any other input. */
+export function parseQuestion(message: Buffer, kind: "query" | "reply"): Question | undefined {
+  if (message.length < HEADER_BYTES || message.readUInt16BE(4) !== 1) return undefined;
+  if ((message.readUInt16BE(2) & (FLAGS.reply | FLAGS.opcode)) !== (kind === "reply" ? FLAGS.reply : 0))
+    return undefined;
+  const labels: string[] = [];
+  let at = HEADER_BYTES;
+  for (let length = message[at]; length; length = message[(at += length + 1)]) {
+    const label = message.toString("latin1", at + 1, at + 1 + length);
+    // A label that contains a dot would pass for two labels of another zone.
+    if (length > 63 || at > MAX_NAME_BYTES + HEADER_BYTES || !/^[!--/-~]+$/.test(label)) return undefined;
+    labels.push(label);
+  }
+  if (at + 5 > message.length || message.readUInt16BE(at + 3) !== CLASS_IN) return undefined;
+  const type = TYPES[message.readUInt16BE(at + 1)];
+  return type === undefined ? undefined : { name: canonicalDomain(labels.join(".")), type };
 }
 
 /**
- * Returns the addresses at the end of the question's CNAME chain. Returns none if the message is malformed, truncated,
- * an error, or the answer to another question. Other records, such as the additional section, are ignored.
+ * Returns the addresses at the end of the question's CNAME chain, or `undefined` if the reply is malformed. A truncated
+ * reply counts with its complete records. Other records, such as those of the additional section, are ignored.
  */
-export function parseReply(message: Buffer, { name, type }: Question): ResolvedAddress[] {
-  const reply = parse(message, "reply");
-  if (reply?.question.name !== name || reply.question.type !== type) return [];
-  const records = (reply.packet.answers ?? []).flatMap((record) =>
-    (record.type === "CNAME" || record.type === type) && record.class === "IN" && typeof record.data === "string"
-      ? // A TTL with the highest bit set means zero (RFC 2181, section 8).
-        [{ ...record, data: record.data, ttl: Math.max(0, (record.ttl ?? 0) | 0) }]
-      : [],
+export function parseAnswer(reply: Buffer, { name, type }: Question): Answer | undefined {
+  const records = decodeAnswers(reply)?.flatMap((record) =>
+    (record.type === "CNAME" || record.type === type) && record.class === "IN" ? record : [],
   );
+  if (records === undefined) return undefined;
   const byOwner = Map.groupBy(records, (record) => canonicalDomain(record.name));
-  let owner = name;
+  // The question for a service's bindings has a prefix such as `_8443._https.` (RFC 9460, section 2.3).
+  const names = [type === "A" || type === "AAAA" ? name : name.replace(/^(_[^.]+\.)+/, "")];
+  let owned = byOwner.get(name) ?? [];
   let chainTtl = Infinity;
-  for (let aliases = 0; aliases <= MAX_CNAMES; aliases++) {
-    const owned = byOwner.get(owner) ?? [];
-    const alias = owned.find((record) => record.type === "CNAME");
-    if (alias === undefined) return owned.flatMap(({ data, ttl }) => resolved(data, Math.min(ttl, chainTtl)));
-    owner = canonicalDomain(alias.data);
-    chainTtl = Math.min(chainTtl, alias.ttl);
+  for (let alias; (alias = owned.find((record) => record.type === "CNAME")); ) {
+    const target = canonicalDomain(String(alias.data));
+    if (names.push(target) > MAX_CNAMES + 1 || !/^[!-~]+$/.test(target)) return { names: [name], addresses: [] };
+    owned = byOwner.get(target) ?? [];
+    chainTtl = Math.min(chainTtl, ttlOf(alias));
   }
-  return [];
+  const addresses = owned.flatMap((record) =>
+    addressesIn(record.data).map((address) => ({ address, ttlSeconds: Math.min(ttlOf(record), chainTtl) })),
+  );
+  return { names, addresses: addresses.slice(0, MAX_ANSWERS) };
 }
 
-function resolved(text: string, ttlSeconds: number): ResolvedAddress[] {
-  const address = parseAddress(text);
-  return address === undefined ? [] : [{ address: formatAddress(address), ttlSeconds }];
+interface DnsRecord {
+  readonly type: string;
+  readonly class?: string | undefined;
+  readonly name: string;
+  readonly ttl?: number | undefined;
+  readonly data?: unknown;
 }
 
-function parse(message: Buffer, kind: "query" | "reply"): { packet: DecodedPacket; question: Question } | undefined {
-  if (message.length < HEADER_BYTES || (message.readUInt16BE(2) & STATUS_BITS) !== STATUS[kind]) return undefined;
-  if (message.readUInt16BE(4) !== 1 || message.readUInt16BE(6) > MAX_ANSWERS[kind]) return undefined;
+/** A TTL with the highest bit set means zero (RFC 2181, section 8). */
+function ttlOf({ ttl = 0 }: DnsRecord): number {
+  return Math.max(0, ttl | 0);
+}
+
+function decodeAnswers(reply: Buffer): DnsRecord[] | undefined {
+  const [flags, count] = [reply.readUInt16BE(2), reply.readUInt16BE(6)];
+  if ((flags & FLAGS.error) !== 0) return [];
+  if (count > MAX_ANSWERS) return undefined;
+  // Zeroing NSCOUNT and ARCOUNT skips the unused sections. A crafted NSEC record there costs as much as 17 queries.
+  const message = Buffer.from(reply).fill(0, 8, HEADER_BYTES);
+  if ((flags & FLAGS.truncated) !== 0) message.writeUInt16BE(completeRecords(message, count), 6);
   try {
-    // Zeroing NSCOUNT and ARCOUNT skips the unused sections. A crafted NSEC record there costs as much as 17 queries.
-    const packet = decode(Buffer.from(message).fill(0, 8, HEADER_BYTES));
-    const [question] = packet.questions ?? [];
-    if (question === undefined || decode.bytes > message.length) return undefined;
-    const { name, type } = question;
-    if ((type !== "A" && type !== "AAAA") || !/^[!-~]+$/.test(name)) return undefined;
-    // The library joins labels with dots, so a label that contains a dot would pass for two labels of another zone.
-    const expected = encode({ questions: [{ name, type, class: "IN" }] }).subarray(HEADER_BYTES);
-    if (!expected.equals(message.subarray(HEADER_BYTES, HEADER_BYTES + expected.length))) return undefined;
-    return { packet, question: { name: canonicalDomain(name), type } };
+    const { answers = [] } = decode(message);
+    return decode.bytes > message.length ? undefined : answers;
   } catch {
     return undefined;
   }
+}
+
+/** Counts the answer records that end within the message. Some servers cut a reply in the middle of a record. */
+function completeRecords(message: Buffer, count: number): number {
+  let at = endOfName(message, HEADER_BYTES) + 4;
+  for (let complete = 0; complete < count; complete++) {
+    at = endOfName(message, at) + 10;
+    if (at > message.length || (at += message.readUInt16BE(at - 2)) > message.length) return complete;
+  }
+  return count;
+}
+
+function endOfName(bytes: Buffer, start: number): number {
+  let at = start;
+  for (let length = bytes[at]; length; length = bytes[(at += length + 1)]) if (length > 63) return at + 2;
+  return at + 1;
+}
+
+/** Returns the address of an A or AAAA record, or the hints of an SVCB or HTTPS record, which the library leaves raw. */
+function addressesIn(data: unknown): string[] {
+  if (!Buffer.isBuffer(data)) return [canonicalAddress(String(data)) ?? []].flat();
+  const addresses: string[] = [];
+  // Priority 0 is an alias, whose parameters must be ignored.
+  if (data.length < 2 || data.readUInt16BE(0) === 0) return addresses;
+  for (let at = endOfName(data, 2), end; at + 4 <= data.length; at = end) {
+    end = Math.min(data.length, at + 4 + data.readUInt16BE(at + 2));
+    const size = HINT_BYTES[data.readUInt16BE(at)] ?? Infinity;
+    for (at += 4; at + size <= end; at += size)
+      addresses.push(formatAddress(addressFromBytes(data.subarray(at, at + size))));
+  }
+  return addresses;
 }

@@ -5,15 +5,11 @@ import { type Answer, encode } from "dns-packet";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
-import { PacketEvaluator } from "../../testing/packet-evaluator.ts";
-import { domainSet, matchDomainNames } from "../policy/render/rule/domain-match.ts";
-import { ACCEPT, DROP, equals, meta, port, verdict } from "../policy/render/statements.ts";
-import { parseQuery, parseReply } from "./dns-message.ts";
+import { DROP, equals, meta, verdict } from "../policy/render/statements.ts";
+import { parseAnswer, parseQuestion } from "./dns-message.ts";
 import { FairQueue } from "./fair-queue.ts";
-import type { LearnedAddress } from "./learned-addresses.ts";
 import { Lookups } from "./lookups.ts";
 import { MessageStream } from "./message-stream.ts";
-import { MAX_ADDRESSES, PodAddresses, type WriteAddresses } from "./pod-addresses.ts";
 import { QueueTable } from "./queue-table.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
@@ -45,40 +41,65 @@ test("an address gets the lowest TTL of its CNAME chain, whatever the order and 
     { type: "A", name: "other.example.net", data: "192.0.2.3", ttl: 300 },
     { type: "CNAME", name: "API.example.com", data: "CDN.example.net", ttl: 20 },
   );
-  assert.deepEqual(parseReply(reply, QUESTION), [
+  assert.deepEqual(parseAnswer(reply, QUESTION)?.addresses, [
     { address: "192.0.2.1", ttlSeconds: 20 },
     { address: "192.0.2.2", ttlSeconds: 0 },
   ]);
 });
 
+test("a truncated reply yields its complete records, wherever it is cut", () => {
+  const records = [1, 2, 3].map((n): Answer => ({ type: "A", name: QUESTION.name, data: `192.0.2.${n}`, ttl: 60 }));
+  const whole = replyWith(...records);
+  const recordBytes = (whole.length - QUERY.length) / records.length;
+  for (let length = QUERY.length; length <= whole.length; length++) {
+    const cut = Buffer.from(whole.subarray(0, length));
+    assert.equal(parseAnswer(cut, QUESTION) === undefined, length < whole.length, "it is malformed without the flag");
+    cut.writeUInt16BE(0x8200, 2);
+    assert.equal(parseAnswer(cut, QUESTION)?.addresses.length, Math.floor((length - QUERY.length) / recordBytes));
+  }
+});
+
+test("the hints of an HTTPS record are addresses of the service's name", () => {
+  const question = { name: "_8443._https.api.example.com", type: "UNKNOWN_65" };
+  // Priority 1, the root as target, alpn=h2, ipv4hint and ipv6hint (RFC 9460, section 2.2).
+  const data = `000100 00010003026832 00040008c0000201c0000202 0006001020010db8${"0".repeat(23)}1`;
+  const answers = [{ ...question, ttl: 60, data: Buffer.from(data.replaceAll(" ", ""), "hex") }];
+  const reply = encode({ type: "response", questions: [question], answers } as never);
+  assert.deepEqual(parseQuestion(reply, "reply"), question);
+  assert.deepEqual(parseAnswer(reply, question), {
+    names: ["api.example.com"],
+    addresses: ["192.0.2.1", "192.0.2.2", "2001:db8::1"].map((address) => ({ address, ttlSeconds: 60 })),
+  });
+});
+
 test("a label that contains a dot does not pass for two labels", () => {
-  assert.deepEqual(parseQuery(QUERY), QUESTION);
+  assert.deepEqual(parseQuestion(QUERY, "query"), QUESTION);
   const oneLabel = Buffer.from(QUERY.toString("latin1").replace("\x03api\x07example", "\x0bapi.example"), "latin1");
-  assert.equal(parseQuery(oneLabel), undefined);
+  assert.equal(parseQuestion(oneLabel, "query"), undefined);
 });
 
 test("the authority and additional sections are not decoded", () => {
   const withGarbage = (message: Buffer): Buffer => Buffer.concat([message, Buffer.alloc(20, 0xff)]).fill(1, 8, 12);
-  assert.deepEqual(parseQuery(withGarbage(QUERY)), QUESTION);
-  assert.deepEqual(parseReply(withGarbage(REPLY), QUESTION), [{ address: "192.0.2.1", ttlSeconds: 60 }]);
+  assert.deepEqual(parseQuestion(withGarbage(QUERY), "query"), QUESTION);
+  assert.deepEqual(parseAnswer(withGarbage(REPLY), QUESTION)?.addresses, [{ address: "192.0.2.1", ttlSeconds: 60 }]);
 });
 
 test("a query is answered once, on its own port, and not after 30 s", () => {
   const lookups = new Lookups();
-  lookups.onQuery(outbound(QUERY), 0, () => true);
-  assert.deepEqual(lookups.onReply({ ...inbound(REPLY), destinationPort: 998 }, 0), []);
-  assert.deepEqual(lookups.onReply(inbound(REPLY), 30_001), []);
-  assert.equal(lookups.onReply(inbound(REPLY), 1).length, 1);
-  assert.deepEqual(lookups.onReply(inbound(REPLY), 1), []);
+  lookups.onQuery(outbound(QUERY), 0);
+  assert.deepEqual(lookups.onReply({ ...inbound(REPLY), destinationPort: 998 }, 0), ["unsolicited"]);
+  assert.deepEqual(lookups.onReply(inbound(REPLY), 30_001), ["unsolicited"]);
+  assert.deepEqual(lookups.onReply(inbound(REPLY), 1), [parseAnswer(REPLY, QUESTION)]);
+  assert.deepEqual(lookups.onReply(inbound(REPLY), 1), ["unsolicited"]);
 });
 
 test("a TCP reply counts only if the stream was seen from its SYN", () => {
   for (const sawSyn of [true, false]) {
     const lookups = new Lookups();
     const tcp = (isSyn: boolean): Pick<Segment, "tcp"> => ({ tcp: { sequence: 5, isSyn, isReset: false } });
-    lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(true) }, 0, () => true);
+    lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(true) }, 0);
     if (sawSyn) lookups.onReply({ ...inbound(Buffer.of()), ...tcp(true) }, 0);
-    lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(false) }, 0, () => true);
+    lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(false) }, 0);
     assert.equal(lookups.onReply({ ...inbound(framed(REPLY)), ...tcp(false) }, 0).length, sawSyn ? 1 : 0);
   }
 });
@@ -86,9 +107,9 @@ test("a TCP reply counts only if the stream was seen from its SYN", () => {
 test("a new TCP connection does not continue the reply stream of an earlier one on the same port", () => {
   const lookups = new Lookups();
   const tcp = (sequence: number, isSyn = false): Pick<Segment, "tcp"> => ({ tcp: { sequence, isSyn, isReset: false } });
-  lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(5, true) }, 0, () => true);
+  lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(5, true) }, 0);
   lookups.onReply({ ...inbound(Buffer.of()), ...tcp(1000, true) }, 0);
-  lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(5) }, 0, () => true);
+  lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(5) }, 0);
   // The second SYN is not seen. The data of a record starts at the sequence number that the first stream expects.
   const carrier = framed(
     encode({ type: "response", answers: [{ type: "NULL", name: "evil.test", data: framed(REPLY) }] }),
@@ -100,7 +121,8 @@ test("a new TCP connection does not continue the reply stream of an earlier one 
 
 test("over a pod's packet limit, only the resolver's TCP segments are dropped", () => {
   const table = new DesiredTable("inet", "t");
-  new QueueTable(table).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], ["10.96.0.10"]);
+  const resolvers = { addresses: ["10.96.0.10"], endpoints: [] };
+  new QueueTable(table, 1).update({ kind: "queue", queue: 1, bypass: true, xt: false }, ["10.0.0.1"], resolvers);
   table.renderPending();
   const overLimit = (chain: string): unknown =>
     table
@@ -145,7 +167,8 @@ test(`corrupt and truncated packets never throw (seed ${SEED})`, () => {
   const lookups = new Lookups();
   let parsed = 0;
   for (let run = 0; run < 20_000; run++) {
-    const message = run % 2 === 0 ? QUERY : REPLY;
+    const message = Buffer.from(run % 2 === 0 ? QUERY : REPLY);
+    if (run % 4 === 1) message.writeUInt16BE(0x8200, 2);
     const packet = Buffer.concat([
       Buffer.from("4500000000000000401100000a0000010a0000010035003500000000", "hex"),
       message,
@@ -155,84 +178,10 @@ test(`corrupt and truncated packets never throw (seed ${SEED})`, () => {
     for (let i = pick(4); i > 0; i--) packet[pick(packet.length)] = [0, 6, 0x60, 0xc0, pick(256)][pick(5)] ?? 0;
     const segment = parseSegment(random() < 0.1 ? packet.subarray(0, pick(packet.length)) : packet);
     if (segment === undefined) continue;
-    lookups.onQuery(segment, 0, () => true);
-    parsed += lookups.onReply(segment, 0).length;
+    lookups.onQuery(segment, 0);
+    parsed += lookups.onReply(segment, 0).filter((result) => typeof result === "object").length;
   }
   assert.ok(parsed > 100, `only ${parsed} lookups completed`);
-});
-
-function entry(n: number, expiresAtMs: number): LearnedAddress {
-  return {
-    set: "s",
-    pod: "a/b",
-    podAddress: "10.0.0.1",
-    name: "n",
-    address: `192.0.${n >> 8}.${n & 255}`,
-    expiresAtMs,
-  };
-}
-
-test("a full pod evicts expired addresses first, then the least recently resolved", () => {
-  const pod = new PodAddresses();
-  const removed: string[] = [];
-  const write: WriteAddresses = (change) => void removed.push(...change.removed.map(({ address }) => address));
-  for (let n = 0; n < MAX_ADDRESSES; n++) pod.learn([entry(n, n === 7 ? 1 : 60_000)], 0, write);
-  for (const n of [0, 2000, 2001]) pod.learn([entry(n, 60_000)], 10_000, write);
-  assert.deepEqual(removed, ["192.0.0.7", "192.0.0.1"]);
-  assert.equal(pod.entries.length, MAX_ADDRESSES);
-});
-
-test("a withdrawn address keeps eight recent names that resolved to it, whether or not they extended its life", () => {
-  for (const stepMs of [0, 10_000]) {
-    const pod = new PodAddresses();
-    for (const [i, name] of "abcdefghi".split("").entries())
-      pod.learn([{ ...entry(1, i * stepMs), name }], 0, () => {});
-    for (const learned of pod.entries) pod.withdraw(learned);
-    const names = pod.withdrawnNames(entry(1, 0)) ?? [];
-    assert.equal(names.length, 8);
-    for (const name of "cdefghi") assert.ok(names.includes(name), name);
-  }
-});
-
-test("an address is rewritten only to extend its life, and a failed write is not recorded", () => {
-  const pod = new PodAddresses();
-  const fail = (): never => assert.fail("written");
-  assert.throws(() => pod.learn([entry(1, 60_000)], 0, fail));
-  assert.deepEqual(pod.entries, []);
-  pod.learn([entry(1, 60_000)], 0, () => {});
-  pod.learn([entry(1, 30_000)], 0, fail);
-  assert.throws(() => pod.learn([entry(1, 90_000)], 0, fail));
-});
-
-test("a domain name rule matches a tracked flow only if its address counts as resolved and the rest of the rule matches", () => {
-  const match = matchDomainNames(["example.com"], 4);
-  assert.ok(match.kind === "all");
-  const set = { ...domainSet("example.com", 4), elements: new Set<string>() };
-  const rules = [
-    { statements: [...match.statements, equals(port("dst"), 443), verdict(ACCEPT)] },
-    { statements: [verdict(DROP)] },
-  ];
-  const chains = new Map([["c", { name: "c", rules }]]);
-  const evaluator = new PacketEvaluator({
-    family: "ip",
-    name: "t",
-    chains,
-    sets: new Map([[set.name, set]]),
-    maps: new Map(),
-  });
-  const flow = {
-    family: 4,
-    inInterface: "a",
-    outInterface: "b",
-    source: "10.0.0.1",
-    destination: "192.0.2.1",
-    protocol: 6,
-    sourcePort: 9,
-    status: 0,
-  } as const;
-  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 443 }, [["c"]]), "accept");
-  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 80 }, [["c"]]), "drop");
-  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 443, isResolved: () => false }, [["c"]]), "drop");
 });
 
 test("a kernel that cannot queue is reported while a rule selects a pod, and the rule keeps its empty set", async () => {

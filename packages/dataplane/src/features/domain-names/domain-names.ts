@@ -1,369 +1,306 @@
-import { CodedError, messageOf, pushAll } from "@bulrush/base";
-import { canonicalAddress, familyOf } from "@bulrush/ip";
-import { patternsMatching } from "@bulrush/model";
-import type { Flow, PacketQueue, QueuedPacket } from "@bulrush/netlink";
-import { failedWith, type Statement } from "@bulrush/nftables";
-import type { ToDataplane } from "@bulrush/proto";
+import { familyOf } from "@bulrush/ip";
+import type { Flow } from "@bulrush/netlink";
+import type { Statement } from "@bulrush/nftables";
+import type { DataplaneHostEndpoint, DomainTarget, ToDataplane } from "@bulrush/proto";
 import type { Resolution } from "../../api/resolution.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
-import { DomainPatterns } from "../policy/managers/domain-patterns.ts";
+import { DOMAIN_UPDATE_HOOK } from "../../kernel/nftables/tables.ts";
+import { DomainPatterns, type PatternList } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
-import { boundedName } from "../policy/render/names.ts";
-import { domainSet } from "../policy/render/rule/domain-match.ts";
-import { FairQueue } from "./fair-queue.ts";
-import {
-  type LearnedAddress,
-  MAX_POD_LENGTH,
-  readLearnedAddresses,
-  writeLearnedAddresses,
-} from "./learned-addresses.ts";
-import type { Answer, Lookups } from "./lookups.ts";
-import { PodAddresses } from "./pod-addresses.ts";
-import { DNS_QUEUE, QueueTable } from "./queue-table.ts";
-import { parseSegment, type Segment } from "./segment.ts";
+import { DnsThread } from "./dns-thread.ts";
+import { addUpdateChains, DomainSet, elementOf, readDomainSets } from "./domain-set.ts";
+import type { Report } from "./inspector.ts";
+import { DNS_QUEUE, QueueTable, type Resolvers } from "./queue-table.ts";
+import { Resolutions } from "./resolutions.ts";
+import { Scope, type ScopedPod, type ScopeUpdate } from "./scope.ts";
 
-const SERVICE_PREFIX = "k8s-service:";
-const MAX_TTL_SECONDS = 86_400;
 const RETRY_MS = 10_000;
-const WARNING_INTERVAL_MS = 60_000;
-/** Elements per transaction outside a lookup, chosen to fit in the smallest netlink send buffer. */
-const BATCH_ELEMENTS = 250;
-/**
- * Limit on the packets that wait for inspection. With the overhead, it is at most half of the kernel's queue, so that a
- * flood loses its own packets here before the kernel drops those of other pods.
- */
-const BACKLOG_BYTES = 2 * 1024 * 1024;
-const PACKET_OVERHEAD_BYTES = 1024;
-/** How long to inspect packets before reading new ones, which may belong to a pod without a backlog. */
-const TURN_MS = 1;
+/** The dummy device that NodeLocal DNSCache creates for its addresses. */
+const CACHE_DEVICE = "nodelocaldns";
+const MODULES = "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE";
 
-/** A local pod that a domain name rule selects. */
-interface Pod {
-  readonly name: string;
-  readonly addresses: readonly string[];
-  /** The name of the set for each of the pod's patterns. */
-  readonly sets: ReadonlyMap<string, string>;
-  readonly learned: PodAddresses;
-  lookups: Lookups | undefined;
-}
+/** Why no new address can open: a clause, and an imperative sentence. */
+type Obstacle = readonly [cause: string, remedy: string];
 
 /**
- * Learns addresses from DNS for the pods that domain name rules select.
+ * Opens the addresses that pods resolve for the names in their rules.
  *
- *     query ──> NFQUEUE ──> FairQueue ──> Lookups (remember) ──> release
- *     reply ──> NFQUEUE ──> FairQueue ──> Lookups (match) ──> PodAddresses ──> the pattern's set ──> release
+ *     QueueTable ──DNS packets──> DnsThread (Inspector) ──new addresses───────────> DomainSet
+ *                                     ^         └──reports──> Resolutions ──changes──┘
+ *     rules, pods, cluster addresses ─┴─── Scope ─────────────────^
  *
  * Elements expire in the kernel, and packets bypass the queue while it is unbound, so neither depends on the agent.
- * Without a selected pod there is no queue or table, and the DNS library is not loaded.
+ * Without a selected pod there is no thread, queue or table.
  */
 export class DomainNames implements Reconciler {
   readonly #host: Host;
   readonly #policy: PolicyReconciler;
   readonly #patterns = new DomainPatterns();
   readonly #table: QueueTable;
-  /** The addresses of each entry of `DNSTrustedServers`. */
-  readonly #resolvers = new Map<string, readonly string[]>();
-  #pods = new Map<string, Pod>();
-  #podsByAddress = new Map<string, Pod>();
-  /** Elements whose pod no longer has the address or the pattern, and that must be deleted from the kernel. */
-  #orphans: LearnedAddress[] = [];
-  /** Addresses that have stopped belonging to a pod since the last apply. */
+  readonly #scope: Scope;
+  readonly #set: DomainSet;
+  readonly #resolutions: Resolutions;
+  readonly #hostEndpoints = new Map<string, DataplaneHostEndpoint>();
+  /** The pods that a domain name rule selects, and their lists. */
+  #pods: readonly ScopedPod[] = [];
+  #lists: readonly PatternList[] = [];
+  #resolvers: Resolvers = { addresses: [], endpoints: [] };
+  /** The changes since the last apply. */
+  #targets = new Map<string, DomainTarget | undefined>();
   readonly #released = new Set<string>();
   #isStale = false;
+  /** The inputs of the queue table, as text. */
+  #tableInputs = "";
   #hasAdopted = false;
   #restoredCreations = 0;
   #statement: Statement | undefined;
-  #nextProbeMs = -Infinity;
-  #queue: PacketQueue | undefined;
-  readonly #backlog = new FairQueue<{ readonly packet: QueuedPacket; readonly segment: Segment }>(BACKLOG_BYTES);
-  #nextTurn: NodeJS.Immediate | undefined;
-  #warnedAtMs = -Infinity;
+  #thread: DnsThread | undefined;
+  #threadFailure: string | undefined;
+  #retryAtMs = -Infinity;
 
   constructor(host: Host, policy: PolicyReconciler) {
+    const { config, endpoints, kernel } = host;
     this.#host = host;
     this.#policy = policy;
-    this.#table = new QueueTable(policy.managers.dnsTable);
-    for (const server of host.config.DNSTrustedServers) this.#resolvers.set(server, canonicalAddresses([server]));
-    host.endpoints.onInterfaceChange.add(() => {
-      this.#isStale ||= !this.#patterns.isEmpty;
+    this.#table = new QueueTable(policy.managers.dnsTable, config.marks.scratch0);
+    this.#scope = new Scope(config.DNSAllowedInternalNetworks);
+    const unsupported = { send: () => "ENOSYS", close() {} };
+    this.#set = new DomainSet((mark, port) => kernel.openLoopbackSender?.(mark, port) ?? unsupported, config.marks);
+    this.#resolutions = new Resolutions(host, this.#scope, this.#set);
+    endpoints.onInterfaceChange.add(() => {
+      this.#isStale ||= !this.#patterns.isEmpty || this.#resolutions.all().length > 0;
     });
   }
 
   onUpdate(message: ToDataplane): void {
     if (this.#patterns.onUpdate(message)) this.#isStale = true;
     if (message.msg === "AddressesReleased") for (const address of message.addresses) this.#released.add(address);
-    if (message.msg !== "ServiceUpdate" && message.msg !== "ServiceRemove") return;
-    const server = `${SERVICE_PREFIX}${message.namespace}/${message.name}`;
-    if (!this.#resolvers.has(server)) return;
-    this.#resolvers.set(server, message.msg === "ServiceUpdate" ? canonicalAddresses(message.cluster_ips) : []);
-    this.#isStale = true;
+    else if (message.msg === "DomainTargetsUpdate") for (const entry of message.targets) this.#targets.set(...entry);
+    else if (message.msg === "ResolversUpdate") this.#resolvers = message;
+    else if (message.msg === "HostEndpointUpdate") this.#hostEndpoints.set(message.id, message.endpoint);
+    else if (message.msg === "HostEndpointRemove") this.#hostEndpoints.delete(message.id);
   }
 
-  /** Runs before the policy rules change, so that a new pod never inherits the elements of a reused address. */
+  /**
+   * Runs before the policy rules change, so that an edited rule finds its addresses in place, and a new pod never
+   * inherits those of a reused address.
+   */
   async apply(context: ApplyContext): Promise<void> {
-    const isStale = this.#isStale;
-    this.#isStale = false;
-    if (isStale) this.#selectPods();
+    const update = this.#updateScope(context.nowMs);
     this.#adopt(context);
-    if (this.#released.size > 0) for (const { learned } of this.#pods.values()) this.#release(learned);
-    this.#released.clear();
-    this.#deleteOrphans(context);
-    if (this.#pods.size === 0) {
-      if (isStale) this.#table.clear();
-      void this.stop();
+    if (this.#pods.length === 0) {
+      this.#setTables(undefined);
+      await this.#stopThread();
       return;
     }
-    const hadStatement = this.#statement !== undefined;
+    const mayRetry = context.nowMs >= this.#retryAtMs;
     // A probe aborts a transaction, which is too slow to repeat in every apply.
-    if (!hadStatement && context.nowMs >= this.#nextProbeMs) {
-      this.#statement = probeQueue(context.kernel.nft, DNS_QUEUE);
-      this.#nextProbeMs = context.nowMs + RETRY_MS;
-    }
-    const resolvers = [...new Set([...this.#resolvers.values()].flat())];
-    if (this.#statement !== undefined && (isStale || !hadStatement))
-      this.#table.update(this.#statement, [...this.#podsByAddress.keys()], resolvers);
-    const problem = await this.#listen(resolvers.length > 0);
-    if (problem === undefined) return;
-    const message = `Rules with domainNames allow no new addresses, because ${problem.cause}`;
-    const { remedy } = problem;
+    if (mayRetry) this.#statement ??= probeQueue(context.kernel.nft, DNS_QUEUE);
+    if (mayRetry && this.#statement === undefined) this.#retryAtMs = context.nowMs + RETRY_MS;
+    this.#setTables(this.#trustedResolvers());
+    if (this.#thread === undefined && mayRetry && this.#canQueue()) await this.#startThread();
+    else if (update !== undefined) await this.#thread?.update(update);
+  }
+
+  /** Runs after the policy rules change. Refills the sets if they were recreated, and reports why a rule cannot work. */
+  restore(context: ApplyContext): void {
+    const creations = this.#policy.programmer.timeoutSetCreations;
+    if (creations !== this.#restoredCreations)
+      for (const store of this.#resolutions.all()) store.restore(this.#host.clock.monotonicMs());
+    this.#restoredCreations = creations;
+    if (this.#patterns.isEmpty) return;
+    this.#addNotices(context);
+    const [cause, remedy] = (this.#pods.length > 0 && this.#findObstacle()) || [];
+    if (cause === undefined || remedy === undefined) return;
+    const message = `Rules with domain names allow no new addresses, because ${cause}`;
     context.protection.problems = [{ kind: "DomainNamesUnavailable", subject: "domainNames", message, remedy }];
     context.requeueAt(context.nowMs + RETRY_MS);
   }
 
-  /** Runs after the policy rules change. Refills the sets if they were recreated, as by a repair or a rebuild. */
-  restore(context: ApplyContext): void {
-    const creations = this.#policy.programmer.timeoutSetCreations;
-    if (creations === this.#restoredCreations) return;
-    const nowMs = this.#host.clock.monotonicMs();
-    const entries = [...this.#pods.values()].flatMap(({ learned }) => learned.entries);
-    try {
-      for (const added of batches(entries.filter((entry) => entry.expiresAtMs > nowMs && this.#hasSet(entry))))
-        this.#write({ added });
-      this.#restoredCreations = creations;
-    } catch (error) {
-      context.fail("restore the addresses learned from DNS", error);
-    }
-  }
-
   /**
-   * Returns whether a tracked flow's destination counts as a member of a pattern's set. The first case that applies
-   * decides:
-   *
-   * 1. The pod has resolved the address for this set, even if it has expired: true.
-   * 2. The pod has lost a pattern that had the address: true if one of the address's names matches this set.
-   * 3. Otherwise the address may have been forgotten at a restart or eviction: true if a domain name rule marked the
-   *    flow.
+   * Returns whether a tracked flow's source has resolved its destination for any of the patterns. If the names were
+   * forgotten, at a restart or an eviction, it is enough that a domain name rule admitted the flow.
    */
-  isResolved({ mark, original, reply }: Flow, set: string): boolean {
-    const pod = this.#podsByAddress.get(original.source);
-    if (pod === undefined) return false;
-    const ends = { podAddress: original.source, address: reply.source };
-    if (pod.learned.has({ ...ends, set })) return true;
-    const names = pod.learned.withdrawnNames(ends);
-    if (names !== undefined) return names.some((name) => setsFor(pod, name).includes(set));
-    return (mark & this.#host.config.marks.resolved) !== 0;
+  isResolved({ mark, original, reply }: Flow, patterns: readonly string[]): boolean {
+    const store = this.#resolutions.at(original.source);
+    if (store === undefined) return false;
+    return (
+      store.isResolved(original.destination, reply.source, patterns) ?? (mark & this.#host.config.marks.resolved) !== 0
+    );
   }
 
   /** Returns the addresses that the local pods have resolved, including closed and recently expired ones. */
   resolutions(): Resolution[] {
-    return [...this.#podsByAddress.keys()].flatMap((podAddress) => this.resolutionsOf(podAddress));
+    return this.#resolutions.all().flatMap((store) => store.list(this.#host.clock.monotonicMs()));
   }
 
   /** Returns the resolutions of a pod address, or only those that lead to `address`, directly or through a Service. */
   resolutionsOf(podAddress: string, address?: string): Resolution[] {
-    const nowMs = this.#host.clock.monotonicMs();
-    return (this.#podsByAddress.get(podAddress)?.learned.entries ?? [])
-      .filter((entry) => entry.podAddress === podAddress && entry.address === (address ?? entry.address))
-      .map((entry) => ({ ...entry, names: [entry.name], expiresInMs: Math.max(0, entry.expiresAtMs - nowMs) }));
+    const found = this.#resolutions.at(podAddress)?.list(this.#host.clock.monotonicMs(), address) ?? [];
+    return found.filter((resolution) => resolution.podAddress === podAddress);
   }
 
   async stop(): Promise<void> {
-    // Closing the queue drops the packets that it holds.
-    this.#inspectBacklog(Infinity);
-    const queue = this.#queue;
-    this.#queue = undefined;
-    await queue?.close();
+    await this.#stopThread();
+    this.#resolutions.stop();
+    this.#set.close();
   }
 
-  #selectPods(): void {
+  /** Applies the messages to the scope and the resolutions. Returns the change, if there is one. */
+  #updateScope(nowMs: number): ScopeUpdate | undefined {
+    const [targets, previousPods, previousLists] = [this.#targets, this.#pods, this.#lists];
+    const allPods = this.#isStale ? this.#selectPods() : undefined;
+    const differs = <T>(next: readonly T[], previous: readonly T[], textOf: (item: T) => string): boolean =>
+      next !== previous && next.map(textOf).join() !== previous.map(textOf).join();
+    const lists = differs(this.#lists, previousLists, ({ id }) => id) ? this.#lists : undefined;
+    const pods = differs(this.#pods, previousPods, (pod) => [pod.key, ...pod.lists].join()) ? this.#pods : undefined;
+    const update = { pods, lists, targets };
+    this.#scope.update(update);
+    let hasReleased = false;
+    for (const store of this.#resolutions.all())
+      for (const address of this.#released) {
+        store.forget(store.pod.addresses.includes(address) ? undefined : address);
+        hasReleased = true;
+      }
+    if (allPods !== undefined) this.#resolutions.setPods(allPods, nowMs);
+    const addresses = targets.keys().some((key) => key.includes("/")) ? undefined : targets;
+    if (targets.size > 0) for (const store of this.#resolutions.all()) store.rematch(nowMs, addresses);
+    this.#released.clear();
+    [this.#targets, this.#isStale] = [new Map(), false];
+    return pods || lists || targets.size > 0 || hasReleased ? update : undefined;
+  }
+
+  /** Updates the selected pods and their lists, and returns all local pods. */
+  #selectPods(): ScopedPod[] {
     const { endpoints } = this.#host;
-    const previous = this.#pods;
-    this.#pods = new Map();
+    const lists = new Map<string, PatternList>();
+    const pods: ScopedPod[] = [];
     for (const interfaceName of endpoints.interfaceNames()) {
       const workload = endpoints.ownerOf(interfaceName);
-      const patterns = workload === undefined ? [] : [...this.#patterns.of(workload.endpoint)];
-      if (workload === undefined || patterns.length === 0) continue;
-      const name = boundedName("", workload.id.workload, MAX_POD_LENGTH);
-      const key = `${interfaceName} ${name}`;
-      const { learned = new PodAddresses(), lookups } = previous.get(key) ?? {};
-      const sets = new Map(patterns.map((pattern) => [pattern, domainSet(pattern, 4).name]));
-      this.#pods.set(key, { name, addresses: addressesOf(workload.endpoint), sets, learned, lookups });
+      if (workload === undefined) continue;
+      const [name, own] = [workload.id.workload, this.#patterns.of(workload.endpoint)];
+      const addresses = addressesOf(workload.endpoint).filter((text) =>
+        this.#policy.managers.tables.has(familyOf(text)),
+      );
+      for (const list of own) lists.set(list.id, list);
+      const key = [interfaceName, name, ...addresses].join(" ");
+      pods.push({ key, name, addresses, lists: new Set(own.map(({ id }) => id)) });
     }
-    const pods = [...this.#pods.values()];
-    this.#podsByAddress = new Map(pods.flatMap((pod) => pod.addresses.map((address) => [address, pod] as const)));
-    for (const { learned } of previous.values()) this.#release(learned);
+    this.#pods = pods.filter((pod) => pod.lists.size > 0);
+    this.#lists = [...lists.values()];
+    return pods;
   }
 
-  /** Turns the entries that their pod may no longer use, and those with a released address at either end, into orphans. */
-  #release(learned: PodAddresses): void {
-    let sets: ReadonlySet<string> | undefined;
-    for (const entry of learned.entries) {
-      const pod = this.#podsByAddress.get(entry.podAddress);
-      const isReleased = this.#released.has(entry.podAddress) || this.#released.has(entry.address);
-      if (!isReleased && pod?.learned === learned && (sets ??= new Set(pod.sets.values())).has(entry.set)) continue;
-      learned.withdraw(entry);
-      this.#orphans.push(entry);
-    }
-  }
-
-  /** Takes over the previous run's elements. Without a selected pod, the first apply deletes their sets instead. */
+  /** Without a selected pod, the first apply deletes the previous run's set instead. */
   #adopt(context: ApplyContext): void {
-    if (this.#hasAdopted) return;
     try {
-      const entries = this.#pods.size === 0 ? [] : readLearnedAddresses(context.kernel.nft, context.nowMs);
-      for (const entry of entries.sort((a, b) => a.expiresAtMs - b.expiresAtMs)) {
-        const pod = this.#podsByAddress.get(entry.podAddress);
-        if (pod?.name === entry.pod) pod.learned.adopt(entry);
-        else this.#orphans.push(entry);
-      }
-      for (const { learned } of this.#pods.values()) this.#release(learned);
+      if (!this.#hasAdopted && this.#pods.length > 0)
+        this.#resolutions.adopt(readDomainSets(context.kernel.nft), context.nowMs);
       this.#hasAdopted = true;
     } catch (error) {
       context.fail("read the addresses learned from DNS", error);
     }
   }
 
-  #deleteOrphans(context: ApplyContext): void {
-    const bySet = Map.groupBy(this.#orphans, ({ address, set }) => `${familyOf(address)} ${set}`);
-    this.#orphans = [];
-    for (const removed of [...bySet.values()].flatMap(batches))
-      try {
-        this.#write({ removed });
-      } catch (error) {
-        // The elements went with their set.
-        if (failedWith(error, "ENOENT")) continue;
-        pushAll(this.#orphans, removed);
-        context.fail("delete addresses learned from DNS", error);
-      }
+  /** Adds the addresses at which a cache on this node may answer. No pod can send from an address of its node. */
+  #trustedResolvers(): Resolvers {
+    const local = [...this.#host.interfaces.all()].flatMap(({ addresses, name }) =>
+      [...addresses].filter(
+        (text) => text.startsWith("169.254.") || (name === CACHE_DEVICE && !text.startsWith("fe80:")),
+      ),
+    );
+    return { addresses: [...this.#resolvers.addresses, ...local], endpoints: this.#resolvers.endpoints };
   }
 
-  /** Binds the queue unless it is bound. Returns the reason if nothing can be learned. */
-  async #listen(hasResolver: boolean): Promise<{ cause: string; remedy: string } | undefined> {
-    const { config, kernel, log, requestApply, signal } = this.#host;
-    const remedy = "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE";
+  /** Adds the queue table and the chains that update the sets, or removes them if `resolvers` is undefined. */
+  #setTables(resolvers: Resolvers | undefined): void {
+    const addresses = this.#pods.flatMap((pod) => pod.addresses);
+    const inputs = resolvers === undefined ? "" : JSON.stringify([addresses, resolvers, this.#statement]);
+    if (inputs === this.#tableInputs) return;
+    for (const [family, table] of this.#policy.managers.tables)
+      if (inputs === "") table.unregisterBaseChain(DOMAIN_UPDATE_HOOK);
+      else if (this.#tableInputs === "") addUpdateChains(table, family, this.#host.config.marks);
+    this.#tableInputs = inputs;
+    if (resolvers === undefined) this.#table.clear();
+    else if (this.#statement !== undefined) this.#table.update(this.#statement, addresses, resolvers);
+  }
+
+  #canQueue(): boolean {
     const isRejected = !this.#policy.programmer.isSupported(this.#policy.managers.dnsTable);
-    if (this.#statement === undefined || isRejected || kernel.openPacketQueue === undefined)
-      return { cause: "the kernel cannot queue packets", remedy };
-    const { Lookups } = await import("./lookups.ts");
-    for (const pod of this.#pods.values()) pod.lookups ??= new Lookups();
-    if (signal.aborted) return undefined;
-    try {
-      this.#queue ??= kernel.openPacketQueue({
-        queue: DNS_QUEUE,
-        onPacket: (packet) => this.#onPacket(packet),
-        onError: (error) => {
-          log("warn", "Failed to read the DNS queue; binding it again", { error: error.message });
-          this.#queue = undefined;
-          requestApply(1000);
-        },
-      });
-    } catch (error) {
-      const cause = `the DNS queue cannot be bound: ${messageOf(error)}`;
-      return { cause, remedy: `${remedy}, and stop any other program that uses NFQUEUE ${DNS_QUEUE}` };
-    }
-    if (hasResolver) return undefined;
-    return {
-      cause: `no trusted resolver has an address (DNSTrustedServers=${config.DNSTrustedServers.join(",")})`,
-      remedy: "Set DNSTrustedServers to the Service or the addresses that the pods send DNS queries to",
-    };
+    return this.#statement !== undefined && !isRejected && this.#host.kernel.openPacketQueue !== undefined;
   }
 
-  #onPacket(packet: QueuedPacket): void {
-    const segment = parseSegment(packet.bytes);
-    const pod = segment && this.#podOf(segment, packet);
-    if (segment === undefined || pod === undefined) return packet.release("accept");
-    const evicted = this.#backlog.push(pod.name, { packet, segment }, packet.bytes.length + PACKET_OVERHEAD_BYTES);
-    for (const item of evicted) item.packet.release("drop");
-    this.#nextTurn ??= setImmediate(() => this.#inspectBacklog(TURN_MS));
-  }
-
-  #podOf({ destination, source }: Segment, { isPrerouting: isQuery }: QueuedPacket): Pod | undefined {
-    return this.#podsByAddress.get(isQuery ? source : destination);
-  }
-
-  /** Inspects and releases waiting packets for about `durationMs`, and schedules another turn if some remain. */
-  #inspectBacklog(durationMs: number): void {
-    const { clock } = this.#host;
-    clearImmediate(this.#nextTurn);
-    const endMs = clock.monotonicMs() + durationMs;
-    while (!this.#backlog.isEmpty && clock.monotonicMs() < endMs)
-      this.#backlog.serve(({ packet, segment }) => {
-        const startMs = clock.monotonicMs();
-        this.#inspect(segment, packet, startMs);
-        packet.release("accept");
-        return clock.monotonicMs() - startMs;
-      });
-    this.#nextTurn = this.#backlog.isEmpty ? undefined : setImmediate(() => this.#inspectBacklog(TURN_MS));
-  }
-
-  #inspect(segment: Segment, packet: QueuedPacket, nowMs: number): void {
-    const pod = this.#podOf(segment, packet);
-    if (pod?.lookups === undefined) return;
-    if (packet.isPrerouting) pod.lookups.onQuery(segment, nowMs, (name) => setsFor(pod, name).length > 0);
-    else for (const answer of pod.lookups.onReply(segment, nowMs)) this.#learn(pod, answer, nowMs);
-  }
-
-  #learn(pod: Pod, { addresses, name }: Answer, nowMs: number): void {
-    const sets = setsFor(pod, name);
-    const entries = addresses.flatMap(({ address, ttlSeconds }) => {
-      const expiresAtMs =
-        nowMs + 1000 * Math.min(Math.max(ttlSeconds, this.#host.config.DNSMinimumTTL), MAX_TTL_SECONDS);
-      return pod.addresses
-        .filter((podAddress) => familyOf(podAddress) === familyOf(address))
-        .flatMap((podAddress) => sets.map((set) => ({ set, pod: pod.name, podAddress, name, address, expiresAtMs })))
-        .filter((entry) => this.#hasSet(entry));
+  async #startThread(): Promise<void> {
+    const { clock, config, log, requestApply, signal } = this.#host;
+    if (signal.aborted) return;
+    const thread = (this.#thread = new DnsThread(config, (report) => this.#onReport(report)));
+    this.#threadFailure = undefined;
+    void thread.exited.then((error) => {
+      if (this.#thread !== thread) return;
+      log("warn", "Failed to inspect DNS packets; trying again", { error });
+      [this.#thread, this.#threadFailure, this.#retryAtMs] = [undefined, error, clock.monotonicMs() + RETRY_MS];
+      requestApply();
     });
-    try {
-      if (!pod.learned.learn(entries, nowMs, (change) => this.#write(change)))
-        this.#warn(pod, name, "The pod resolves new addresses too quickly");
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      this.#warn(pod, name, error.message);
+    await thread.update({ pods: this.#pods, lists: this.#lists, targets: this.#scope.targets });
+  }
+
+  async #stopThread(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = undefined;
+    await thread?.stop();
+  }
+
+  #onReport(report: Report): void {
+    this.#resolutions.onReport(report);
+    // The next apply publishes the notice or the problem.
+    if (report.replies["untrusted-resolver"] || report.replies["write-failed"]) this.#host.requestApply(1000);
+  }
+
+  #findObstacle(): Obstacle | undefined {
+    if (!this.#canQueue()) return ["the kernel cannot queue packets", MODULES];
+    if (this.#thread === undefined)
+      return [
+        `the DNS queue cannot be read: ${this.#threadFailure}`,
+        `${MODULES}, and stop any other program that uses NFQUEUE ${DNS_QUEUE}`,
+      ];
+    const { addresses, endpoints } = this.#trustedResolvers();
+    if (endpoints.length === 0 && addresses.every((text) => this.#scope.targets.get(text)?.kind === "service"))
+      return [
+        `no trusted resolver has an address and an endpoint (DNSTrustedServers=${this.#host.config.DNSTrustedServers.join(",")})`,
+        "Set DNSTrustedServers to the Service or the addresses that the pods send DNS queries to",
+      ];
+    for (const [family, text] of new Map(this.#pods.flatMap((pod) => pod.addresses.map((ip) => [familyOf(ip), ip])))) {
+      // Deleting an element that no rule uses shows whether the set can be written.
+      const error = this.#set.write(elementOf("0".repeat(16), text, text, text), 0);
+      if (error !== undefined)
+        return [
+          `the IPv${family} set cannot be written: ${error}`,
+          `Bring up the device lo with its IPv${family} address`,
+        ];
+    }
+    return undefined;
+  }
+
+  #addNotices(context: ApplyContext): void {
+    const kind = "DomainNamesIgnored";
+    for (const store of this.#resolutions.all()) {
+      const [subject, name] = [store.pod.name, store.untrustedName()];
+      if (name === undefined) continue;
+      const message = `Pod ${subject} resolved ${name} at a resolver that is not trusted, which opens no address`;
+      context.notices.push({
+        kind,
+        subject,
+        message,
+        remedy: "Use the cluster's resolver, or add this one to DNSTrustedServers",
+      });
+      context.requeueAt(context.nowMs + RETRY_MS);
+    }
+    for (const [subject, endpoint] of this.#hostEndpoints) {
+      if (this.#patterns.of(endpoint).length === 0) continue;
+      const message = `A rule with domain names selects host endpoint ${subject}, but names open addresses only for pods`;
+      context.notices.push({ kind, subject, message, remedy: "Allow the host's egress by network" });
     }
   }
-
-  #warn(pod: Pod, name: string, error: string): void {
-    const nowMs = this.#host.clock.monotonicMs();
-    if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
-    this.#warnedAtMs = nowMs;
-    this.#host.log("warn", "Failed to allow the addresses of a DNS reply", { pod: pod.name, name, error });
-  }
-
-  /** Returns false if the set is not in the kernel, as when its policy failed closed or its IP family is disabled. */
-  #hasSet({ address, set }: LearnedAddress): boolean {
-    return this.#policy.managers.tables.get(familyOf(address))?.isSetApplied(set) === true;
-  }
-
-  #write({ added = [], removed = [] }: { added?: LearnedAddress[]; removed?: LearnedAddress[] }): void {
-    // An evicted element's set may be gone, which must not fail the additions of the same transaction.
-    const present = added.length === 0 ? removed : removed.filter((entry) => this.#hasSet(entry));
-    const run = this.#policy.programmer.runOutOfBand.bind(this.#policy.programmer);
-    writeLearnedAddresses(run, { added, removed: present }, this.#host.clock.monotonicMs());
-  }
-}
-
-function setsFor(pod: Pod, name: string): string[] {
-  return patternsMatching(name).flatMap((pattern) => pod.sets.get(pattern) ?? []);
-}
-
-/** Returns the canonical form of the texts that are IP addresses. */
-function canonicalAddresses(texts: readonly string[]): string[] {
-  return texts.flatMap((text) => canonicalAddress(text) ?? []);
-}
-
-function batches<T>(items: readonly T[]): T[][] {
-  const count = Math.ceil(items.length / BATCH_ELEMENTS);
-  return Array.from({ length: count }, (_, i) => items.slice(i * BATCH_ELEMENTS, (i + 1) * BATCH_ELEMENTS));
 }

@@ -1,8 +1,24 @@
-import { familyOf } from "@bulrush/ip";
-import type { ChainState, Statement } from "@bulrush/nftables";
-import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import { type Family, familyOf } from "@bulrush/ip";
+import type { ChainState, Operand, RuleState, Statement } from "@bulrush/nftables";
+import type { ResolversUpdate } from "@bulrush/proto";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
-import { address, addressKey, DROP, equals, match, meta, port, verdict } from "../policy/render/statements.ts";
+import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import { rule } from "../policy/render/layer.ts";
+import {
+  address,
+  addressKey,
+  clearMark,
+  DROP,
+  equals,
+  goto,
+  inDirection,
+  match,
+  meta,
+  port,
+  setMark,
+  verdict,
+  withoutFlow,
+} from "../policy/render/statements.ts";
 
 /** The NFQUEUE number. It is arbitrary, and far from the low numbers that other programs use by default. */
 export const DNS_QUEUE = 25_353;
@@ -17,60 +33,85 @@ const DROP_TCP = { statements: [equals(meta("l4proto"), "tcp"), verdict(DROP)] }
 /**
  * Queries are queued after the reverse path check, so that no pod can use up another's limit, and before conntrack,
  * because holding the first packets of a flow makes parallel A and AAAA queries race for its entry. Replies are queued
- * after policy and after DNAT is undone. Both hooks therefore see the resolver's address as the pod does.
+ * after policy and after DNAT is undone. All hooks therefore see the resolver's address as the pod does. An untracked
+ * reply counts only if the node itself sends it, as NodeLocal DNSCache does.
  */
-const DIRECTIONS = [
-  { name: "queries", hook: "prerouting", priority: -250, pod: "src", resolver: "dst" },
-  { name: "replies", hook: "postrouting", priority: 110, pod: "dst", resolver: "src" },
+const HOOKS = [
+  { name: "queries", hook: "prerouting", priority: -250, resolver: "dst", state: [] },
+  { name: "replies", hook: "postrouting", priority: 110, resolver: "src", state: [inDirection("reply")] },
+  { name: "local-replies", hook: "output", priority: 110, resolver: "src", state: [withoutFlow()] },
 ] as const;
 
-/** Maintains the table that queues the DNS traffic between the selected pods and the trusted resolvers. */
+export type Resolvers = Omit<ResolversUpdate, "msg">;
+
+/** Maintains the table that queues the DNS traffic of the selected pods, and marks the trusted replies. */
 export class QueueTable {
   readonly #table: DesiredTable;
-  #podChains: readonly string[] = [];
+  readonly #trustedMark: number;
+  #chains: readonly string[] = [];
 
-  constructor(table: DesiredTable) {
+  constructor(table: DesiredTable, trustedMark: number) {
     this.#table = table;
+    this.#trustedMark = trustedMark;
   }
 
   /** Removes the table. */
   clear(): void {
-    for (const { name } of DIRECTIONS) this.#table.unregisterBaseChain(name);
-    this.#setPodChains([]);
+    for (const { name } of HOOKS) this.#table.unregisterBaseChain(name);
+    this.#setChains([]);
   }
 
-  update(queue: Statement, pods: readonly string[], resolvers: readonly string[]): void {
-    const podChains: ChainState[] = [];
-    for (const { hook, name, pod, priority, resolver } of DIRECTIONS) {
-      const chainOf = (text: string): string => `${name}-${text.replaceAll(":", "_")}`;
-      const podRules = [{ statements: [POD_LIMIT, queue] }, ...(name === "replies" ? [DROP_TCP] : [])];
-      for (const text of pods) podChains.push({ name: chainOf(text), rules: podRules });
-      const rules = ([4, 6] as const).flatMap((family) => {
-        const ofFamily = (texts: readonly string[]): string[] =>
-          texts.filter((text) => familyOf(text) === family).sort();
-        if (ofFamily(resolvers).length === 0) return [];
-        const key = addressKey(family);
+  update(queue: Statement, pods: readonly string[], resolvers: Resolvers): void {
+    const chains: ChainState[] = [];
+    const dispatch = (name: string, side: "src" | "dst", podRules: readonly RuleState[]): RuleState[] =>
+      FAMILIES.map((family) => {
+        const chainOf = (text: string): string => `${name}-${text.replaceAll(":", "_")}`;
+        const addresses = ofFamily(pods, family);
+        for (const text of addresses) chains.push({ name: chainOf(text), rules: podRules });
+        const elements = new Map(addresses.map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
         const map = `${name}-v${family}`;
-        const elements = new Map(ofFamily(pods).map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
-        this.#table.registerMap({ name: map, key, elements });
-        return ["udp", "tcp"].map((protocol) => ({
-          statements: [
-            equals(meta("l4proto"), protocol),
-            equals(port(resolver), 53),
-            match(address(resolver, family), "==", constantSet("resolvers", key, false, ofFamily(resolvers))),
-            ...(name === "replies" ? [equals({ kind: "ct", key: "direction" }, "reply")] : []),
-            { kind: "vmap", key: address(pod, family), map } as const,
-          ],
-        }));
+        this.#table.registerMap({ name: map, key: addressKey(family), elements });
+        return rule({ kind: "vmap", key: address(side, family), map });
       });
-      this.#table.registerBaseChain({ name, base: { type: "filter", hook, priority, policy: "accept" }, rules });
+    const toPods = dispatch("replies", "dst", [rule(POD_LIMIT, queue), DROP_TCP]);
+    for (const { hook, name, priority, resolver, state } of HOOKS) {
+      const rules =
+        name === "queries"
+          ? dispatch(name, "src", [rule(POD_LIMIT, queue)])
+          : [...this.#markTrusted(resolvers, name === "replies"), ...toPods];
+      chains.push({ name: `inspect-${name}`, rules });
+      const isDns = (protocol: string): Statement[] => [equals(meta("l4proto"), protocol), equals(port(resolver), 53)];
+      this.#table.registerBaseChain({
+        name,
+        base: { type: "filter", hook, priority, policy: "accept" },
+        rules: ["udp", "tcp"].map((protocol) => rule(...isDns(protocol), ...state, goto(`inspect-${name}`))),
+      });
     }
-    this.#setPodChains(podChains);
+    this.#setChains(chains);
   }
 
-  #setPodChains(chains: readonly ChainState[]): void {
-    for (const name of this.#podChains) this.#table.unregisterChain(name);
-    for (const chain of chains) this.#table.registerChain(chain.name, () => chain);
-    this.#podChains = chains.map(({ name }) => name);
+  /** Anyone who can create a Service can divert a resolver's address, so the source before translation must match too. */
+  #markTrusted({ addresses, endpoints }: Resolvers, isTracked: boolean): RuleState[] {
+    const rules = FAMILIES.flatMap((family) => {
+      if (ofFamily(addresses, family).length === 0) return [];
+      const isIn = (operand: Operand, texts: readonly string[]): Statement =>
+        match(operand, "==", constantSet("resolvers", addressKey(family), false, ofFamily(texts, family)));
+      const realSource = { kind: "ct", key: family === 4 ? "reply ip saddr" : "reply ip6 saddr" } as const;
+      const isEndpoint = isTracked ? [isIn(realSource, [...addresses, ...endpoints])] : [];
+      return rule(isIn(address("src", family), addresses), ...isEndpoint, setMark(this.#trustedMark));
+    });
+    return [rule(clearMark(this.#trustedMark)), ...rules];
   }
+
+  #setChains(chains: readonly ChainState[]): void {
+    for (const name of this.#chains) this.#table.unregisterChain(name);
+    for (const chain of chains) this.#table.registerChain(chain.name, () => chain);
+    this.#chains = chains.map(({ name }) => name);
+  }
+}
+
+const FAMILIES = [4, 6] as const;
+
+function ofFamily(texts: readonly string[], family: Family): string[] {
+  return [...new Set(texts)].filter((text) => familyOf(text) === family).sort();
 }

@@ -13,6 +13,7 @@ import * as build from "../../testing/messages.ts";
 import { type FirstPacket, PacketEvaluator } from "../../testing/packet-evaluator.ts";
 import { node } from "../../testing/tunnel-lab.ts";
 import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
+import { listId } from "../policy/render/rule/domain-match.ts";
 import { EnforcedPolicy } from "./enforced-policy.ts";
 import { FlowEvaluator } from "./flow-evaluator.ts";
 
@@ -127,7 +128,7 @@ function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status
     destination: reply.source,
     destinationPort: reply.sourcePort,
     isLocal: (address) => PLACES[address] === "",
-    isResolved: (set) => set.endsWith("a.example"),
+    isResolved: (list) => list === listId(["a.example"]),
   };
   const before = {
     ...packet,
@@ -171,7 +172,7 @@ test("a tracked flow gets the verdict of the rendered rules, unless it is report
     }
     const host = { config: testConfig(settings), endpoints, interfaces, kernel: { routes }, log() {} };
     const ruleset = new RulesetManagers(host);
-    const policy = new EnforcedPolicy(host, ruleset, (_, pattern) => pattern === "a.example");
+    const policy = new EnforcedPolicy(host, ruleset, (_, patterns) => patterns.includes("a.example"));
     const messages = randomMessages();
     for (const message of messages) for (const each of [endpoints, ruleset, policy]) each.onUpdate(message);
     ruleset.completeDeferredWork();

@@ -4,6 +4,8 @@ import type { KeyField, SetState } from "@bulrush/nftables";
 /** The size from which a set is created and read back separately from its table. */
 export const LARGE_SET_ELEMENTS = 4096;
 
+export type SetFlags = Pick<SetState, "size" | "timeout">;
+
 /**
  * The desired elements of an nftables set, and the changes that have not been written to the kernel yet.
  *
@@ -14,13 +16,13 @@ export class DesiredSet {
   readonly name: string;
   readonly key: readonly KeyField[];
   readonly interval: boolean;
-  readonly #flags: Pick<SetState, "timeout">;
+  readonly #flags: SetFlags;
   readonly #elements = new Set<string>();
   readonly #pending = new Map<string, boolean>();
   #applied = false;
 
-  constructor(name: string, key: readonly KeyField[], interval: boolean, timeout = false) {
-    this.#flags = timeout ? { timeout } : {};
+  constructor(name: string, key: readonly KeyField[], interval: boolean, flags: SetFlags = {}) {
+    this.#flags = flags;
     this.name = name;
     this.key = key;
     this.interval = interval;

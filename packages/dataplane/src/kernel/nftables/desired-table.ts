@@ -11,7 +11,7 @@ import {
 } from "@bulrush/nftables";
 import type { PolicyID } from "@bulrush/proto";
 import { isConstantSet } from "./constant-set.ts";
-import { DesiredSet } from "./desired-set.ts";
+import { DesiredSet, type SetFlags } from "./desired-set.ts";
 import {
   chainKey,
   chainReferences,
@@ -168,11 +168,11 @@ export class DesiredTable {
   }
 
   /** Returns the named set, creating it if necessary. Call {@link markSetDirty} after changing its elements. */
-  set(name: string, key: readonly KeyField[], interval: boolean, timeout = false): DesiredSet {
+  set(name: string, key: readonly KeyField[], interval: boolean, flags?: SetFlags): DesiredSet {
     let set = this.#sets.get(setKey(name));
     if (set === undefined) {
       // Reuse a removed set that is still in the kernel, so that only its element changes are written.
-      set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval, timeout);
+      set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval, flags);
       assert(set.interval === interval, () => `Cannot change the interval flag of set ${name}`);
       this.#sets.set(setKey(name), set);
       this.#dirty.add(setKey(name));
@@ -252,8 +252,8 @@ export class DesiredTable {
     for (const { statements } of rules)
       for (const statement of statements) {
         if (statement.kind !== "match" || !isConstantSet(statement.right)) continue;
-        const { elements, interval, key, name, timeout } = statement.right.contents;
-        if (!this.#constantSets.has(setKey(name))) this.set(name, key, interval, timeout).replace(elements);
+        const { elements, interval, key, name } = statement.right.contents;
+        if (!this.#constantSets.has(setKey(name))) this.set(name, key, interval).replace(elements);
         this.#constantSets.add(setKey(name));
       }
   }

@@ -1,6 +1,7 @@
 import { pluralize } from "@bulrush/base";
 import type { NftOperation, TableReadback, TableState, Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
+import { DOMAIN_UPDATE_HOOK } from "./tables.ts";
 
 export type RulesetDriftKind = "chain" | "set" | "map";
 
@@ -117,7 +118,6 @@ function count(operation: NftOperation, tally: Tally): void {
       tally.unknown++;
       return;
     case "add-elements":
-    case "add-expiring-elements":
     case "add-map-elements":
       tally.missing += operation.elements.length;
       return;
@@ -154,7 +154,6 @@ function objectOf(operation: NftOperation): DriftedObject | undefined {
       return { kind: "chain", name: `${family} ${operation.chain}` };
     case "add-set":
     case "add-elements":
-    case "add-expiring-elements":
     case "delete-elements":
       return { kind: "set", name: `${family} ${operation.set.name}` };
     case "delete-set":
@@ -176,7 +175,7 @@ function objectOf(operation: NftOperation): DriftedObject | undefined {
 export function isUnfiltered(desired: TableState, actual: TableReadback | undefined): boolean {
   if (actual === undefined || actual.dormant) return true;
   for (const { base, name, rules } of desired.chains.values()) {
-    if (base === undefined || base.type === "nat") continue;
+    if (base === undefined || base.type === "nat" || name === DOMAIN_UPDATE_HOOK) continue;
     const targets = rules.flatMap(({ statements }) =>
       statements.flatMap((statement) =>
         statement.kind === "verdict" && "chain" in statement.verdict ? [statement.verdict.chain] : [],

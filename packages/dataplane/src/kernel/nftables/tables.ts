@@ -7,6 +7,9 @@ export type DesiredTables = ReadonlyMap<Family, DesiredTable>;
 /** The name of the dataplane's main table in each IP family. */
 export const TABLE_NAME = "calico";
 
+/** The base chain through which the agent changes the domain name set. It filters no traffic. */
+export const DOMAIN_UPDATE_HOOK = "cali-dns-OUTPUT";
+
 /** True for the names of the dataplane's tables: `calico` and `calico-...`. */
 export function isOwnTable(name: string): boolean {
   return name === TABLE_NAME || name.startsWith(`${TABLE_NAME}-`);

@@ -55,7 +55,7 @@ export class OffloadExceptions implements Manager {
   #collect(): Set<string> {
     const nets: string[] = [];
     for (const workload of this.#endpoints.all())
-      if (needsPerPacketRules(workload) || this.#domains.of(workload.endpoint).size > 0)
+      if (needsPerPacketRules(workload) || this.#domains.of(workload.endpoint).length > 0)
         pushAll(nets, [...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets]);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
       if (policies.length > 0) pushAll(nets, [...v4, ...v6]);

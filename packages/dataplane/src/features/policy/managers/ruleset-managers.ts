@@ -3,6 +3,7 @@ import type { Host } from "../../../core/reconciler.ts";
 import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
 import type { TunnelDevice } from "../../../kernel/tunnel-devices.ts";
+import { defineDomainSet } from "../render/rule/domain-match.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
 import { FixedChainsManager } from "./fixed-chains-manager.ts";
@@ -45,6 +46,7 @@ export class RulesetManagers implements Manager {
 
   constructor({ config, endpoints, interfaces, log }: Pick<Host, "config" | "endpoints" | "interfaces" | "log">) {
     this.tables = createDesiredTables(config.ipv6Support);
+    for (const [family, table] of this.tables) defineDomainSet(table, family);
     this.ipSets = new IpSetsManager(this.tables, (set, member) =>
       log("error", "Ignoring invalid IP set member", { set, member }),
     );

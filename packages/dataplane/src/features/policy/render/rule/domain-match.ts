@@ -1,30 +1,53 @@
+import { createHash } from "node:crypto";
 import type { Family } from "@bulrush/ip";
-import type { SetShape } from "@bulrush/nftables";
-import type { ConstantSet } from "../../../../kernel/nftables/constant-set.ts";
-import { boundedName } from "../names.ts";
+import type { Statement } from "@bulrush/nftables";
+import type { DataplaneRule } from "@bulrush/proto";
+import type { DesiredTable } from "../../../../kernel/nftables/desired-table.ts";
 import { address, addressKey, match } from "../statements.ts";
-import { anyOf, type FieldMatch } from "./net-match.ts";
-
-/** The name prefix of the sets that hold addresses learned from DNS. */
-export const DOMAIN_SET_PREFIX = "cali-dns-";
 
 /**
- * Returns the set for a domain name pattern. Its elements are `pod address . resolved address`, so an address opens
- * only for the pod that looked it up. In the set's name, `_` stands for `*`.
+ * The set of the addresses that pods have resolved. Its elements are `list ID . pod . address before DNAT . address
+ * after DNAT`, so an address opens only in the rules that allow its name, and only for the pod that looked it up.
  */
-export function domainSet(pattern: string, family: Family): SetShape {
-  const name = boundedName(DOMAIN_SET_PREFIX, pattern.replace("*", "_"));
-  return { name, key: [addressKey(family), addressKey(family)], interval: false, timeout: true };
+export const DOMAIN_SET = "cali-dns";
+/** Above the limits of 1,000 pods. The kernel's hint for the initial size has 16 bits, so nothing is preallocated. */
+const MAX_ELEMENTS = 2 ** 22;
+
+/** Defines the set, which is programmed only while a rule refers to it. */
+export function defineDomainSet(table: DesiredTable, family: Family): void {
+  const key = addressKey(family);
+  table.set(DOMAIN_SET, ["mark", "mark", key, key, key], false, { timeout: true, size: MAX_ELEMENTS });
+}
+
+/** Identifies a list of patterns by 16 hexadecimal digits, which is too many for a tenant to match another's list. */
+export function listId(patterns: readonly string[]): string {
+  return createHash("sha256").update(patterns.join()).digest("hex").slice(0, 16);
 }
 
 /** Matches if the packet's source has resolved a name that matches one of the patterns to the packet's destination. */
-export function matchDomainNames(patterns: readonly string[], family: Family): FieldMatch {
-  const addresses = { kind: "concat", parts: [address("src", family), address("dst", family)] } as const;
-  return anyOf(
-    patterns.map((pattern) => {
-      const shape = domainSet(pattern, family);
-      const set: ConstantSet = { kind: "set", name: shape.name, contents: { ...shape, elements: new Set() } };
-      return [match(addresses, "==", set)];
-    }),
+export function matchDomainNames(patterns: readonly string[], family: Family): Statement {
+  const id = listId(patterns);
+  const parts = [
+    ...[id.slice(0, 8), id.slice(8)].map((half) => ({ kind: "constant", value: Number.parseInt(half, 16) }) as const),
+    address("src", family),
+    { kind: "ct", key: family === 4 ? "original ip daddr" : "original ip6 daddr" } as const,
+    address("dst", family),
+  ];
+  return match({ kind: "concat", parts }, "==", { kind: "set", name: DOMAIN_SET });
+}
+
+/** Makes destination port matches use the port that the client asked for, and not a Service's target port. */
+export function withOriginalPort(statements: readonly Statement[]): Statement[] {
+  return statements.map((statement) =>
+    statement.kind === "match" && statement.left.kind === "payload" && statement.left.field === "th dport"
+      ? { ...statement, left: { kind: "ct", key: "original proto-dst" } }
+      : statement,
   );
+}
+
+/** Splits a rule that has domain names into one that matches only by IP set, if it has any, and one only by name. */
+export function splitByDestination(rule: DataplaneRule): DataplaneRule[] {
+  const { dst_domains: _names, ...bySet } = rule;
+  const { dst_ip_set_ids: sets = [], ...byName } = rule;
+  return sets.length === 0 ? [byName] : [bySet, byName];
 }

@@ -11,6 +11,7 @@ import type { SetLookup } from "../set-shape.ts";
 import { COUNTER } from "../statements.ts";
 import { deny } from "../verdicts.ts";
 import { ruleComment } from "./comment.ts";
+import { splitByDestination } from "./domain-match.ts";
 import { logPrefix, type RuleOwner } from "./log-prefix.ts";
 import { matchBlocks } from "./match-blocks.ts";
 import { ruleMatch } from "./rule-match.ts";
@@ -37,13 +38,13 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleContext, ou
   for (const blockRule of before) out.push(blockRule);
   const { action } = rule;
   if (action === "deny" || action === "log") pushAll(out, renderFlowLog(action, index, matches, context));
+  const actions = actionStatements(rule, context);
   if (rule.dst_domains !== undefined && action === "allow") {
-    // The mark tells the connection recheck that the address was once learned. It has its own rule, because setting it
-    // ends the rule for an untracked packet.
+    // The mark identifies the connections that keep an address open, also to the connection recheck.
     const bit = context.config.marks.resolved;
-    out.push({ statements: [...matches, { kind: "set-mark", of: "ct", mask: bit, value: bit }] });
+    actions.unshift({ kind: "set-mark", of: "ct", mask: bit, value: bit });
   }
-  out.push({ statements: matches.concat(actionStatements(rule, context)), comment: ruleComment(index, rule) });
+  out.push({ statements: matches.concat(actions), comment: ruleComment(index, rule) });
 }
 
 /** Renders the flow log rule for a Deny or Log rule, if flow logs are enabled. */
@@ -68,7 +69,9 @@ export function renderRules(rules: readonly DataplaneRule[], context: RuleContex
   const out: RuleState[] = [];
   for (let index = 0; index < rules.length; index++) {
     const rule = rules[index];
-    if (rule !== undefined) renderRule(rule, index, context, out);
+    if (rule?.dst_domains !== undefined)
+      for (const part of splitByDestination(rule)) renderRule(part, index, context, out);
+    else if (rule !== undefined) renderRule(rule, index, context, out);
   }
   return out;
 }

@@ -4,7 +4,7 @@ import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
 import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
-import { matchDomainNames } from "./domain-match.ts";
+import { matchDomainNames, withOriginalPort } from "./domain-match.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
 import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
 import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
@@ -34,14 +34,18 @@ const MAX_STATEMENTS = 24;
 
 /**
  * Converts a policy rule's criteria to nftables matches. Returns `undefined` if no packet of the IP family can match.
+ * A rule with both domain names and destination IP sets must first be split with `splitByDestination`.
  */
 export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup): RuleMatch | undefined {
   if (rule.ip_version !== "ANY" && rule.ip_version !== family) return undefined;
   const draft: Draft = { statements: [], groups: [] };
   addProtocol(rule, family, draft.statements);
   if (!addFields(draft, rule, family, sets) || !addExclusions(draft, rule, family, sets)) return undefined;
+  if (rule.dst_domains !== undefined) draft.statements.push(matchDomainNames(rule.dst_domains, family));
   splitLong(draft);
-  return draft;
+  if (rule.dst_domains === undefined) return draft;
+  const groups = draft.groups.map((alternatives) => alternatives.map(withOriginalPort));
+  return { statements: withOriginalPort(draft.statements), groups };
 }
 
 /**
@@ -60,7 +64,6 @@ function addFields(draft: Draft, rule: DataplaneRule, family: Family, sets: SetL
     add(draft, matchPorts("src", rule.src_ports, rule.src_named_port_ip_set_ids, family, sets)) &&
     add(draft, matchNets("dst", rule.dst_net, family)) &&
     addSets(draft, address("dst", family), rule.dst_ip_set_ids, sets) &&
-    (rule.dst_domains === undefined || add(draft, matchDomainNames(rule.dst_domains, family))) &&
     addSets(draft, addressAndPort("dst", family), rule.dst_ip_port_set_ids, sets) &&
     add(draft, matchPorts("dst", rule.dst_ports, rule.dst_named_port_ip_set_ids, family, sets)) &&
     matchIcmpFields(rule, family).every((field) => add(draft, field))

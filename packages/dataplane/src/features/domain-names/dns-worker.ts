@@ -1,0 +1,56 @@
+/** Entry point of the DNS thread. It has no other work, so that no policy update or revocation delays a lookup. */
+import { parentPort, workerData } from "node:worker_threads";
+import { must, systemClock } from "@bulrush/base";
+import { openLoopbackSender, openPacketQueue } from "@bulrush/netlink";
+import type { FromDnsThread, ToDnsThread } from "./dns-thread.ts";
+import { DomainSet } from "./domain-set.ts";
+import { Inspector, type InspectorConfig } from "./inspector.ts";
+
+/** Results are collected for this long, and until the previous report has been processed. */
+const REPORT_DELAY_MS = 20;
+
+const port = must(parentPort, "the parent of the worker");
+const { config, queueNumber } = workerData as { config: InspectorConfig; queueNumber: number };
+const post = (message: FromDnsThread): void => port.postMessage(message);
+const clock = systemClock();
+const set = new DomainSet(openLoopbackSender, config.marks);
+let hasResults = false;
+let isReporting = false;
+
+const inspector = new Inspector(config, clock, set, () => {
+  hasResults = true;
+  scheduleReport();
+});
+
+function scheduleReport(): void {
+  if (isReporting || !hasResults) return;
+  isReporting = true;
+  clock.after(REPORT_DELAY_MS, () => {
+    hasResults = false;
+    post(inspector.takeReport());
+  });
+}
+
+const queue = openPacketQueue({
+  queue: queueNumber,
+  onPacket: (packet) => inspector.onPacket(packet),
+  onError(error) {
+    throw error;
+  },
+});
+
+port.on("message", (message: ToDnsThread) => {
+  if (message === "processed") {
+    isReporting = false;
+    scheduleReport();
+  } else if (message === "stop") {
+    // Closing the queue drops the packets that it holds.
+    inspector.inspectBacklog(Infinity);
+    post(inspector.takeReport());
+    set.close();
+    void queue.close().then(() => port.close());
+  } else {
+    inspector.update(message);
+    post("updated");
+  }
+});

@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "@bulrush/base";
+import type { DomainTarget } from "@bulrush/proto";
+import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
+import { Scope } from "./scope.ts";
+
+const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const POD = "10.0.0.1";
+const LISTS = [
+  { id: "exact", patterns: ["a.test"] },
+  { id: "wild", patterns: ["*.test"] },
+  { id: "infix", patterns: ["www.*.org"] },
+];
+
+/** A pod whose elements are written to `kernel`, with their lifetimes. */
+function start(allowedNetworks: string[] = []) {
+  const scope = new Scope(allowedNetworks);
+  scope.update({ lists: LISTS, targets: new Map() });
+  const kernel = new Map<string, number>();
+  const write = (element: string, lifetimeMs: number): undefined =>
+    void (lifetimeMs === 0 ? kernel.delete(element) : kernel.set(element, lifetimeMs));
+  const store = new PodResolutions({ key: "k", name: "a/b", addresses: [POD], lists: new Set(["wild"]) }, scope, {
+    write,
+  });
+  return { scope, kernel, store };
+}
+
+test(`the elements follow the names, rules and cluster addresses in any order of changes (seed ${SEED})`, () => {
+  const random = seededRandom(SEED);
+  const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
+  const matches: Record<string, string[]> = {
+    "a.test": ["exact", "wild"],
+    "b.test": ["wild"],
+    "www.x.org": ["infix"],
+    "x.org": [],
+  };
+  const addresses = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
+  const kinds: (DomainTarget | undefined)[] = [
+    undefined,
+    { kind: "pod" },
+    { kind: "service", backends: ["10.0.0.8", "10.0.0.9"] },
+  ];
+  for (let run = 0; run < 100; run++) {
+    const { kernel, scope, store } = start();
+    let learned: { names: string[]; address: string }[] = [];
+    for (let step = 0; step < 30; step++) {
+      const [action, address] = [random(), pick(addresses)];
+      if (action < 0.4) {
+        const names = [pick(Object.keys(matches)), pick(Object.keys(matches))];
+        const refusal = random() < 0.2 ? "untrusted-resolver" : undefined;
+        store.learn({ names, address, expiresAtMs: 60_000, refusal }, 0);
+        if (refusal === undefined) learned.push({ names, address });
+      } else if (action < 0.65) {
+        store.pod = { ...store.pod, lists: new Set(LISTS.filter(() => random() < 0.5).map(({ id }) => id)) };
+        store.rematch(0);
+      } else if (action < 0.9) {
+        const targets = new Map([[address, pick(kinds)]]);
+        scope.update({ targets });
+        store.rematch(0, targets);
+      } else {
+        store.forget(address);
+        learned = learned.filter((entry) => entry.address !== address);
+      }
+      const expected = learned.flatMap((entry) => {
+        const target = scope.targets.get(entry.address);
+        const ends = target === undefined ? [entry.address] : target.kind === "service" ? target.backends : [];
+        const lists = entry.names.flatMap((name) => matches[name] ?? []).filter((id) => store.pod.lists.has(id));
+        return lists.flatMap((id) => ends.map((end) => `${id} ${POD} ${entry.address} ${end}`));
+      });
+      assert.deepEqual(new Set(kernel.keys()), new Set(expected));
+    }
+  }
+});
+
+test("a name opens no internal address unless the setting covers it", () => {
+  const internal = ["169.254.169.254", "127.0.0.1", "0.0.0.0", "::1", "fd00:ec2::254", "10.244.3.4", "192.0.2.9"];
+  const targets = new Map<string, DomainTarget>([
+    ["10.244.0.0/16", { kind: "pod" }],
+    ["192.0.2.9", { kind: "node" }],
+  ]);
+  for (const isAllowed of [false, true]) {
+    const { scope } = start(isAllowed ? ["0.0.0.0/0", "::/0"] : []);
+    scope.update({ targets });
+    for (const address of internal)
+      assert.deepEqual(scope.destinationsOf(address), isAllowed ? [address] : "internal-address");
+    assert.deepEqual(scope.destinationsOf("10.1.0.1"), ["10.1.0.1"]);
+  }
+});
+
+test("an address lasts for the longest of its names, and then for as long as it is in use", () => {
+  const { kernel, store } = start();
+  const address = "192.0.2.1";
+  const lifetimes = (): number[] => [...kernel.values()];
+  store.learn({ names: ["a.test"], address, expiresAtMs: 300_000 }, 0);
+  store.learn({ names: ["b.test"], address, expiresAtMs: 30_000 }, 0);
+  store.expire(30_000, 30_000, () => false);
+  assert.deepEqual(lifetimes(), [272_000]);
+  store.expire(300_000, 30_000, () => true);
+  assert.deepEqual(lifetimes(), [32_000]);
+  store.expire(330_000, 30_000, () => false);
+  assert.deepEqual(lifetimes(), [2000]);
+  assert.deepEqual(
+    store.list(330_000).map(({ closed }) => closed),
+    ["expired", "expired"],
+  );
+  assert.deepEqual(
+    [["b.test"], ["c.test"]].map((patterns) => store.isResolved(address, address, patterns)),
+    [true, false],
+  );
+  store.expire(1_000_000, 30_000, () => false);
+  assert.deepEqual([store.list(0), lifetimes(), store.nextExpiryMs], [[], [], Infinity]);
+});
+
+test("a full pod evicts expired addresses, then the least recently resolved, and never for a closed one", () => {
+  const { kernel, store } = start();
+  const addressOf = (n: number): string => `192.0.${n >> 8}.${n & 255}`;
+  const learn = (n: number, name = "a.test"): void =>
+    store.learn({ names: [name], address: addressOf(n), expiresAtMs: n === 7 ? 1 : 60_000 }, 0);
+  for (let n = 0; n < MAX_ENTRIES; n++) learn(n);
+  store.expire(1, 0, () => false);
+  for (const n of [0, 2000, 2001]) learn(n);
+  for (let n = 3000; n < 5000; n++) learn(n, "x.org");
+  const isOpen = (n: number): boolean => kernel.has(`wild ${POD} ${addressOf(n)} ${addressOf(n)}`);
+  assert.deepEqual([0, 1, 2, 7, 2001].map(isOpen), [true, false, true, false, true]);
+  assert.deepEqual([kernel.size, store.list(0).length], [MAX_ENTRIES, 2 * MAX_ENTRIES]);
+});

@@ -1,0 +1,246 @@
+import { matchesDomain } from "@bulrush/model";
+import type { ClosedReason, Resolution } from "../../api/resolution.ts";
+import type { DomainSet, Element } from "./domain-set.ts";
+import { MARGIN_MS, type Observation } from "./inspector.ts";
+import { type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
+
+/**
+ * Limits on one pod's open and closed entries. Beyond them, the least recently resolved are evicted. An entry weighs 1
+ * for each element and for each 100 characters of its names.
+ */
+export const MAX_ENTRIES = 1000;
+const MAX_WEIGHT = { open: 4000, closed: 1000 } as const;
+/** How long an expired entry is kept, to explain a denied connection. */
+const KEEP_EXPIRED_MS = 600_000;
+
+/** An observation, or an element of the previous run whose name is unknown and which opens only the given lists. */
+export type Learned = Observation & { readonly lists?: readonly string[] };
+
+interface Entry extends Learned {
+  readonly key: string;
+  expiresAtMs: number;
+  /** True once {@link PodResolutions.expire} has found it due and unused. Its elements then end within the margin. */
+  isExpired: boolean;
+  /** True if a rule has ever allowed it. */
+  wasOpen: boolean;
+  closed: ClosedReason | undefined;
+  elements: readonly Element[];
+}
+
+/**
+ * The names and addresses that one pod has resolved. It keeps the pod's elements of the domain name set equal to what
+ * the {@link Scope} makes of them.
+ *
+ * Invariant: `#byAddress` has the entries of both pools, and each pool is in the order of resolution.
+ */
+export class PodResolutions {
+  pod: ScopedPod;
+  readonly #scope: Scope;
+  readonly #set: Pick<DomainSet, "write">;
+  readonly #pools = { open: newPool(), closed: newPool() };
+  readonly #byAddress = new Map<string, Set<Entry>>();
+  /** The entries that need each element. */
+  readonly #holders = new Map<Element, Set<Entry>>();
+
+  constructor(pod: ScopedPod, scope: Scope, set: Pick<DomainSet, "write">) {
+    this.pod = pod;
+    this.#scope = scope;
+    this.#set = set;
+  }
+
+  /** The entries that have not expired. */
+  get live(): Learned[] {
+    return this.#entries().filter(({ isExpired }) => !isExpired);
+  }
+
+  /** The time at which {@link expire} has work, or Infinity. */
+  get nextExpiryMs(): number {
+    return this.#entries().reduce((next, entry) => Math.min(next, dueAtMs(entry)), Infinity);
+  }
+
+  hasElement(element: Element): boolean {
+    return this.#holders.has(element);
+  }
+
+  /** Records an address and writes its elements. An earlier answer for the same names is never cut short. */
+  learn(learned: Learned, nowMs: number): void {
+    const { address, lists, names, refusal } = learned;
+    const key = `${address} ${refusal} ${(lists ?? names).join()}`;
+    const known = this.#pools.open.entries.get(key) ?? this.#pools.closed.entries.get(key);
+    const expiresAtMs = Math.max(learned.expiresAtMs, known?.expiresAtMs ?? 0);
+    const blank = { isExpired: false, wasOpen: false, closed: "name-not-allowed", elements: [] } as const;
+    const entry: Entry = known ?? { key, names, address, refusal, ...(lists && { lists }), expiresAtMs, ...blank };
+    if (known === undefined) this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set()).add(entry));
+    [entry.expiresAtMs, entry.isExpired] = [expiresAtMs, false];
+    this.#place(entry, this.#outcomeOf(entry));
+    for (const element of entry.elements) this.#write(element, nowMs);
+    this.#evict(nowMs);
+  }
+
+  /** Matches the entries again after a change of the scope or the pod: all of them, or those of some addresses. */
+  rematch(nowMs: number, addresses?: ReadonlyMap<string, unknown>): void {
+    const changed = addresses && this.#byAddress.keys().filter((address) => addresses.has(address));
+    const entries = changed?.flatMap((address) => this.#byAddress.get(address) ?? []).toArray() ?? this.#entries();
+    for (const entry of entries) {
+      const before = new Set(entry.elements);
+      const outcome = this.#outcomeOf(entry);
+      if (typeof outcome === "string") {
+        if (outcome === entry.closed) continue;
+      } else if (outcome.length === before.size && outcome.every((element) => before.has(element))) continue;
+      this.#place(entry, outcome);
+      if (!entry.isExpired) for (const element of entry.elements) if (!before.has(element)) this.#write(element, nowMs);
+    }
+    this.#evict(nowMs);
+  }
+
+  /** Forgets the entries of an address, or all entries. */
+  forget(address?: string): void {
+    for (const entry of address === undefined ? this.#entries() : [...(this.#byAddress.get(address) ?? [])])
+      this.#remove(entry);
+  }
+
+  /** Writes all elements again, after the set was recreated. */
+  restore(nowMs: number): void {
+    for (const [element, holders] of this.#holders)
+      if (holders.values().some(({ isExpired }) => !isExpired)) this.#write(element, nowMs);
+  }
+
+  /**
+   * Extends the due entries whose address `isInUse` by `extensionMs`, and lets the others end. They are shortened and
+   * not deleted, because the DNS thread may just have renewed them; its report then restores their lifetime.
+   */
+  expire(nowMs: number, extensionMs: number, isInUse: (podAddress: string, address: string) => boolean): void {
+    for (const entry of this.#entries()) {
+      if (dueAtMs(entry) > nowMs) continue;
+      const { address, closed, isExpired } = entry;
+      if (isExpired) this.#remove(entry);
+      else if (closed === undefined && sourcesFor(this.pod, address).some((source) => isInUse(source, address)))
+        this.learn({ ...entry, expiresAtMs: nowMs + extensionMs }, nowMs);
+      else {
+        entry.isExpired = true;
+        for (const element of entry.elements) this.#write(element, nowMs);
+      }
+    }
+  }
+
+  /**
+   * Returns whether the pod has resolved `address` for any of the patterns, even if it has expired, and may reach
+   * `translated` through it. Returns `undefined` if the names of the address are not known.
+   */
+  isResolved(address: string, translated: string, patterns: readonly string[]): boolean | undefined {
+    const entries = [...(this.#byAddress.get(address) ?? [])].filter(({ wasOpen }) => wasOpen);
+    const destinations = this.#scope.destinationsOf(address);
+    if (typeof destinations === "string" || !destinations.includes(translated)) return false;
+    if (entries.some(({ names }) => names.some((name) => matchesDomain(patterns, name)))) return true;
+    return entries.length > 0 && entries.every(({ lists }) => lists === undefined) ? false : undefined;
+  }
+
+  /** Lists the entries, or those that lead to an address directly or through a Service. */
+  list(nowMs: number, address?: string): Resolution[] {
+    const leadsTo = (resolved: string): boolean => {
+      const target = this.#scope.targets.get(resolved);
+      return (
+        address === undefined ||
+        resolved === address ||
+        (target?.kind === "service" && target.backends.includes(address))
+      );
+    };
+    const entries = this.#byAddress.entries().flatMap(([resolved, found]) => (leadsTo(resolved) ? found : []));
+    return entries.toArray().flatMap((entry) => {
+      const closed = entry.closed ?? (entry.isExpired ? "expired" : undefined);
+      const expiresInMs = Math.max(0, entry.expiresAtMs - nowMs);
+      const fields = { pod: this.pod.name, names: entry.names, address: entry.address, expiresInMs };
+      return sourcesFor(this.pod, entry.address).map((podAddress) => ({
+        ...fields,
+        podAddress,
+        ...(closed && { closed }),
+      }));
+    });
+  }
+
+  /** Returns a name that a rule allows, but that the pod has recently resolved at an untrusted resolver. */
+  untrustedName(): string | undefined {
+    return this.#pools.closed.entries
+      .values()
+      .find((entry) => entry.closed === "untrusted-resolver" && !entry.isExpired)?.names[0];
+  }
+
+  #entries(): Entry[] {
+    return [...this.#pools.open.entries.values(), ...this.#pools.closed.entries.values()];
+  }
+
+  #outcomeOf({ address, lists, names, refusal }: Entry): readonly Element[] | ClosedReason {
+    const matching = lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
+    return (matching.length > 0 && refusal) || this.#scope.elementsOf(this.pod, matching, address);
+  }
+
+  /** Moves an entry to the end of its pool, and deletes the elements that nothing needs any longer. */
+  #place(entry: Entry, outcome: readonly Element[] | ClosedReason | undefined): void {
+    const previous = entry.elements;
+    const from = this.#poolOf(entry);
+    if (from.entries.delete(entry.key)) from.weight -= weightOf(entry);
+    for (const element of previous) this.#holders.get(element)?.delete(entry);
+    [entry.elements, entry.closed] = typeof outcome === "object" ? [outcome, undefined] : [[], outcome];
+    for (const element of entry.elements)
+      this.#holders.set(element, (this.#holders.get(element) ?? new Set()).add(entry));
+    for (const element of previous)
+      if (this.#holders.get(element)?.size === 0 && this.#holders.delete(element)) this.#set.write(element, 0);
+    if (outcome === undefined) return;
+    entry.wasOpen ||= entry.closed === undefined;
+    const to = this.#poolOf(entry);
+    to.entries.set(entry.key, entry);
+    to.weight += weightOf(entry);
+  }
+
+  #poolOf({ closed }: Entry): Pool {
+    return closed === undefined ? this.#pools.open : this.#pools.closed;
+  }
+
+  #remove(entry: Entry): void {
+    this.#place(entry, undefined);
+    const others = this.#byAddress.get(entry.address);
+    if (others?.delete(entry) && others.size === 0) this.#byAddress.delete(entry.address);
+  }
+
+  /** Expired entries go first, so that they never displace a live address. They are sought at most once a second. */
+  #evict(nowMs: number): void {
+    for (const kind of ["open", "closed"] as const) {
+      const pool = this.#pools[kind];
+      const isFull = (): boolean => pool.entries.size > MAX_ENTRIES || pool.weight > MAX_WEIGHT[kind];
+      if (!isFull()) continue;
+      if (nowMs >= pool.nextScanMs) {
+        pool.nextScanMs = nowMs + 1000;
+        for (const entry of pool.entries.values()) if (entry.isExpired) this.#remove(entry);
+      }
+      for (const entry of pool.entries.values()) {
+        if (!isFull()) break;
+        this.#remove(entry);
+      }
+    }
+  }
+
+  /** Gives an element the lifetime of the entry that needs it longest. */
+  #write(element: Element, nowMs: number): void {
+    let expiresAtMs = nowMs;
+    for (const entry of this.#holders.get(element) ?? []) expiresAtMs = Math.max(expiresAtMs, entry.expiresAtMs);
+    this.#set.write(element, expiresAtMs - nowMs + MARGIN_MS);
+  }
+}
+
+interface Pool {
+  readonly entries: Map<string, Entry>;
+  weight: number;
+  nextScanMs: number;
+}
+
+function newPool(): Pool {
+  return { entries: new Map(), weight: 0, nextScanMs: -Infinity };
+}
+
+function weightOf({ elements, key }: Entry): number {
+  return elements.length + Math.floor(key.length / 100);
+}
+
+function dueAtMs({ expiresAtMs, isExpired }: Entry): number {
+  return expiresAtMs + (isExpired ? KEEP_EXPIRED_MS : 0);
+}

@@ -1,0 +1,179 @@
+import { type CancelTimer, CodedError, messageOf, minOf } from "@bulrush/base";
+import type { ExpiringElement } from "@bulrush/nftables";
+import type { ReplyResult } from "../../api/resolution.ts";
+import type { Host } from "../../core/reconciler.ts";
+import type { DomainSet } from "./domain-set.ts";
+import type { Report } from "./inspector.ts";
+import { PodResolutions } from "./pod-resolutions.ts";
+import { decodeResolutions, encodeResolutions, resolutionsRecord } from "./saved-resolutions.ts";
+import type { Scope, ScopedPod } from "./scope.ts";
+
+/** The shortest interval between two passes over the due addresses. It must be below the elements' margin. */
+const EXPIRY_INTERVAL_MS = 1000;
+/** The shortest time by which an address in use is extended. */
+const MIN_EXTENSION_MS = 5000;
+/** A change is saved after this delay, or later if saving would take more than 1% of the time. */
+const SAVE_DELAY_MS = 1000;
+const SAVE_PACING = 100;
+
+/** The resolutions of all local pods. It expires them, and keeps them across a restart. */
+export class Resolutions {
+  readonly #host: Host;
+  readonly #scope: Scope;
+  readonly #set: Pick<DomainSet, "write">;
+  readonly #byKey = new Map<string, PodResolutions>();
+  #byAddress = new Map<string, PodResolutions>();
+  #expiry: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  #expiredAtMs = -Infinity;
+  #cancelSave: CancelTimer | undefined;
+  #saveDelayMs = SAVE_DELAY_MS;
+
+  constructor(host: Host, scope: Scope, set: Pick<DomainSet, "write">) {
+    this.#host = host;
+    this.#scope = scope;
+    this.#set = set;
+  }
+
+  all(): PodResolutions[] {
+    return [...this.#byKey.values()];
+  }
+
+  at(podAddress: string): PodResolutions | undefined {
+    return this.#byAddress.get(podAddress);
+  }
+
+  /** Replaces the local pods. A pod keeps its names while no rule selects it, as when its policy is replaced. */
+  setPods(pods: readonly ScopedPod[], nowMs: number): void {
+    const byKey = new Map(pods.map((pod) => [pod.key, pod]));
+    const size = this.#byKey.size;
+    for (const [key, store] of this.#byKey) {
+      const pod = byKey.get(key);
+      if (pod === undefined) {
+        store.forget();
+        this.#byKey.delete(key);
+      } else if ([...pod.lists].join() !== [...store.pod.lists].join()) {
+        store.pod = pod;
+        store.rematch(nowMs);
+      }
+    }
+    for (const pod of pods)
+      if (pod.lists.size > 0 && !this.#byKey.has(pod.key))
+        this.#byKey.set(pod.key, new PodResolutions(pod, this.#scope, this.#set));
+    this.#byAddress = new Map(this.all().flatMap((store) => store.pod.addresses.map((address) => [address, store])));
+    if (size + this.#byKey.size > 0) this.#scheduleSave();
+  }
+
+  onReport({ observations, replies }: Report): void {
+    const { clock, counters } = this.#host;
+    const nowMs = clock.monotonicMs();
+    const totals = { ...counters.dnsReplies };
+    for (const [result, count] of Object.entries(replies) as [ReplyResult, number][])
+      totals[result] = (totals[result] ?? 0) + count;
+    counters.dnsReplies = totals;
+    for (const observation of observations) {
+      const store = this.#byKey.get(observation.pod);
+      store?.learn(observation, nowMs);
+      // The DNS thread may have acted on a pod or rule that has changed since.
+      for (const element of observation.written)
+        if (this.at(element.split(" ")[1] ?? "")?.hasElement(element) !== true) this.#set.write(element, 0);
+    }
+    if (observations.length === 0) return;
+    this.#scheduleExpiry(observations.reduce((next, { expiresAtMs }) => Math.min(next, expiresAtMs), Infinity));
+    this.#scheduleSave();
+  }
+
+  /**
+   * Takes over the previous run's addresses. An element that is newer than the saved file is kept without its name, if
+   * the file shows that the same pod had its address.
+   */
+  adopt(elements: readonly ExpiringElement[], nowMs: number): void {
+    const saved = this.#load();
+    for (const [key, entries] of saved) for (const entry of entries) this.#byKey.get(key)?.learn(entry, nowMs);
+    for (const { element, timeoutMs } of elements) {
+      const [list = "", podAddress = "", address = ""] = element.split(" ");
+      const store = this.at(podAddress);
+      if (store !== undefined && saved.has(store.pod.key) && !store.hasElement(element))
+        store.learn({ names: [], lists: [list], address, expiresAtMs: nowMs + timeoutMs }, nowMs);
+      if (store?.hasElement(element) !== true) this.#set.write(element, 0);
+    }
+    this.#scheduleExpiry(nowMs);
+  }
+
+  /** Cancels the timers and saves any change. */
+  stop(): void {
+    this.#expiry?.cancel();
+    this.#expiry = undefined;
+    if (this.#cancelSave !== undefined) this.#save();
+  }
+
+  #scheduleExpiry(dueAtMs: number): void {
+    const { clock } = this.#host;
+    const atMs = Math.max(dueAtMs, this.#expiredAtMs + EXPIRY_INTERVAL_MS);
+    if (atMs >= (this.#expiry?.atMs ?? Infinity)) return;
+    this.#expiry?.cancel();
+    this.#expiry = { atMs, cancel: clock.after(Math.max(0, atMs - clock.monotonicMs()), () => this.#expire()) };
+  }
+
+  #expire(): void {
+    const { clock, config } = this.#host;
+    const nowMs = (this.#expiredAtMs = clock.monotonicMs());
+    this.#expiry = undefined;
+    let used: ReadonlySet<string> | undefined;
+    const isInUse = (source: string, address: string): boolean =>
+      (used ??= this.#readUsed()).has(`${source} ${address}`);
+    for (const store of this.all())
+      store.expire(nowMs, Math.max(1000 * config.DNSMinimumTTL, MIN_EXTENSION_MS), isInUse);
+    if (used?.size) this.#scheduleSave();
+    this.#scheduleExpiry(minOf(this.all().map(({ nextExpiryMs }) => nextExpiryMs)));
+  }
+
+  /** Returns `POD ADDRESS` for each live connection that a domain name rule admitted. */
+  #readUsed(): Set<string> {
+    const { config, kernel, log } = this.#host;
+    try {
+      const flows = kernel.conntrack.flowsWithMark(config.marks.resolved).filter(({ tcp }) => !tcp?.isClosed);
+      return new Set(flows.map(({ original }) => `${original.source} ${original.destination}`));
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      log("warn", "Failed to list the connections that keep resolved addresses open", { error: error.message });
+      return new Set();
+    }
+  }
+
+  #scheduleSave(): void {
+    if (this.#host.config.StateDir !== "")
+      this.#cancelSave ??= this.#host.clock.after(this.#saveDelayMs, () => this.#save());
+  }
+
+  #save(): void {
+    const { clock, config, kernel, log } = this.#host;
+    this.#cancelSave?.();
+    this.#cancelSave = undefined;
+    const startMs = clock.monotonicMs();
+    const path = resolutionsRecord(config.StateDir);
+    try {
+      const pods = this.all().map(({ live, pod }) => [pod.key, live] as const);
+      if (pods.length === 0) kernel.files.remove(path);
+      else kernel.files.write(path, encodeResolutions(pods, clock.nowMs() - startMs));
+      this.#saveDelayMs = Math.max(SAVE_DELAY_MS, SAVE_PACING * (clock.monotonicMs() - startMs));
+    } catch (error) {
+      this.#saveDelayMs = 60 * SAVE_DELAY_MS;
+      log("warn", "Failed to save the resolved names; a restart would close their addresses", {
+        path,
+        error: messageOf(error),
+      });
+    }
+  }
+
+  #load(): ReturnType<typeof decodeResolutions> {
+    const { clock, config, kernel, log } = this.#host;
+    const path = resolutionsRecord(config.StateDir);
+    try {
+      const text = config.StateDir === "" ? undefined : kernel.files.read(path);
+      return decodeResolutions(text ?? "[]", clock.nowMs() - clock.monotonicMs());
+    } catch (error) {
+      log("warn", "Failed to read the saved names; pods must resolve them again", { path, error: messageOf(error) });
+      return new Map();
+    }
+  }
+}
