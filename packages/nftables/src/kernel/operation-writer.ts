@@ -215,7 +215,7 @@ function kernelSet(set: SetShape): KernelSet {
   const shape = setKeyShape(set);
   return {
     name: set.name,
-    flags: (set.interval ? SET_FLAG.interval : 0) | (set.timeout ? SET_FLAG.timeout : 0),
+    flags: (set.interval ? SET_FLAG.interval : 0) | (set.timeout ? SET_FLAG.timeout | SET_FLAG.dynamic : 0),
     keyDatatype: shape.datatype,
     keyBytes: shape.bytes,
     verdicts: false,

@@ -26,7 +26,7 @@ import { DATATYPE } from "../wire/datatype.ts";
 import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** The set flags that Bulrush writes, plus NFT_SET_CONCAT, which nft adds. Sets with other flags are unsupported. */
-const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | 0x80;
+const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | SET_FLAG.dynamic | 0x80;
 
 /** Reads a table without checking for concurrent changes. Returns `undefined` if the table does not exist. */
 export function readTableOnce(

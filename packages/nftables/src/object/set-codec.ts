@@ -15,7 +15,7 @@ const NFTA_SET = {
   USERDATA: 13,
 } as const;
 const NFTA_SET_DESC_SIZE = 1;
-export const SET_FLAG = { anonymous: 1, constant: 2, interval: 4, map: 8, timeout: 16 } as const;
+export const SET_FLAG = { anonymous: 1, constant: 2, interval: 4, map: 8, timeout: 16, dynamic: 32 } as const;
 
 /** The definition of a set or map in kernel form. */
 export interface KernelSet {

@@ -1,5 +1,6 @@
 import {
   type CatalogEntry,
+  ct,
   DROP,
   entry,
   INET,
@@ -8,7 +9,10 @@ import {
   IPS,
   is,
   isNot,
+  meta,
   payload,
+  range,
+  set,
   TCP,
   TCP_KEY,
   value,
@@ -169,6 +173,46 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
     "meta l4proto tcp dnat to [fd00::1]:80",
     `${TCP_KEY}; immediate 1 0xfd000000000000000000000000000001; immediate 2 0x0050; nat dnat 6 1 1 ports 2 2 flags 0`,
     "nat-prerouting",
+  ),
+  // Rules that read conntrack tuples or change sets.
+  entry(
+    IP,
+    [TCP, is(ct("original proto-dst"), range(80, 443)), is(ct("reply ip saddr"), value("10.0.0.1"))],
+    "meta l4proto tcp ct original proto-dst 80-443 ct reply ip saddr 10.0.0.1",
+    `${TCP_KEY}; ct load 12 1 tuple 0; cmp gte 1 0x0050; cmp lte 1 0x01bb; ct load 19 1 tuple 1; cmp eq 1 0x0a000001`,
+  ),
+  entry(
+    IP6,
+    [is(ct("original ip6 daddr"), set("hosts6")), is(ct("reply ip6 saddr"), set("hosts6"))],
+    "ct original ip6 daddr @hosts6 ct reply ip6 saddr @hosts6",
+    "ct load 22 1 tuple 0; lookup 1 @hosts6; ct load 21 1 tuple 1; lookup 1 @hosts6",
+  ),
+  entry(
+    IP,
+    [
+      {
+        kind: "update-set",
+        set: "timed4",
+        key: { kind: "concat", parts: [{ kind: "constant", value: 5 }, ct("original ip daddr")] },
+        timeoutMs: 4000,
+      },
+    ],
+    "update @timed4 { meta mark & 0x00000000 | 0x00000005 . ct original ip daddr timeout 4000ms }",
+    "meta load 3 1; bitwise 1 1 0x00000000 0x05000000; ct load 20 9 tuple 0; dynset 1 1 @timed4 4000 flags 0",
+  ),
+  entry(
+    IP,
+    [
+      is({ kind: "raw", offset: 8, bytes: 1 }, value(0)),
+      {
+        kind: "update-set",
+        set: "timed4",
+        key: { kind: "concat", parts: [meta("mark"), payload("ip daddr")] },
+        timeoutMs: 0,
+      },
+    ],
+    "@th,64,8 0 delete @timed4 { meta mark . ip daddr }",
+    "payload load 1 transport 8 1; cmp eq 1 0x00; meta load 3 1; payload load 9 network 16 4; dynset 2 1 @timed4 0 flags 0",
   ),
   // Rules that match ARP fields.
   entry(

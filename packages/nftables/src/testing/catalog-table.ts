@@ -24,6 +24,7 @@ function sets(family: TableFamily): SetState[] {
       interval: false,
       elements: elements("10.0.0.1 . tcp . 80", "10.0.0.1 . udp . 80", "10.0.0.1 . sctp . 80"),
     },
+    { name: "timed4", key: ["mark", "ipv4_addr"], interval: false, timeout: true, size: 1024, elements: elements() },
     { name: "pairs4", key: ["ipv4_addr", "ipv4_addr"], interval: false, elements: elements("10.0.0.1 . 10.0.0.2") },
   ];
   const ipv6Sets: SetState[] = [
