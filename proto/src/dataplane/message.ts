@@ -249,7 +249,7 @@ export type DomainTarget =
   | { readonly kind: "pod" | "node" }
   /**
    * A cluster IP or load balancer address, which kube-proxy translates. `backends` has the addresses, in the same IP
-   * family, of the pods that the owning Services select. It does not depend on EndpointSlices or `externalIPs`.
+   * family, of the pods that the owning Services select, up to 1,000. It does not depend on EndpointSlices or `externalIPs`.
    */
   | { readonly kind: "service"; readonly backends: readonly string[] };
 
@@ -263,7 +263,10 @@ export interface DomainTargetsUpdate {
   readonly targets: ReadonlyMap<string, DomainTarget | undefined>;
 }
 
-/** Replaces the resolvers that `DNSTrustedServers` names. Sent only while an active rule has domain names. */
+/**
+ * Replaces the resolvers that `DNSTrustedServers` names. Sent only while an active rule has domain names, and with empty
+ * lists after the last such rule.
+ */
 export interface ResolversUpdate {
   readonly msg: "ResolversUpdate";
   /** The canonical addresses to which pods send queries. */

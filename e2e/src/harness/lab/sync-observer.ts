@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
 import { withOwnedAddresses } from "@bulrush/convert";
-import { type ProfileRules, type Resource, SERVICE_NAME_LABEL, type Update } from "@bulrush/model";
+import { type ProfileRules, type Resource, SERVICE_NAME_LABEL, type ServiceResource, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
@@ -24,7 +24,7 @@ export interface SyncObserverOptions {
   readonly name?: string;
 }
 
-/** Removes the EndpointSlices of the Services that no rule names. Independent of Typha's own filter. */
+/** Removes the EndpointSlices of the Services that no rule names and that lack port 53. Independent of Typha's own filter. */
 function withoutUnusedSlices(updates: readonly Update[]): Update[] {
   const named = new Set(
     updates
@@ -34,6 +34,10 @@ function withoutUnusedSlices(updates: readonly Update[]): Update[] {
       .flatMap((rules) => [...(rules.inbound_rules ?? []), ...(rules.outbound_rules ?? [])])
       .flatMap((rule) => [`${rule.src_service_ns}/${rule.src_service}`, `${rule.dst_service_ns}/${rule.dst_service}`]),
   );
+  for (const { key, value } of updates)
+    if (key.type === "Resource" && key.kind === "KubernetesService")
+      for (const { port } of (value as ServiceResource).spec?.ports ?? [])
+        if (port === 53) named.add(`${key.namespace}/${key.name}`);
   return updates.filter(
     ({ key, value }) =>
       key.type !== "Resource" ||

@@ -100,6 +100,10 @@ test("reconfigure() replaces the dataplane and replays the state in dependency o
   const { live, dataplaneAt, started } = await rig();
   await live.send(INITIAL_MESSAGES);
   await live.send([{ msg: "IPSetDeltaUpdate", id: "s:x", added_members: ["10.0.0.3"], removed_members: ["10.0.0.1"] }]);
+  await live.send([
+    { msg: "DomainTargetsUpdate", targets: new Map([["10.0.0.9", { kind: "pod" }]]) },
+    { msg: "ResolversUpdate", addresses: ["10.96.0.10"], endpoints: [] },
+  ]);
   live.mark(5);
   await live.reconfigure(configWithPrefix("2"));
   assert.deepEqual(
@@ -110,7 +114,7 @@ test("reconfigure() replaces the dataplane and replays the state in dependency o
   await live.send([{ msg: "WorkloadEndpointRemove", id: workload("a") }]);
   assert.deepEqual(
     [dataplaneAt(0).sent.length, dataplaneAt(1).sent.at(-1)?.msg],
-    [INITIAL_MESSAGES.length + 1, "WorkloadEndpointRemove"],
+    [INITIAL_MESSAGES.length + 3, "WorkloadEndpointRemove"],
   );
   await live.stop();
   assert.equal(dataplaneAt(1).stopped, true);

@@ -10,6 +10,8 @@ export function* replay(state: DataplaneState): Generator<ToDataplane> {
   yield* state.namespaces.values();
   for (const { id, type, members } of state.ipSets.values())
     yield { msg: "IPSetUpdate", id, type, members: [...members] };
+  if (state.domainTargets.size > 0) yield { msg: "DomainTargetsUpdate", targets: new Map(state.domainTargets) };
+  if (state.resolvers !== undefined) yield state.resolvers;
   for (const policy of state.policies.values()) yield { msg: "ActivePolicyUpdate", ...policy };
   for (const [id, profile] of state.profiles) yield { msg: "ActiveProfileUpdate", id, profile };
   if (state.sandboxes !== undefined) yield state.sandboxes;

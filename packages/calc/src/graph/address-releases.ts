@@ -1,7 +1,7 @@
 import { copyString, putRecent } from "@bulrush/base";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import type { AddressesReleased } from "@bulrush/proto";
-import { NO_NETS, workloadNets } from "../sets/nets.ts";
+import { addressOf, NO_NETS, workloadNets } from "../sets/nets.ts";
 
 /** Number of lists in the index of addresses. A Map would need five times the memory per address. */
 const BUCKETS = 8191;
@@ -65,6 +65,11 @@ export class AddressReleases {
     }
   }
 
+  /** Returns whether any workload has this canonical /32 or /128 CIDR. */
+  isHeld(net: string): boolean {
+    return this.#bucketOf(net).includes(net);
+  }
+
   /** Records holders from before this graph existed. The next flush releases the addresses that they no longer have. */
   inherit(holders: Iterable<AddressHolder>): void {
     for (const holder of holders)
@@ -83,7 +88,7 @@ export class AddressReleases {
     for (const [net, holder] of this.#lost) {
       if (holder !== "several" && this.#stillHas(holder, net)) continue;
       released.push(net);
-      if (this.#bucketOf(net).includes(net)) this.#reassigned.add(net);
+      if (this.isHeld(net)) this.#reassigned.add(net);
       else {
         this.#reassigned.delete(net);
         putRecent(this.#recent, copyString(net), true, MAX_RECENT);
@@ -115,8 +120,4 @@ export class AddressReleases {
 
 function isSameUid(a: number | undefined, b: number | undefined): boolean {
   return a === undefined || b === undefined || a === b;
-}
-
-function addressOf(net: string): string {
-  return net.slice(0, net.indexOf("/"));
 }

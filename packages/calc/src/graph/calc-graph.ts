@@ -16,6 +16,8 @@ import {
 } from "@bulrush/model";
 import type { Address } from "@bulrush/ip";
 import type { Sandbox } from "@bulrush/proto";
+import { nodeClaims, poolClaims, serviceClaims } from "../domains/claims.ts";
+import { DomainTargets } from "../domains/domain-targets.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
@@ -113,6 +115,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
  *       +--> AddressReleases (gated) --> EventSequencer
+ *       +--> DomainTargets, while a queued rule has domain names --> EventSequencer
  *       +--> StatsCollector
  *
  *   EventSequencer --- flush, in dependency order ---> sink
@@ -142,6 +145,7 @@ export class CalcGraph {
   readonly #sets: IpSetRegistry;
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
+  readonly #domains: DomainTargets;
   readonly #passthrough: Passthrough;
   readonly #encapsulation: EncapsulationResolver;
   readonly #pools: PodCidrPools;
@@ -172,6 +176,8 @@ export class CalcGraph {
       // The guard protects one node, so skip it when the graph covers all hosts ("*").
       options.hostname === "*" ? undefined : { limits: config.limits, members: this.#members },
     );
+    const servers = config.dnsTrustedServers;
+    this.#domains = new DomainTargets(this.#sequencer, { ...indexes, releases: this.#releases, servers });
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
@@ -237,6 +243,7 @@ export class CalcGraph {
       this.#config.flush();
       this.#sequencer.onReleased(this.#releases.flush());
     }
+    this.#domains.flush();
     this.#sequencer.flush();
     if (!this.#inSync || this.#inSyncSent) return;
     this.#inSyncSent = true;
@@ -349,6 +356,7 @@ export class CalcGraph {
       if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       const holder = holderOf({ path, value });
       this.#releases.onChange(holder);
+      this.#domains.onWorkloadChanged(path);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
         return;
@@ -409,10 +417,12 @@ export class CalcGraph {
         return;
       case "KubernetesService":
         this.#passthrough.setService(namespace, name, value as ServiceResource | undefined);
+        this.#domains.setClaims(`${namespace}/${name}`, value && serviceClaims(namespace, value as ServiceResource));
         return;
       case "Node":
         this.#indexNode(path, name, value as NodeResource | undefined);
         this.#passthrough.setNode(name, value as NodeResource | undefined);
+        this.#domains.setClaims(path, value && nodeClaims(value as NodeResource));
         this.#stats.setNode(name, value !== undefined);
         this.#pools.setNode(name, value as NodeResource | undefined);
         this.#routes?.setNode(path, name, value as NodeResource | undefined);
@@ -433,7 +443,10 @@ export class CalcGraph {
   }
 
   #wirePassthrough(): void {
-    this.#dispatcher.on("IPPool", (key, value) => this.#pools.setPool(key.cidr, value));
+    this.#dispatcher.on("IPPool", (key, value, path) => {
+      this.#pools.setPool(key.cidr, value);
+      this.#domains.setClaims(path, value && poolClaims(key.cidr, value));
+    });
     this.#dispatcher.on("Wireguard", (key, value) => this.#passthrough.setWireguard(key.hostname, value));
   }
 

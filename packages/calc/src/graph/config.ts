@@ -29,6 +29,8 @@ export interface CalcGraphConfig {
   /** Explicit values of FELIX_IPINIPENABLED and FELIX_VXLANENABLED override the encapsulation derived from IP pools. */
   readonly explicitIPIPEnabled: boolean | undefined;
   readonly explicitVXLANEnabled: boolean | undefined;
+  /** The value of `DNSTrustedServers`: addresses, and Services as `k8s-service:NAMESPACE/NAME`. */
+  readonly dnsTrustedServers: readonly string[];
   readonly limits: GuardLimits;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
@@ -50,5 +52,6 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   programClusterRoutes: "EnabledIPIPOnly",
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
+  dnsTrustedServers: ["k8s-service:kube-system/kube-dns"],
   limits: { members: MAX_REPEATED_MEMBERS, bindings: MAX_BINDINGS, serviceMembers: MAX_SERVICE_MEMBERS },
 };

@@ -39,6 +39,11 @@ test("the probe reports not ready until the datastore's ready flag is true", () 
   assert.notEqual(probe([ready()]), undefined);
 });
 
+test("the graph receives the trusted resolvers", () => {
+  const { graph } = probe([ready()], { FELIX_DNSTRUSTEDSERVERS: "192.0.2.53,k8s-service:dns/main" }) ?? {};
+  assert.deepEqual(graph?.dnsTrustedServers, ["192.0.2.53", "k8s-service:dns/main"]);
+});
+
 test("tunnel and cluster settings from Node and ClusterInformation cause no warnings", () => {
   const derivedSettings = [
     "IpInIpTunnelAddr",

@@ -44,6 +44,7 @@ export function probeGraphConfig(
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
     explicitIPIPEnabled: settings.IpInIpEnabled,
     explicitVXLANEnabled: settings.VXLANEnabled,
+    dnsTrustedServers: settings.DNSTrustedServers,
     ...(settings.NetworkingEnabled && {
       podCidrPools: {
         vxlan_mode: settings.NetworkingVXLANMode === "CrossSubnet" ? "cross-subnet" : "always",

@@ -27,7 +27,7 @@ export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
  * removals precede updates so that old and new objects cannot conflict. Configuration is first as it may cause a
- * restart.
+ * restart. Domain targets and resolvers change between steps 4 and 5, and are withdrawn between steps 11 and 12.
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();
@@ -43,6 +43,9 @@ export class EventSequencer {
   readonly hostMetadata: TableOf<"HostMetadata"> = new PendingTable();
   readonly pools: TableOf<"IPAMPool"> = new PendingTable();
   readonly services: TableOf<"Service"> = new PendingTable();
+  /** Messages that rules depend on, and messages that must wait until those rules are gone. */
+  readonly beforeRules: CalcMessage[] = [];
+  readonly afterRules: CalcMessage[] = [];
   #notReady = false;
   #config: ConfigUpdate | undefined;
   #encapsulation: Encapsulation | undefined;
@@ -87,6 +90,7 @@ export class EventSequencer {
     this.#config = undefined;
     this.ipSets.flushAdded(sink);
     this.ipSets.flushDeltas(sink);
+    for (const message of this.beforeRules.splice(0)) sink(message);
     this.policies.flushUpdates(sink);
     this.profiles.flushUpdates(sink);
     this.workloads.flushUpdates(sink);
@@ -96,6 +100,7 @@ export class EventSequencer {
     this.profiles.flushRemoves(sink);
     this.policies.flushRemoves(sink);
     this.ipSets.flushRemoved(sink);
+    for (const message of this.afterRules.splice(0)) sink(message);
     this.namespaces.flushRemoves(sink);
     this.namespaces.flushUpdates(sink);
     this.routes.flushRemoves(sink);

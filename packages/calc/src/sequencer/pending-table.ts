@@ -21,6 +21,12 @@ export class PendingTable<U, R> {
     if (this.#sent.has(id)) this.#removes.set(id, message);
   }
 
+  /** Visits the changes that the next flush sends. A removal has no update. */
+  forEachChange(visit: (id: string, update: U | undefined) => void): void {
+    for (const [id, update] of this.#updates) visit(id, update);
+    for (const id of this.#removes.keys()) visit(id, undefined);
+  }
+
   flushUpdates(sink: (message: U) => void): void {
     if (this.#updates.size === 0) return;
     for (const id of sortedKeys(this.#updates)) {

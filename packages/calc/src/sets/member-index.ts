@@ -89,7 +89,7 @@ export class MemberIndex {
   }
 
   /** The endpoints and network sets, by key path. */
-  get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "nets" | "uidHash">>> {
+  get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "labels" | "nets" | "uidHash">>> {
     return this.#items;
   }
 

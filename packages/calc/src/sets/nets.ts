@@ -33,6 +33,11 @@ export function hostNets(...lists: readonly (readonly string[])[]): readonly str
   return out.length === 0 ? NO_NETS : out.slice();
 }
 
+/** Returns the address of a /32 or /128 CIDR. */
+export function addressOf(net: string): string {
+  return net.slice(0, net.indexOf("/"));
+}
+
 /** Returns a workload endpoint's addresses as canonical /32 or /128 CIDRs. */
 export function workloadNets(endpoint: WorkloadEndpoint | undefined): readonly string[] {
   return hostNets(endpoint?.ipv4_nets ?? NO_NETS, endpoint?.ipv6_nets ?? NO_NETS);

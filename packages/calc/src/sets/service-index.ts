@@ -71,6 +71,12 @@ export class ServiceIndex {
     }
   }
 
+  /** Returns the addresses in each EndpointSlice of the Service `namespace/name`, as written. */
+  sliceAddresses(service: string): (readonly string[])[] {
+    const slices = this.#namespaces.get(namespaceOf(service))?.services.get(service) ?? [];
+    return Array.from(slices, ({ addresses }) => addresses);
+  }
+
   addSet(set: ActiveIpSet): void {
     const service = serviceOf(set);
     this.#sets.set(service, new Map(this.#sets.get(service)).set(set, new Set()));

@@ -1,10 +1,11 @@
-import { assert, must, unreachable } from "@bulrush/base";
+import { assert, must, setOrDelete, unreachable } from "@bulrush/base";
 import type {
   ConfigUpdate,
   DataplaneHostEndpoint,
   DataplanePolicy,
   DataplaneProfile,
   DataplaneWorkloadEndpoint,
+  DomainTarget,
   Encapsulation,
   GlobalBGPConfigUpdate,
   HostMetadataUpdate,
@@ -12,6 +13,7 @@ import type {
   IPSetDeltaUpdate,
   NamespaceUpdate,
   PolicyID,
+  ResolversUpdate,
   RouteUpdate,
   SandboxesUpdate,
   ServiceUpdate,
@@ -55,6 +57,10 @@ export class DataplaneState {
   encapsulation: Encapsulation | undefined;
   globalBgpConfig: GlobalBGPConfigUpdate | undefined;
   sandboxes: SandboxesUpdate | undefined;
+  /** The trusted resolvers, or `undefined` if they have no address or no rule has domain names. */
+  resolvers: ResolversUpdate | undefined;
+  /** The cluster's own addresses and pod networks. Empty unless a rule has domain names. */
+  readonly domainTargets: Map<string, DomainTarget> = new Map();
   /** IP sets, keyed by ID. */
   readonly ipSets: Map<string, IpSetMembers> = new Map();
   /** Active policies, keyed by {@link policyIdText}. */
@@ -237,8 +243,12 @@ export class DataplaneState {
         this.globalBgpConfig = message;
         return;
       case "AddressesReleased":
+        return;
       case "DomainTargetsUpdate":
+        for (const [key, target] of message.targets) setOrDelete(this.domainTargets, key, target);
+        return;
       case "ResolversUpdate":
+        this.resolvers = message.addresses.length > 0 ? message : undefined;
         return;
       case "SandboxesUpdate":
         this.sandboxes = message;

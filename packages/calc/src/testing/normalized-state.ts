@@ -43,6 +43,8 @@ export function normalizeState(state: DataplaneState): NormalizedState {
       vteps: record(state.vteps, identity),
       wireguard: record(state.wireguard, identity),
       wireguardV6: record(state.wireguardV6, identity),
+      domainTargets: record(state.domainTargets, identity),
+      resolvers: state.resolvers,
       services: record(state.services, identity),
     },
   };

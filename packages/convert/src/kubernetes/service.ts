@@ -9,7 +9,7 @@ import {
 
 export function trimService(service: ServiceResource): Resource {
   const { spec, status } = service;
-  const ingress = status?.loadBalancer?.ingress?.filter(({ ip }) => ip).map(({ ip }) => ({ ip }));
+  const ingress = status?.loadBalancer?.ingress?.filter(({ ip }) => ip).map(({ ip, ipMode }) => ({ ip, ...(ipMode === "Proxy" && { ipMode }) }));
   return {
     ...envelopeOf(service),
     ...(spec && {

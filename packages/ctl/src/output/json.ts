@@ -1,6 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 
-/** Serializes a value as JSON, writing Maps as objects sorted by key and Sets as arrays. */
+/** Serializes a value as JSON, writing Sets as arrays and Maps as objects sorted by key, with null for undefined. */
 export function formatJson(value: unknown, indent?: number): string {
   return JSON.stringify(value, replacer, indent);
 }
@@ -12,7 +12,7 @@ export function plainJson(value: unknown): unknown {
 
 function replacer(_name: string, value: unknown): unknown {
   if (value instanceof Map)
-    return Object.fromEntries([...(value as Map<string, unknown>)].sort(([a], [b]) => compareStrings(a, b)));
+    return Object.fromEntries(Array.from(value as Map<string, unknown>, ([key, entry]) => [key, entry ?? null] as const).sort(([a], [b]) => compareStrings(a, b)));
   if (value instanceof Set) return [...(value as Set<unknown>)];
   return value;
 }

@@ -21,8 +21,8 @@ export function servicesNamedBy(rules: Partial<Policy> | undefined): readonly st
 }
 
 /**
- * Tracks the Services that any policy or profile names. Only their EndpointSlices may affect the calculation graph's
- * output, because Typha streams no others.
+ * Tracks the Services that any policy or profile names. Only their EndpointSlices, and those of DNS Services, may affect
+ * the calculation graph's output, because Typha streams no others.
  */
 export class ServiceReferences {
   readonly #byPath = new Map<string, readonly string[]>();

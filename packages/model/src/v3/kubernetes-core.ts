@@ -109,7 +109,7 @@ export const serviceSpec = object({
   internalTrafficPolicy: string(),
 });
 export const serviceStatus = object({
-  loadBalancer: object({ ingress: list(object({ ip: string(orEmpty(address)) })) }),
+  loadBalancer: object({ ingress: list(object({ ip: string(orEmpty(address)), ipMode: string() })) }),
 });
 export type ServiceResource = ResourceOf<Infer<typeof serviceSpec>, Infer<typeof serviceStatus>>;
 

@@ -51,3 +51,17 @@ test("keeps the slices of a policy whose next version cannot be sent", async () 
   assert.deepEqual(await stream(pipeline, put(policy("p", { selector: "x".repeat(17 << 20) }))), []);
   assert.deepEqual(await stream(pipeline, remove(policyFor())), ["-p", "-a1"]);
 });
+
+test("streams the slices of a Service while it has port 53, because agents may trust it as a resolver", async () => {
+  const pipeline = testPipeline();
+  const metadata = { namespace: "default", name: "a" };
+  const service = (port: number): KV => ({
+    key: { type: "Resource", kind: "KubernetesService", ...metadata },
+    value: { apiVersion: "v1", kind: "Service", metadata, spec: { ports: [{ port }] } },
+  });
+  assert.deepEqual(await stream(pipeline, put(A), put(B), put(service(80))), ["+a"]);
+  assert.deepEqual(await stream(pipeline, put(service(53))), ["+a1", "+a"]);
+  assert.deepEqual(await stream(pipeline, put(policyFor(denyTo("a")))), ["+p"]);
+  assert.deepEqual(await stream(pipeline, remove(policyFor())), ["-p"]);
+  assert.deepEqual(await stream(pipeline, remove(service(53))), ["-a", "-a1"]);
+});

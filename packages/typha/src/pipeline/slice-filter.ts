@@ -3,13 +3,14 @@ import {
   type ProfileRules,
   serviceOfSlice,
   ServiceReferences,
+  type ServiceResource,
   servicesNamedBy,
   type Update,
 } from "@bulrush/model";
 
 /**
- * Passes on a Service's EndpointSlices only while a rule of a policy or profile names the Service. Other updates pass
- * unchanged.
+ * Passes on a Service's EndpointSlices only while a rule of a policy or profile names the Service, or while the
+ * Service has port 53: an agent's `DNSTrustedServers`, which Typha does not know, may name it. Other updates pass unchanged.
  *
  * ```
  *  first rule that names a Service:  slices, policy
@@ -37,7 +38,10 @@ export class SliceFilter {
     const out: Update[] = [];
     for (const update of updates) {
       const { key } = update;
-      if (key.type === "Policy" || key.type === "ProfileRules") this.#onRules(update, out);
+      if (key.type === "Policy" || key.type === "ProfileRules") 
+        this.#onReferrer(update, servicesNamedBy(update.value as ProfileRules | undefined), out);
+      else if (key.type === "Resource" && key.kind === "KubernetesService")
+        this.#onReferrer(update, servesDns(update) ? [`${key.namespace}/${key.name}`] : [], out);
       else if (key.type === "Resource" && key.kind === "KubernetesEndpointSlice") this.#onSlice(update, out);
       else out.push(update);
     }
@@ -55,12 +59,12 @@ export class SliceFilter {
     return [...this.#slices.values()];
   }
 
-  #onRules(update: Update, out: Update[]): void {
+  /** Passes on an update whose value needs the slices of `services`. */
+  #onReferrer(update: Update, services: readonly string[], out: Update[]): void {
     const { path, revision } = update;
-    const services = servicesNamedBy(update.value as ProfileRules | undefined);
-    // If the update is dropped, the previous rules stay in effect and still need their slices.
-    const keepsOldRules = this.#references.of(path).length > 0 && !this.#canSend(update);
-    const { added, removed } = this.#references.set(path, keepsOldRules ? this.#references.of(path) : services);
+    // If the update is dropped, the previous value stays in effect and still needs its slices.
+    const keepsOldValue = this.#references.of(path).length > 0 && !this.#canSend(update);
+    const { added, removed } = this.#references.set(path, keepsOldValue ? this.#references.of(path) : services);
     for (const service of added) for (const slice of this.#slicesByService.get(service) ?? []) out.push(slice);
     out.push(update);
     for (const service of removed)
@@ -88,6 +92,10 @@ export class SliceFilter {
     const service = serviceOf(slice);
     return service !== undefined && this.#references.has(service);
   }
+}
+
+function servesDns({ value }: Update): boolean {
+  return (value as ServiceResource | undefined)?.spec?.ports?.some(({ port }) => port === 53) ?? false;
 }
 
 function serviceOf(slice: Update | undefined): string | undefined {

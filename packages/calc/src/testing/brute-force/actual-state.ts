@@ -23,6 +23,8 @@ export function actualState(state: DataplaneState, synced: boolean): Record<stri
     hostMetadata: state.hostMetadata,
     ipamPools: state.ipamPools,
     services: state.services,
+    domainTargets: state.domainTargets,
+    resolvers: state.resolvers,
     namespaces: state.namespaces,
     wireguard: state.wireguard,
     wireguardV6: state.wireguardV6,

@@ -57,6 +57,8 @@ const SECTIONS = [
   "hostMetadata",
   "ipamPools",
   "services",
+  "domainTargets",
+  "resolvers",
   "namespaces",
   "wireguard",
   "wireguardV6",

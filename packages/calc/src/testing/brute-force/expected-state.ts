@@ -1,4 +1,5 @@
 import { entriesOf, isLocal, type View } from "./contents.ts";
+import { expectedDomainTargets } from "./domain-targets.ts";
 import { expectedHost, expectedWorkload } from "./endpoints.ts";
 import { expectedConfig, expectedEncapsulation, expectedPassthrough } from "./passthrough.ts";
 import { type Plain, plain, plainRule } from "./plain.ts";
@@ -73,7 +74,11 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
     ...expectedPassthrough(view),
     ...(synced && { encapsulation: expectedEncapsulation(view), config: expectedConfig(view) }),
   };
-  return plain(sections) as Record<string, Plain>;
+  const enforced = Object.entries(sections.policies).flatMap(([id, policy]) => (id.startsWith("Staged") ? [] : policy));
+  const hasDomains = [...enforced, ...Object.values(sections.profiles)].some(({ outbound_rules }) =>
+    outbound_rules.some((rule) => Object.hasOwn(rule as object, "dst_domains")),
+  );
+  return plain({ ...sections, ...(hasDomains ? expectedDomainTargets(view) : { domainTargets: {} }) }) as Record<string, Plain>;
 }
 
 function expectedRules(rules: readonly Rule[]): Plain[] {

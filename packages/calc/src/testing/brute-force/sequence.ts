@@ -103,6 +103,7 @@ function randomConfig(d: Choices): CalcGraphConfig {
   const isRouting = d.chance(0.7);
   const enabled = (p: number): boolean => isRouting && d.chance(p);
   return {
+    dnsTrustedServers: ["k8s-service:ns1/svc-1", "fd01::1"],
     limits: DEFAULT_CALC_CONFIG.limits,
     suppressOverlaps: d.chance(0.7),
     routeSource: d.pick(["CalicoIPAM", "CalicoIPAM", "WorkloadIPs"]),
