@@ -12,7 +12,11 @@ export function plainJson(value: unknown): unknown {
 
 function replacer(_name: string, value: unknown): unknown {
   if (value instanceof Map)
-    return Object.fromEntries(Array.from(value as Map<string, unknown>, ([key, entry]) => [key, entry ?? null] as const).sort(([a], [b]) => compareStrings(a, b)));
+    return Object.fromEntries(
+      Array.from(value as Map<string, unknown>, ([key, entry]) => [key, entry ?? null] as const).sort(([a], [b]) =>
+        compareStrings(a, b),
+      ),
+    );
   if (value instanceof Set) return [...(value as Set<unknown>)];
   return value;
 }
