@@ -32,7 +32,12 @@ function service(d: Choices): KV {
   const metadata = { namespace: d.pick(NAMESPACES), name: d.pick(SERVICES) };
   const clusterIPs = d.chance(0.1) ? ["None"] : d.subset(ADDRESSES, 2);
   const ingress = d.subset(ADDRESSES, 2).map((ip) => ({ ip, ipMode: d.pick(["VIP", "VIP", "Proxy"]) }));
-  const spec = { clusterIPs, externalIPs: d.subset(ADDRESSES, 1), selector: Object.fromEntries(labels(d)) };
+  const spec = {
+    type: "LoadBalancer",
+    clusterIPs,
+    externalIPs: d.subset(ADDRESSES, 1),
+    selector: Object.fromEntries(labels(d)),
+  };
   return {
     key: { type: "Resource", kind: "KubernetesService", ...metadata },
     value: { apiVersion: "v1", kind: "Service", metadata, spec, status: { loadBalancer: { ingress } } },
