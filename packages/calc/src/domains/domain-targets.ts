@@ -6,7 +6,7 @@ import type { AddressReleases } from "../graph/address-releases.ts";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
-import { addressOf, hostNets } from "../sets/nets.ts";
+import { addressOf } from "../sets/nets.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import { canonicalAddresses, type Claims, PRECEDENCE } from "./claims.ts";
@@ -87,6 +87,8 @@ class TargetIndex {
   readonly #dirtyKeys = new Set<string>();
   readonly #dirtyWorkloads = new Set<string>();
   readonly #sent = new Map<string, DomainTarget>();
+  /** The latest merge, because the same Services often share many addresses, such as those of all nodes in k3s. */
+  #merged: { readonly lists: unknown; readonly backends: readonly string[] } = { lists: [], backends: [] };
   /** The address lists from which `#resolvers` was computed. */
   #resolverLists: unknown;
   #resolvers: ResolversUpdate | undefined;
@@ -150,12 +152,14 @@ class TargetIndex {
   #targetOf(key: string): DomainTarget | undefined {
     const claim = this.#claimants.find(({ byKey }) => byKey.has(key));
     if (claim === undefined)
-      return !key.includes("/") && this.#inputs.releases.isHeld(hostNets([key])[0] ?? "") ? POD : undefined;
+      return this.#inputs.releases.isHeld(`${key}/${familyOf(key) === 4 ? 32 : 128}`) ? POD : undefined;
     if (claim.kind === "podNetworks") return POD;
     if (claim.kind === "nodeAddresses") return NODE;
     const lists = new Set<readonly string[]>();
     forEachIn(claim.byKey.get(key), (service) => lists.add(this.#backends.backendsOf(service, familyOf(key))));
-    return { kind: "service", backends: mergeBackends([...lists]) };
+    if (!sameValue(this.#merged.lists, [...lists]))
+      this.#merged = { lists: [...lists], backends: mergeBackends([...lists]) };
+    return { kind: "service", backends: this.#merged.backends };
   }
 
   #flushResolvers(sequencer: EventSequencer): void {

@@ -12,9 +12,20 @@ export function expectedPassthrough(view: View): Sections {
     hostMetadata: Object.fromEntries(
       resourcesOf(contents, "Node").flatMap(([key, node]) => {
         const metadata = hostMetadata(node as NodeResource);
+        const podCidrs = (node as NodeResource).status?.podCIDRs ?? [];
         return metadata === undefined
           ? []
-          : [[key.name, { msg: "HostMetadataUpdate", hostname: key.name, ...metadata }]];
+          : [
+              [
+                key.name,
+                {
+                  msg: "HostMetadataUpdate",
+                  hostname: key.name,
+                  ...metadata,
+                  ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),
+                },
+              ],
+            ];
       }),
     ),
     ipamPools: Object.fromEntries(
