@@ -14,10 +14,9 @@ const PROBE_SIZE = 1001;
 /**
  * Creates the template's object at about the largest size that the API server accepts.
  *
- * @returns The created object as an attack, or undefined if the template combines fields that exclude each other.
- * @throws Error if a single field is rejected at every size, which would leave the field untested.
+ * @returns The created object as an attack, or the API server's last error if it accepts no size.
  */
-export async function createLargest(template: Template, writer: Writer): Promise<Attack | undefined> {
+export async function createLargest(template: Template, writer: Writer): Promise<Attack | string> {
   let rejection = "";
   const accepts = async (object: KubeObject, dryRun: boolean): Promise<boolean> => {
     try {
@@ -41,8 +40,7 @@ export async function createLargest(template: Template, writer: Writer): Promise
     if (await accepts(object, false))
       return { name: `${description} (${JSON.stringify(object).length} bytes)`, objects: [object] };
   }
-  if (maxSize === Infinity) throw new Error(`The API server rejects ${description} at every size: ${rejection}`);
-  return undefined;
+  return rejection;
 }
 
 /** Returns the sizes to try for a generated object, descending from the largest that fits in an API request. */

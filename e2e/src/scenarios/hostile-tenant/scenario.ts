@@ -31,6 +31,8 @@ export const hostileTenant: Scenario = {
   prepare: corednsBinary,
   async run({ seed, quick, steps = quick ? 12 : 500, progress }) {
     const generated: KubeObject[] = [];
+    /** The fields for which the API server accepts no generated value, such as enumerations. */
+    const untestedFields: string[] = [];
     const results: Measurement[] = [];
     const record = (result: Measurement): void => {
       results.push(result);
@@ -42,7 +44,11 @@ export const hostileTenant: Scenario = {
       for (const template of generateTemplates(seed)) {
         if (generated.length >= steps) return;
         const attack = await createLargest(template, fixture.tenant);
-        if (attack === undefined) continue;
+        if (typeof attack === "string") {
+          // A template with a limited size combines fields, which may exclude each other.
+          if (template.maxSize === Infinity) untestedFields.push(template.description);
+          continue;
+        }
         generated.push(...attack.objects);
         record(await fixture.measure(attack));
       }
@@ -76,6 +82,7 @@ export const hostileTenant: Scenario = {
       ...dns,
       attacks: results.length,
       generated: generated.length,
+      untestedFields: untestedFields.join(", "),
       generatedMB: Math.round(generated.reduce((sum, object) => sum + JSON.stringify(object).length, 0) / 1e6),
       worstDelayMs: slowest.delayMs,
       worstDelayAttack: slowest.attack,
