@@ -217,3 +217,23 @@ test("a syncer converges, and never delays addresses or other namespaces, under 
     { numRuns: 15 },
   );
 });
+
+test("a change to a NetworkSet's domain names is charged for the rules that may select it", async () => {
+  const calico = (kind: string, spec: object): Resource => ({
+    apiVersion: "projectcalico.org/v3",
+    kind,
+    metadata: { name: "a", namespace: "guest" },
+    spec,
+  });
+  const s = await start();
+  const egress = Array.from({ length: 2000 }, () => ({ action: "Allow", destination: { selector: "all()" } }));
+  s.put(calico("NetworkPolicy", { egress }));
+  const heldAfter = async (specOf: (i: number) => object): Promise<number> => {
+    await s.advance(60_000);
+    for (let i = 0; i < 10; i++) s.put(calico("NetworkSet", specOf(i)));
+    await s.advance(0);
+    return s.syncer.heldPaths().size;
+  };
+  assert.equal(await heldAfter((i) => ({ nets: [`192.0.2.${i}`] })), 0);
+  assert.equal(await heldAfter((i) => ({ allowedEgressDomains: [`${i}.example.com`] })), 1);
+});
