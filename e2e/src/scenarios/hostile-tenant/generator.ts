@@ -119,7 +119,7 @@ function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, v
     for (let i = 0; i < Math.min(sizes.get(`${path}{depth}`) ?? 0, MAX_DEPTH); i++)
       value["unknown"] = variant % 2 === 0 ? [value["unknown"] ?? 0] : { a: value["unknown"] };
     // Set the sibling fields without which the API server would reject the generated object.
-    if (present.includes("http")) value["action"] = "Allow";
+    if (present.includes("http") || wanted.has(`${path}.destination.domains`)) value["action"] = "Allow";
     if (present.includes("clusterIPs")) value["clusterIP"] = "None";
     if (path.endsWith("ontainers[]")) value["image"] = "none";
     if (present.includes("icmp") || present.includes("notICMP")) value["protocol"] = "ICMP";
@@ -162,6 +162,9 @@ function symmetryKey({ kind, path }: Field): string {
   );
 }
 
+/** The rule fields that the API server rejects in one direction or on one side. */
+const NEVER_VALID = /(?:ingress..\.destination|egress..\.source)\.(?:services|domains)|source\.domains|egress..\.http/;
+
 /**
  * Yields an endless sequence of templates for oversized objects. Every second template enlarges one field to the API
  * server's limit, until all fields are covered. The rest enlarge up to three fields to a random size, because an object
@@ -177,10 +180,7 @@ export function* generateTemplates(seed: number): Generator<Template> {
     const variant = choices.below(60);
     const group = id % 2 === 0 ? uncovered.pop() : undefined;
     if (group !== undefined) {
-      // The API server rejects `services` as the destination of an ingress rule or the source of an egress rule.
-      const usable = group.filter(
-        ({ path }) => !/(?:ingress..\.destination|egress..\.source)\.services|egress..\.http/.test(path),
-      );
+      const usable = group.filter(({ path }) => !NEVER_VALID.test(path));
       yield template([choices.pick(usable)], Infinity, id, variant);
       continue;
     }

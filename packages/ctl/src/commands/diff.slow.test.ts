@@ -304,13 +304,13 @@ test("diff --enforce-staged uses the last staged policy of a name, and reports n
 
 test("diff finds a changed name in a Calico rule or a network set, wherever the name must resolve to", async () => {
   const calico = (kind: string, spec: object): object => ({
-    apiVersion: "projectcalico.org/v3",
+    apiVersion: V3,
     kind,
     metadata: { name: "names", namespace: "shop", labels: { set: "names" } },
     spec,
   });
   const allow = (destination: object) =>
-    calico("NetworkPolicy", { selector: "app == 'web'", egress: [{ action: "Allow", destination }] });
+    calico("NetworkPolicy", { order: 1, selector: "app == 'web'", egress: [{ action: "Allow", destination }, { action: "Deny" }] });
   const set = (...allowedEgressDomains: string[]) => calico("NetworkSet", { allowedEgressDomains });
   const changes = async (before: object[], after: object): Promise<string[]> => {
     const old = before.flatMap((object, i) => ["--against", manifest(`names-${i}`, object)]);
