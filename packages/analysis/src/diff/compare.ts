@@ -74,8 +74,8 @@ export function compareStates(before: Input, after: Input, maxFlows: number): Co
         known.hosts,
         isRearranged ? subjects : [...known.hosts, ...known.workloads.filter(isMoved)],
       );
-      // A difference for a network would be listed again for every name.
-      for (const subject of table.isEmpty ? subjects : []) explorer.domainsInNetworks(subject);
+      // A name may matter only in some network. Tried earlier, each name would repeat the differences of the networks.
+      for (const subject of table.isEmpty ? subjects : []) explorer.domains(subject, true);
       // The labels that a changed pod inherits rarely decide, and trying them with every subject is slow.
       const changed = table.isEmpty ? possible.changedPods(known) : [];
       compareSubjects(explorer, changed);

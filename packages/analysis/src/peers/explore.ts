@@ -3,7 +3,6 @@ import { type Address, type Family, parseAddress } from "@bulrush/ip";
 import { allNodeAddresses, matchesDomain, NAMESPACE_LABEL } from "@bulrush/model";
 import { type Direction, isNodeAddress } from "@bulrush/verdict";
 import type { Trait } from "../classes/address-traits.ts";
-import type { ExternalClass } from "../classes/external-addresses.ts";
 import type { Cluster } from "./cluster.ts";
 import { WILDCARD } from "./conditions.ts";
 import { Distinctions } from "./distinctions.ts";
@@ -14,7 +13,6 @@ import type { Difference, Search } from "./search.ts";
 
 /** The most alternatives of one selector, such as the values of an `In` term, that are reported separately. */
 export const MAX_ALTERNATIVES = 20;
-const NONE: readonly string[] = [];
 
 /** Receives each difference with its parties. It may receive one difference more than once. */
 export type Report = (found: Difference, source: Party, destination: Party) => void;
@@ -83,7 +81,7 @@ export class Explorer {
   knownPeers(subject: Party, direction: Direction): void {
     if (!subject.families.includes(this.#family)) return;
     const [end] = subject.ends;
-    if (direction === "egress") this.#domains(subject, [undefined]);
+    if (direction === "egress") this.domains(subject, false);
     for (const kind of this.#kindsOf(this.#distinctions(end, direction))) {
       const [sample] = kind;
       const { addresses } = must(sample, "peer");
@@ -100,16 +98,24 @@ export class Explorer {
     }
   }
 
-  /** Reports the differences for domain names that resolve to a network that the subject's rules list. */
-  domainsInNetworks(subject: Party): void {
-    if (!subject.families.includes(this.#family)) return;
-    this.#domains(subject, this.#cluster.networksFor(this.#distinctions(subject.ends[0], "egress"), this.#family));
-  }
-
-  /** Evaluates one of the patterns that match the same rules, and the others only if it has a difference. */
-  #domains(subject: Party, networks: readonly (ExternalClass | undefined)[]): void {
-    const lists = [...new Set(this.#search.rulesOf(subject.ends[0], "egress").map((rule) => rule.dst_domains ?? NONE))];
-    const kinds = Map.groupBy(new Set(lists.flat()), (name) => lists.map((list) => matchesDomain(list, name)).join());
+  /**
+   * Reports the differences for the domain names in the subject's rules. Of the patterns that match the same rules, it
+   * evaluates the others only if the first has a difference.
+   *
+   * @param inNetworks Whether the names resolve to each network that the rules list, or else to an unlisted address.
+   */
+  domains(subject: Party, inNetworks: boolean): void {
+    const [end] = subject.ends;
+    const lists = [...new Set(this.#search.rulesOf(end, "egress").map((rule) => rule.dst_domains))].filter(
+      (it) => !!it,
+    );
+    if (lists.length === 0) return;
+    const kinds = Map.groupBy(new Set(lists.flat()), (name) =>
+      lists.reduce((key, list, i) => (matchesDomain(list, name) ? `${key} ${i}` : key), ""),
+    );
+    const networks = inNetworks
+      ? this.#cluster.networksFor(this.#distinctions(end, "egress"), this.#family)
+      : [undefined];
     for (const network of networks)
       for (const names of kinds.values())
         for (const name of names) {

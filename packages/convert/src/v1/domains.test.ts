@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CALICO_V3, type NetworkSet, type Policy, type Resource, validateV1 } from "@bulrush/model";
+import {
+  CALICO_V3,
+  type NetworkSet,
+  type Policy,
+  type Resource,
+  ROLLBACK_ANNOTATIONS,
+  validateV1,
+} from "@bulrush/model";
 import { DEFAULT_BUDGET } from "../budget/budget.ts";
 import { convertResources } from "../store/convert-resources.ts";
 
@@ -36,6 +43,17 @@ test("converts the names of rules and network sets to their canonical form", () 
       convert([calico(kind, { allowedEgressDomains: written })]).sets[0]?.allowedEgressDomains,
       canonical,
     );
+});
+
+test("the previous version of an unconfirmed change keeps its names", () => {
+  const spec = (name: string) => ({ egress: [{ action: "Allow", destination: { domains: [name] } }] });
+  const policy = calico("NetworkPolicy", spec("new.test"));
+  const annotations = {
+    [ROLLBACK_ANNOTATIONS.deadline]: "2030-01-01T00:00:00Z",
+    [ROLLBACK_ANNOTATIONS.previous]: JSON.stringify(spec("old.*.test")),
+  };
+  const { policies } = convert([{ ...policy, metadata: { ...policy.metadata, annotations } }]);
+  assert.deepEqual(policies[0]?.rollback?.previous?.outbound_rules[0]?.dst_domains, ["old.*.test"]);
 });
 
 test("drops only the allow rule that misuses domains", () => {

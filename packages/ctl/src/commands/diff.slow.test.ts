@@ -310,7 +310,11 @@ test("diff finds a changed name in a Calico rule or a network set, wherever the 
     spec,
   });
   const allow = (destination: object) =>
-    calico("NetworkPolicy", { order: 1, selector: "app == 'web'", egress: [{ action: "Allow", destination }, { action: "Deny" }] });
+    calico("NetworkPolicy", {
+      order: 1,
+      selector: "app == 'web'",
+      egress: [{ action: "Allow", destination }, { action: "Deny" }],
+    });
   const set = (...allowedEgressDomains: string[]) => calico("NetworkSet", { allowedEgressDomains });
   const changes = async (before: object[], after: object): Promise<string[]> => {
     const old = before.flatMap((object, i) => ["--against", manifest(`names-${i}`, object)]);

@@ -88,10 +88,8 @@ export class Services {
       return {
         problem: `${flow.to} is the Service "${service}", whose backends the agent does not know; use --live, or name a backend`,
       };
-    const alias =
-      target.frontend !== "cluster-ip" || target.address || flow.to.startsWith("service:")
-        ? undefined
-        : fullName(flow.to, service);
+    const isLookedUp = target.frontend === "cluster-ip" && !target.address && !flow.to.startsWith("service:");
+    const alias = isLookedUp && fullName(flow.to, service);
     const named = alias && this.#isInRule(alias) ? { ...flow, aliases: [...(flow.aliases ?? []), alias] } : flow;
     if (resource.spec?.type !== "ExternalName") return this.#backendFlows(named, resource, target, source);
     if (depth >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
@@ -181,7 +179,8 @@ export class Services {
     const flows = [...backends.values()].flatMap(({ to, port: number, end }): FlowText[] => {
       const direct = { ...flow, to, port: number };
       // A name opens no pod's own address, and a Service's address only toward the pods that the Service selects.
-      if (end.workload ? isDirect || !resource.spec?.selector : !isDirect || end.host) delete direct.aliases;
+      const isOpened = isDirect ? !end.workload && !end.host : end.workload && resource.spec?.selector;
+      if (!isOpened) delete direct.aliases;
       if (isDirect) return [direct];
       const clientPort = target.frontend === "node-port" ? port?.nodePort : port?.port;
       return translations(resource, target, source, end, nodes).map((translation) => ({

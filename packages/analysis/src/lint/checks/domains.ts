@@ -16,15 +16,9 @@ export function* domainWarnings({ policies, knownPolicies, inventory }: LintCont
     }
   for (const { policy, path, selector } of peerSelectors(policies.filter(({ isCalico }) => isCalico))) {
     const name = unused.get(selected(selector)[0] ?? -1);
+    if (name === undefined) continue;
     // A rule that also selects endpoints, such as with all(), is not about the set.
-    if (
-      name === undefined ||
-      inventory
-        .select(selector)
-        ?.values()
-        .some((i) => inventory.members[i]?.kind !== "set")
-    )
-      continue;
+    if ([...(inventory.select(selector) ?? [])].some((i) => inventory.members[i]?.kind !== "set")) continue;
     const message = `The allowedEgressDomains of network set ${name} have no effect: they count only for the destination of an egress Allow rule with connection tracking`;
     yield { code: "ignored-domains", entry: policy.entry, path, message };
   }
