@@ -1,4 +1,4 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
+import { compareStrings, pushAll, setOrDelete } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import { NAMESPACE_LABEL, sameValue, type StringMap } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
@@ -168,7 +168,7 @@ export class ServiceBackends<Service extends Selecting> {
     for (let i = 0; i < labels.length; i += 2) {
       const found = index.getByValue(labels[i] as string, labels[i + 1] as string) ?? [];
       if (candidates.length + found.length > MAX_CANDIDATES) return this.#assign(pod, []);
-      candidates.push(...found);
+      pushAll(candidates, found);
     }
     // The copy has no spare capacity.
     this.#assign(pod, candidates.filter(({ node }) => matches(node, pod)).slice());
