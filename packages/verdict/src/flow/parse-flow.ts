@@ -15,7 +15,7 @@ export interface FlowText {
   /** An `OriginalDestination`. Set by `Services.targetsOf`, never by the user. */
   readonly original?: unknown;
   /** As in `Flow`. Also set only by `Services.targetsOf`. */
-  readonly aliases?: readonly string[] | undefined;
+  readonly aliases?: unknown;
 }
 
 export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };

@@ -90,7 +90,7 @@ export class Services {
       };
     const isLookedUp = target.frontend === "cluster-ip" && !target.address && !flow.to.startsWith("service:");
     const alias = isLookedUp && fullName(flow.to, service);
-    const named = alias && this.#isInRule(alias) ? { ...flow, aliases: [...(flow.aliases ?? []), alias] } : flow;
+    const named = alias && this.#isInRule(alias) ? { ...flow, aliases: [flow.aliases ?? [], alias].flat() } : flow;
     if (resource.spec?.type !== "ExternalName") return this.#backendFlows(named, resource, target, source);
     if (depth >= MAX_ALIASES) return { problem: `Service "${service}" is an ExternalName that leads back to itself` };
     const name = canonicalDomain(resource.spec.externalName ?? "");
