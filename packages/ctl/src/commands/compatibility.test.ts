@@ -113,6 +113,7 @@ test("every field of a rule either changes the ruleset or causes a warning", asy
         [`destination.${name}`, value],
       ]),
     ),
+    "destination.domains": ["example.com"],
     "http.methods": ["GET"],
     "http.paths": [{ exact: "/" }],
   };
@@ -123,8 +124,9 @@ test("every field of a rule either changes the ruleset or causes a warning", asy
       (node, key) => (node as Record<string, unknown>)[key],
       readYamlDocuments(readFileSync(crd, "utf8")),
     );
-  // Annotations are not conditions.
-  assert.deepEqual(new Set(leavesOf(ruleSchema)), new Set([...Object.keys(samples), "metadata.annotations"]));
+  // Annotations are not conditions, and a source never has domains.
+  const others = ["metadata.annotations", "source.domains"];
+  assert.deepEqual(new Set(leavesOf(ruleSchema)), new Set([...Object.keys(samples), ...others]));
 
   for (const [path, value] of Object.entries(samples)) {
     const [first = "", second] = path.split(".");
