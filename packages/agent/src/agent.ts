@@ -8,6 +8,7 @@ import {
   type DataplaneEvents,
   type FromDataplane,
   type StagedConnections,
+  type Resolution,
   stagedConnections,
 } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/verdict";
@@ -214,8 +215,8 @@ export class Agent {
   }
 
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
-  explain(flow: FlowText): HostExplanation | undefined {
-    return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()]);
+  explain(flow: FlowText, resolutions?: readonly Resolution[]): HostExplanation | undefined {
+    return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()], resolutions);
   }
 
   /** Lists the connections that staged policies would change. Returns undefined until there is a dataplane. */

@@ -128,7 +128,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       path: config.AdminSocketPath,
       report: () => agent.dataplane?.report(),
       rejected: () => agent.rejected.list(),
-      explain: (flow) => agent.explain(flow),
+      explain: (flow, resolutions) => agent.explain(flow, resolutions),
       staged: () => agent.staged(),
       resolutions: () => agent.dataplane?.resolutions(),
     });

@@ -29,6 +29,6 @@ export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
 export { shadowConnections } from "./features/shadow/shadow-connections.ts";
 export { stagedConnections } from "./features/shadow/staged-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
-export { CLOSED_REASONS, type Resolution } from "./api/resolution.ts";
+export { CLOSED_REASONS, isOpenFor, REPLY_RESULTS, type Resolution } from "./api/resolution.ts";
 export { ACCEPTED_ROUTES, type ControlAddress } from "./api/control-address.ts";
 export { bypassOwnRoutes, readDestinations, readHostPaths } from "./features/control-path/host-path.ts";

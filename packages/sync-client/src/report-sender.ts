@@ -1,10 +1,19 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CancelTimer, Clock } from "@bulrush/base";
-import { FLOW_REPORT_LIMITS, flowKey, type FlowReport, type NodeReport, type ReportedFlow } from "@bulrush/proto";
+import {
+  CLIENT_MESSAGE_LIMITS,
+  FLOW_REPORT_LIMITS,
+  flowKey,
+  type FlowReport,
+  type NodeReport,
+  type ReportedFlow,
+} from "@bulrush/proto";
 import { FairPool } from "@bulrush/service";
 
 /** Maximum number of flows that wait for a report. They are shared fairly between source addresses. */
 const MAX_PENDING_FLOWS = 512;
+/** Upper bound on the bytes by which an encoded flow exceeds its key, which has the text of all its fields. */
+const FLOW_OVERHEAD_BYTES = 32;
 
 /** A connection to a server that accepts reports. */
 export interface ReportLink {
@@ -89,7 +98,12 @@ export class ReportSender {
   }
 
   #takeFlows(): FlowReport {
-    const taken = this.#flows.entries().take(FLOW_REPORT_LIMITS.flows).toArray();
+    let bytes = 0;
+    const taken = this.#flows
+      .entries()
+      .take(FLOW_REPORT_LIMITS.flows)
+      .filter(([key]) => (bytes += key.length + FLOW_OVERHEAD_BYTES) < CLIENT_MESSAGE_LIMITS.maxBodyBytes)
+      .toArray();
     for (const [key] of taken) {
       this.#flows.delete(key);
       this.#pool.delete(key);

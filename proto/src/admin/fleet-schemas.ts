@@ -95,6 +95,12 @@ const deniedFlow = v.object({
   policy: v.string(),
   rule: v.string(),
   packets: doc(count, "Sampled packets since firstAt."),
+  resolved: v.exactOptional(
+    doc(
+      v.object({ name: v.string(), reason: v.string() }),
+      "For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow.",
+    ),
+  ),
 });
 export type DeniedFlowView = Infer<typeof deniedFlow>;
 

@@ -35,6 +35,8 @@ export interface ReportedFlow {
   readonly packets: number;
   /** The destination port. */
   readonly port?: number;
+  /** For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow. */
+  readonly resolved?: { readonly name: string; readonly reason: string };
 }
 
 /**
@@ -53,11 +55,21 @@ export interface FlowReport {
  */
 export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500, notices: 20 } as const;
 
-/** Limits of flow reports. `text` bounds the tier, policy and rule, which come from an NFLOG prefix of that size. */
-export const FLOW_REPORT_LIMITS = { flows: 60, text: 128, packets: 1_000_000, intervalMs: 1000 } as const;
+/**
+ * Limits of flow reports. `text` bounds the tier, policy and rule, which come from an NFLOG prefix of that size, and
+ * `resolved` bounds a name and its reason. The sender must also limit the flows to the bytes of a client frame.
+ */
+export const FLOW_REPORT_LIMITS = {
+  flows: 60,
+  text: 128,
+  resolved: 253,
+  packets: 1_000_000,
+  intervalMs: 1000,
+} as const;
 
 /** Returns a string that is equal for flows that differ only in their packet counts. */
 export function flowKey(flow: Omit<ReportedFlow, "packets">): string {
-  const { verdict, direction, source, destination, protocol, port, tier, policy, rule } = flow;
-  return [verdict, direction, source, destination, protocol, port, tier, policy, rule].join("\n");
+  const { verdict, direction, source, destination, protocol, port, tier, policy, rule, resolved } = flow;
+  const cause = [tier, policy, rule, resolved?.name, resolved?.reason];
+  return [verdict, direction, source, destination, protocol, port, ...cause].join("\n");
 }

@@ -63,6 +63,7 @@ const flow = group<ReportedFlow>({
   rule: ascii(FLOW_REPORT_LIMITS.text),
   packets: uint(1, FLOW_REPORT_LIMITS.packets),
   port: optional(uint(0, 65_535)),
+  resolved: optional(group({ name: ascii(FLOW_REPORT_LIMITS.resolved), reason: ascii(FLOW_REPORT_LIMITS.resolved) })),
 });
 
 const closeDetails = {

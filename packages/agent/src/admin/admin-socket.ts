@@ -32,7 +32,7 @@ export interface AdminSocketOptions {
   readonly report: () => HostReport | undefined;
   readonly rejected: () => readonly Rejection[];
   /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
-  readonly explain: (flow: FlowText) => HostExplanation | undefined;
+  readonly explain: (flow: FlowText, resolutions?: readonly Resolution[]) => HostExplanation | undefined;
   /** Evaluates staged policies against current connections. Returns undefined until the dataplane has started. */
   readonly staged: () => Promise<StagedConnections | undefined> | undefined;
   /** Returns the addresses that the local pods have resolved, or undefined until the dataplane has started. */
@@ -63,8 +63,9 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
     "/api/v1/dns": async () => notEnforcing ?? jsonReply(await options.resolutions()),
     "/api/v1/drift": async () => notEnforcing ?? jsonReply(await options.inspect()),
     "/api/v1/endpoints": () => jsonReply(options.report()),
-    "/api/v1/explain": (query) => {
-      const result = options.explain({ from: "", to: "", protocol: "tcp", ...Object.fromEntries(query) });
+    "/api/v1/explain": async (query) => {
+      const flow = { from: "", to: "", protocol: "tcp", ...Object.fromEntries(query) };
+      const result = options.explain(flow, await options.resolutions());
       if (result !== undefined && "problem" in result) return textReply(400, `${result.problem}\n`);
       return jsonReply(result?.verdict);
     },

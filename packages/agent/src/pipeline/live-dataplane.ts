@@ -16,6 +16,7 @@ import type {
 import type { Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
+import { explainResolved } from "../report/explain-resolved.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import type { CalcDriver } from "./calc-driver.ts";
@@ -130,10 +131,15 @@ export class LiveDataplane implements DataplaneHandle {
 
   /**
    * Evaluates a flow between a local pod and any address against the desired state. Returns a `problem` if the flow is
-   * invalid or names an unknown pod. `lookups` supplies selectors and labels, and `pending` has
-   * the local pods without an address.
+   * invalid or names an unknown pod. `lookups` supplies selectors and labels, `pending` has
+   * the local pods without an address, and `resolutions` is the result of {@link resolutions}.
    */
-  explain(text: FlowText, lookups: Partial<CalcDriver["lookups"]>, pending: readonly Update[] = []): HostExplanation {
+  explain(
+    text: FlowText,
+    lookups: Partial<CalcDriver["lookups"]>,
+    pending: readonly Update[] = [],
+    resolutions: readonly Resolution[] = [],
+  ): HostExplanation {
     const settings = must(this.#settings, "the settings of a started dataplane");
     const state = withQualifiedHostEndpoints(this.#state, settings.FelixHostname);
     const ends = knownEnds(state, pending);
@@ -146,12 +152,10 @@ export class LiveDataplane implements DataplaneHandle {
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
-      const verdict = explainFlow(state, parsed.flow, {
-        ...lookups,
-        whatIf: true,
-        hostname: settings.FelixHostname,
-        settingsOf: () => settings,
-      });
+      const details = { ...lookups, whatIf: true, hostname: settings.FelixHostname, settingsOf: () => settings };
+      const verdict = explainResolved(state, parsed.flow, resolutions, (flow, isResolved) =>
+        explainFlow(state, flow, { ...details, isResolved }),
+      );
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
@@ -169,8 +173,8 @@ export class LiveDataplane implements DataplaneHandle {
     }
   }
 
-  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
-    return this.#active.handle.resolutions?.(podAddress) ?? Promise.resolve([]);
+  resolutions(): Promise<readonly Resolution[]> {
+    return this.#active.handle.resolutions?.() ?? Promise.resolve([]);
   }
 
   /** The desired state. Callers must not modify it. */
@@ -330,21 +334,17 @@ export class LiveDataplane implements DataplaneHandle {
   #countersWith(status: DataplaneStatus | undefined): DataplaneCounters | undefined {
     const [before, current] = [this.#previousCounters, status?.counters];
     if (before === undefined || current === undefined) return current ?? before;
-    const drift = Object.fromEntries(
-      Object.entries(current.drift).map(([kind, count]) => [
-        kind,
-        count + before.drift[kind as keyof typeof before.drift],
-      ]),
-    ) as DataplaneCounters["drift"];
     return {
       ...current,
-      drift,
+      drift: addCounts(before.drift, current.drift),
+      dnsReplies: addCounts(before.dnsReplies, current.dnsReplies),
       messages: before.messages + current.messages,
       applies: before.applies + current.applies,
       applyFailures: before.applyFailures + current.applyFailures,
       nftTransactions: before.nftTransactions + current.nftTransactions,
       nftReads: before.nftReads + current.nftReads,
       routeWrites: before.routeWrites + current.routeWrites,
+      uncertainFlows: before.uncertainFlows + current.uncertainFlows,
       firstApplyMs: before.firstApplyMs,
     };
   }
@@ -387,6 +387,10 @@ export class LiveDataplane implements DataplaneHandle {
         this.#events.onMessage?.({ msg: "HostEndpointStatusRemove", id: message.id });
     }
   }
+}
+
+function addCounts<Counts extends Record<string, number>>(a: Counts, b: Counts): Counts {
+  return { ...a, ...Object.fromEntries(Object.entries(b).map(([name, count]) => [name, count + (a[name] ?? 0)])) };
 }
 
 function endpointOf(

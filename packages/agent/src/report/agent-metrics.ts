@@ -5,6 +5,7 @@ import {
   type PodNotice,
   PROTECTION_PROBLEM_KINDS,
   type ProtectionProblem,
+  REPLY_RESULTS,
 } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
@@ -223,6 +224,14 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
       labels: ["kind"],
     },
     () => Object.entries(read()?.drift ?? {}).map(([kind, count]) => [{ kind }, count]),
+  );
+  metrics.counterFamilyFrom(
+    {
+      name: "bulrush_agent_dns_replies_total",
+      help: "DNS replies to pods with domain name rules: those that opened an address, and the others by reason",
+      labels: ["result"],
+    },
+    () => REPLY_RESULTS.map((result) => [{ result }, read()?.dnsReplies[result] ?? 0]),
   );
 }
 

@@ -55,7 +55,20 @@ function noticesWithin(report: NodeReport, notices: readonly PodNotice[]): NonNu
 /** Converts a flow log record to its wire form, in which text is printable ASCII. */
 export function reportedFlow(record: FlowRecord): ReportedFlow {
   const { verdict, direction, source, destination, protocol, packets, destinationPort: port } = record;
-  const ascii = (text: string): string => text.slice(0, FLOW_REPORT_LIMITS.text).replaceAll(/[^ -~]/g, "?");
+  const ascii = (text: string, limit: number = FLOW_REPORT_LIMITS.text): string =>
+    text.slice(0, limit).replaceAll(/[^ -~]/g, "?");
   const rule = { tier: ascii(record.tier), policy: ascii(record.policy), rule: ascii(record.rule) };
-  return { verdict, direction, source, destination, protocol, ...rule, packets, ...(port !== undefined && { port }) };
+  const flow = {
+    verdict,
+    direction,
+    source,
+    destination,
+    protocol,
+    ...rule,
+    packets,
+    ...(port !== undefined && { port }),
+  };
+  if (record.resolved === undefined) return flow;
+  const [{ name, reason }, limit] = [record.resolved, FLOW_REPORT_LIMITS.resolved];
+  return { ...flow, resolved: { name: ascii(name, limit), reason: ascii(reason, limit) } };
 }

@@ -91,11 +91,17 @@ function Connection({
   );
 }
 
-function Report({ report: { node, direction, packets, lastAt } }: { readonly report: DeniedFlowView }): JSX.Element {
+function Report({ report }: { readonly report: DeniedFlowView }): JSX.Element {
+  const { node, direction, packets, lastAt, resolved } = report;
   return (
     <div class="dim small">
       {formatQuantity(packets, "sampled packet")} denied at {direction} on {node}, last at{" "}
       {new Date(lastAt).toLocaleTimeString()}
+      {resolved !== undefined && (
+        <div>
+          Resolved from <span class="name">{resolved.name}</span>: {resolved.reason}
+        </div>
+      )}
     </div>
   );
 }

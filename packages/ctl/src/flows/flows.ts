@@ -29,6 +29,7 @@ export const flows: Command = withOutputFormat({
   description: [
     "List the flows of the last hour that were denied or matched a Log rule on any node, with both workloads and the deciding tier, policy and rule. Requires the Helm value agent.flowLogs=true, which is the agent setting FlowLogsLocalReporter=Enabled.",
     "At most ten packets per second are sampled for each rule, and packets that differ only in their source port are counted as one flow. With --follow, a flow is printed again when its count grows.",
+    "If a pod that a domain name rule selects has resolved the destination, its egress denial ends with the name and the reason why the name did not allow the flow.",
     "The default namespace does not apply with --node, or if a filter includes a namespace or an address.",
     "With --socket, or on a host with an agent when no option selects a cluster or node, the command lists the local agent's last 1,000 flows, in which only local endpoints have names.",
   ],

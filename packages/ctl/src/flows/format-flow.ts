@@ -16,11 +16,12 @@ export function formatLocalFlow(flow: FlowRecord): string {
 }
 
 function formatLine(at: string, flow: DeniedFlowView | FlowRecord, traffic: string): string {
-  const { verdict, direction, tier, policy, rule, packets } = flow;
+  const { verdict, direction, tier, policy, rule, packets, resolved } = flow;
   const parts = rule === "end of tier" ? ["the end of tier", tier] : [tier && `tier ${tier}`, policy, rule];
   const decider = parts.filter((part) => part !== "");
   const count = packets === 1 ? [] : [`(${packets} packets)`];
-  return [at, verdict === "deny" ? "denied" : "logged", direction, traffic, "by", ...decider, ...count]
+  const name = resolved === undefined ? [] : [`[${resolved.name}: ${resolved.reason}]`];
+  return [at, verdict === "deny" ? "denied" : "logged", direction, traffic, "by", ...decider, ...count, ...name]
     .map((part) => printable(part))
     .join(" ");
 }

@@ -24,6 +24,8 @@ export interface FlowRecord extends FlowSource {
   readonly sourcePort?: number;
   readonly destinationPort?: number;
   readonly icmp?: { readonly type: number; readonly code: number };
+  /** For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow. */
+  readonly resolved?: { readonly name: string; readonly reason: string };
   /** Number of logged packets. Excludes packets above the rule's log rate limit. */
   readonly packets: number;
 }

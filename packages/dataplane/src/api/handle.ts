@@ -32,8 +32,8 @@ export interface DataplaneHandle {
   setInputStale?(isStale: boolean): void;
   /** Replaces the addresses that no message may divert (initially none). Does not start an idle dataplane. */
   setControlAddresses?(addresses: readonly ControlAddress[]): void;
-  /** Returns the addresses that the local pods have resolved, or those of one pod address. Never rejects. */
-  resolutions?(podAddress?: string): Promise<readonly Resolution[]>;
+  /** Returns the addresses that the local pods have resolved. Never rejects. */
+  resolutions?(): Promise<readonly Resolution[]>;
   /** Stops the dataplane. Resolves after the last event callback has run. */
   stop(): Promise<void>;
 }
@@ -42,7 +42,7 @@ export interface DataplaneHandle {
 export interface InspectableDataplane extends DataplaneHandle {
   /** Compares the kernel state with the desired state without repairing it. Never rejects. */
   inspect(): Promise<DriftReport>;
-  resolutions(podAddress?: string): Promise<readonly Resolution[]>;
+  resolutions(): Promise<readonly Resolution[]>;
 }
 
 /** Writes a structured log entry. */

@@ -14,10 +14,15 @@ export const CLOSED_REASONS = {
 export type ClosedReason = keyof typeof CLOSED_REASONS;
 
 /**
- * The result of an inspected DNS reply, and the `result` label of the agent's metric. `unsolicited` answers no recent
+ * The results of an inspected DNS reply, and the `result` label of the agent's metric. `unsolicited` answers no recent
  * query, and `no-address` is an error, a malformed reply, or one without addresses.
  */
-export type ReplyResult = "opened" | "unsolicited" | "no-address" | Exclude<ClosedReason, "expired">;
+export const REPLY_RESULTS = [
+  ...(["opened", "unsolicited", "no-address"] as const),
+  ...(Object.keys(CLOSED_REASONS) as ClosedReason[]).filter((reason) => reason !== "expired"),
+];
+
+export type ReplyResult = (typeof REPLY_RESULTS)[number];
 
 /** An address that a local pod has resolved. Supports structured cloning. */
 export interface Resolution {
@@ -34,10 +39,12 @@ export interface Resolution {
   readonly closed?: ClosedReason;
 }
 
-/** Returns whether a rule with these patterns opens a resolved address, or would if it were enforced. */
-export function isOpenFor(
-  patterns: readonly string[],
-  { closed, names }: Pick<Resolution, "closed" | "names">,
-): boolean {
-  return (closed === undefined || closed === "name-not-allowed") && names.some((name) => matchesDomain(patterns, name));
+/**
+ * Returns whether a rule with these patterns opens a resolved address, or would if it were enforced.
+ *
+ * @param ignoresExpiry Whether an expired address counts as open.
+ */
+export function isOpenFor(patterns: readonly string[], { closed, names }: Resolution, ignoresExpiry = false): boolean {
+  const isUsable = closed === undefined || closed === "name-not-allowed" || (closed === "expired" && ignoresExpiry);
+  return isUsable && names.some((name) => matchesDomain(patterns, name));
 }

@@ -4,6 +4,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../api/drift-report.ts";
 import type { Log } from "../api/handle.ts";
 import type { PodNotice, ProtectionProblem } from "../api/protection.ts";
+import type { Resolution } from "../api/resolution.ts";
 import type { DataplaneCounters, FromDataplane, RejectedPolicy } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { AddressRemoval, RouteChange } from "../kernel/interface-monitor.ts";
@@ -63,6 +64,8 @@ export interface Reconciler {
   apply?(context: ApplyContext): void | Promise<void>;
   /** Returns the current drift without repairing it. May throw if the kernel cannot be read. */
   inspect?(kernel: Kernel, nowMs: number): readonly DriftItem[];
+  /** Returns the addresses that the reconciler has seen local pods resolve. */
+  resolutions?(): readonly Resolution[];
   /** True if the reconciler has deferred a repair that `inspect` does not report. */
   readonly hasPendingWork?: boolean;
   /** Closes sockets and cancels timers. Must leave the kernel's state in place. */

@@ -122,8 +122,8 @@ class DataplaneLoop implements InspectableDataplane {
     return new Promise((onReport) => this.#enqueue({ kind: "inspect", onReport }));
   }
 
-  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
-    return Promise.resolve("pipeline" in this.#state ? this.#state.pipeline.resolutions(podAddress) : []);
+  resolutions(): Promise<readonly Resolution[]> {
+    return Promise.resolve("pipeline" in this.#state ? this.#state.pipeline.resolutions() : []);
   }
 
   async stop(): Promise<void> {

@@ -11,7 +11,6 @@ import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.t
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
-import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
 import { KernelSupport } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
@@ -175,9 +174,8 @@ export class Pipeline {
     return { ready: true, pending, differences, omitted, problems, repairs: [...this.#repairs] };
   }
 
-  resolutions(podAddress?: string): readonly Resolution[] {
-    const names = this.#steps.map(({ reconciler }) => reconciler).find((each) => each instanceof DomainNames);
-    return (podAddress === undefined ? names?.resolutions() : names?.resolutionsOf(podAddress)) ?? [];
+  resolutions(): readonly Resolution[] {
+    return this.#steps.flatMap(({ reconciler }) => reconciler.resolutions?.() ?? []);
   }
 
   async stop(): Promise<void> {

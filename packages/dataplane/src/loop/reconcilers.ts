@@ -81,6 +81,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const ipip = new IpipDevice(config, interfaces, underlay);
   const wireguard = families.map((family) => new WireguardDeviceManager(family, config, interfaces, underlay));
   const sysctls = new InterfaceSysctls(config, endpoints, interfaces);
+  const flowLog = new FlowLog(host, domainNames.resolutionsOf.bind(domainNames), (batch) => events.onFlows?.(batch));
   const { hostEndpoints } = policy.managers;
 
   return [
@@ -124,6 +125,6 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
     { name: "tunnel-check", reconciler: new TunnelCheck(host, underlay, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
-    { name: "flow-log", reconciler: new FlowLog(host, (batch) => events.onFlows?.(batch)) },
+    { name: "flow-log", reconciler: flowLog },
   ];
 }

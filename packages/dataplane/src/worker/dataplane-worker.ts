@@ -52,12 +52,9 @@ port.on("message", (message: ToWorker) => {
     case "resync":
       dataplane.resync();
       return;
-    case "inspect": {
-      const { query, requestId } = message;
-      const answer = query.of === "drift" ? dataplane.inspect() : dataplane.resolutions(query.podAddress);
-      void answer.then((report) => post({ kind: "report", requestId, report }));
+    case "inspect":
+      void dataplane[message.query]().then((report) => post({ kind: "report", requestId: message.requestId, report }));
       return;
-    }
     case "stop":
       void dataplane.stop().then(() => {
         kernel.close();

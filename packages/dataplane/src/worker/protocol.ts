@@ -4,8 +4,8 @@ import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 
-/** Selects the report that answers an `inspect` message. */
-export type Query = { readonly of: "drift" } | { readonly of: "resolutions"; readonly podAddress: string | undefined };
+/** The method of the dataplane that answers an `inspect` message. */
+export type Query = "inspect" | "resolutions";
 
 /** Messages from the main thread to the worker. `batch` and `requestId` match responses to requests. */
 export type ToWorker =

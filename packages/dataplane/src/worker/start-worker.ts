@@ -109,11 +109,11 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   inspect(): Promise<DriftReport> {
-    return this.#request({ of: "drift" }, NOT_READY);
+    return this.#request("inspect", NOT_READY);
   }
 
-  resolutions(podAddress?: string): Promise<readonly Resolution[]> {
-    return this.#request({ of: "resolutions", podAddress }, []);
+  resolutions(): Promise<readonly Resolution[]> {
+    return this.#request("resolutions", []);
   }
 
   async stop(): Promise<void> {

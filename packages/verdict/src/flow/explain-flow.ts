@@ -21,6 +21,8 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
   readonly itemsAt?: MatchContext["itemsAt"];
+  /** Tells whether the source has resolved the destination address for a rule's domain names. Only an agent knows. */
+  readonly isResolved?: MatchContext["isResolved"];
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
   /**
@@ -124,6 +126,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     packet: hop?.packet ?? packet,
     describeIpSet,
     itemsAt,
+    ...(details.isResolved && { isResolved: details.isResolved }),
   });
   const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
   const hops = hopsOf(state, resolved, lookup);
@@ -247,6 +250,6 @@ function serviceNotes(state: DataplaneState, packet: Packet): string[] {
 function domainNotes({ domain }: Packet): string[] {
   if (domain === undefined) return [];
   return [
-    `${domain} is not resolved: the verdict assumes that the source looked it up at a trusted resolver, and that its address is in no selector and in no network other than /0`,
+    `${domain} is not resolved: the verdict assumes that the source looks it up at a trusted resolver, and that its address is not internal (link-local, node or pod) and is in no selector or network other than /0`,
   ];
 }

@@ -1,10 +1,12 @@
 import { type CancelTimer, messageOf } from "@bulrush/base";
 import type { LogMonitor, LogPacket } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
 import type { FlowBatch, FlowRecord, FlowSource } from "../../api/flow-record.ts";
 import type { Host, Reconciler } from "../../core/reconciler.ts";
 import { addressesOf } from "../../core/workload-endpoints.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
+import { DeniedNames, type ResolutionsOf } from "./denied-names.ts";
 
 /**
  * Length of the flow log's aggregation window. Packets of the same flow and rule within one window become one record.
@@ -25,6 +27,7 @@ const RETRY_MS = 10_000;
 export class FlowLog implements Reconciler {
   readonly #host: Host;
   readonly #onFlows: (batch: FlowBatch) => void;
+  readonly #names: DeniedNames;
   #monitor: LogMonitor | undefined;
   #cancelRetry: CancelTimer | undefined;
   #cancelFlush: CancelTimer | undefined;
@@ -32,7 +35,8 @@ export class FlowLog implements Reconciler {
   #lost = 0;
   #warned = false;
 
-  constructor(host: Host, onFlows: (batch: FlowBatch) => void) {
+  constructor(host: Host, resolutionsOf: ResolutionsOf, onFlows: (batch: FlowBatch) => void) {
+    this.#names = new DeniedNames(resolutionsOf);
     this.#onFlows = onFlows;
     this.#host = host;
   }
@@ -53,6 +57,10 @@ export class FlowLog implements Reconciler {
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (this.#host.config.flowLog) this.#names.onUpdate(message);
   }
 
   async stop(): Promise<void> {
@@ -119,7 +127,7 @@ export class FlowLog implements Reconciler {
       endpoints
         .bridged()
         .find(({ attachment, endpoint }) => attachment.bridge === name && addressesOf(endpoint).includes(address));
-    return {
+    const record: FlowRecord = {
       ...source,
       atMs: clock.nowMs(),
       endpoint: workload?.id.workload ?? name,
@@ -132,5 +140,7 @@ export class FlowLog implements Reconciler {
       ...(packet.icmp === undefined ? {} : { icmp: packet.icmp }),
       packets: 1,
     };
+    const resolved = workload && this.#names.describe(record, workload.endpoint);
+    return resolved === undefined ? record : { ...record, resolved };
   }
 }

@@ -134,8 +134,6 @@ function inputsOf(
     }),
     // Expiry does not end a connection.
     isResolved: ({ original }, patterns) =>
-      resolved
-        .get(`${original.source} ${original.destination}`)
-        ?.some((each) => isOpenFor(patterns, each.closed === "expired" ? { names: each.names } : each)),
+      resolved.get(`${original.source} ${original.destination}`)?.some((each) => isOpenFor(patterns, each, true)),
   };
 }
