@@ -12,6 +12,9 @@ spec:
         - pods:
             namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
             podSelector: {matchLabels: {k8s-app: kube-dns}}
+        # NodeLocal DNSCache answers on the node, at its own address and at the cluster IP of the Service kube-dns.
+        # If you run it, put your cluster's addresses here. `bulrushctl preflight` names the one that is missing.
+        - networks: [169.254.20.10/32, 10.96.0.10/32]
       protocols: [{udp: {destinationPort: {number: 53}}}, {tcp: {destinationPort: {number: 53}}}]
     - action: Accept
       to: [{domainNames: [api.example.com, "*.example.org"]}]

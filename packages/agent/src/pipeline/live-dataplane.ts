@@ -16,7 +16,7 @@ import type {
 import type { Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
-import { explainResolved } from "../report/explain-resolved.ts";
+import { explainResolved, isAllowedByName } from "../report/explain-resolved.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import type { CalcDriver } from "./calc-driver.ts";
@@ -143,7 +143,8 @@ export class LiveDataplane implements DataplaneHandle {
     const settings = must(this.#settings, "the settings of a started dataplane");
     const state = withQualifiedHostEndpoints(this.#state, settings.FelixHostname);
     const ends = knownEnds(state, pending);
-    const targets = new Services(state, ends).targetsOf(text);
+    // The agent knows the backends of a Service only as far as a domain name rule needs them.
+    const targets = isAllowedByName(text, resolutions) ? { flows: [text] } : new Services(state, ends).targetsOf(text);
     if ("problem" in targets) return targets;
     const parsed = parseFlow(targets.flows[0] ?? text, ends);
     const blocked = this.#notices.filter(({ kind }) => kind === "BlockedPod");

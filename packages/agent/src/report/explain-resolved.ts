@@ -1,8 +1,9 @@
 import { must, printable } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { CLOSED_REASONS, isOpenFor, type Resolution } from "@bulrush/dataplane";
-import { familyOf, formatAddress } from "@bulrush/ip";
-import { type Flow, type FlowVerdict, resolveFlow } from "@bulrush/verdict";
+import { canonicalAddress, familyOf, formatAddress, parseAddress } from "@bulrush/ip";
+import { canonicalDomain } from "@bulrush/model";
+import { type Flow, type FlowText, type FlowVerdict, resolveFlow } from "@bulrush/verdict";
 
 /** Maximum number of a name's addresses that are evaluated and listed. */
 const MAX_ADDRESSES = 10;
@@ -35,13 +36,34 @@ export function explainResolved(
     .slice(0, MAX_ADDRESSES);
   if (listed.length === 0) return explain(flow);
   const verdicts = [...new Set(listed.map(({ address }) => address))].map((address) =>
-    explain(domain === undefined ? flow : { ...flow, destination: { address } }, (patterns) =>
+    explain(flowTo(state, flow, address), (patterns) =>
       own.some((each) => each.address === address && isOpenFor(patterns, each, isRenewed)),
     ),
   );
   const verdict = verdicts.find((each) => each.verdict === "allow") ?? must(verdicts[0], "a verdict");
-  const renewal = isRenewed ? [`the verdict assumes that a new lookup of ${domain} has the same result`] : [];
-  return { ...verdict, notes: [...listed.map(resolutionText), ...renewal, ...(verdict.notes ?? [])] };
+  const notes = listed.map(resolutionText);
+  if (isRenewed) notes.push(`the verdict assumes that a new lookup of ${domain} has the same result`);
+  if (listed.some(({ address }) => state.domainTargets.get(address)?.kind === "service"))
+    notes.push("for the address of a Service, only egress to one backend is evaluated; --live also evaluates ingress");
+  return { ...verdict, notes: [...notes, ...(verdict.notes ?? [])] };
+}
+
+/** Returns whether a rule's domain names match a name or address that a pod, given by name or address, has resolved. */
+export function isAllowedByName({ from, to }: FlowText, resolutions: readonly Resolution[]): boolean {
+  const target = canonicalAddress(String(to)) ?? canonicalDomain(String(to));
+  return resolutions.some(
+    ({ address, closed, names, pod, podAddress }) =>
+      (from === pod || from === podAddress) && closed !== "name-not-allowed" && [address, ...names].includes(target),
+  );
+}
+
+/** Directs a flow to a resolved address. For a Service, policy sees a backend, whose port the agent does not know. */
+function flowTo(state: DataplaneState, flow: Flow, address: string): Flow {
+  const target = state.domainTargets.get(address);
+  const backend = parseAddress((target?.kind === "service" && target.backends[0]) || "");
+  if (backend === undefined) return { ...flow, destination: { address } };
+  const destination = { assumed: { address: backend, workload: undefined, host: undefined } };
+  return { ...flow, destination, original: { address, port: flow.port } };
 }
 
 function resolutionText({ address, closed, expiresInMs, names, pod }: Resolution): string {

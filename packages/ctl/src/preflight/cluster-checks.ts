@@ -3,6 +3,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { readManifestPaths } from "../input/manifests.ts";
 import { checkClusterRoutes } from "./cluster-routes.ts";
 import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
+import { checkDomainNames } from "./domain-names.ts";
 import { checkFeatures } from "./features.ts";
 import { type Checks, type Finding, notChecked, once, pass, warn } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
@@ -62,6 +63,8 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
       checkClusterRoutes(await input(), await containers(), await calicoEnvs(), await agentEnvs()),
     settings: async () => checkSettings(await input(), await calicoEnvs()),
     "http-rules": async () => checkHttpRules(await input(), await calicoEnvs()),
+    "domain-names": async () =>
+      checkDomainNames(await input(), await containers(), await agentEnvs(), config !== undefined),
     verdicts: async () => checkVerdicts(await input()),
     kernel: onEachNode,
     "iptables-legacy": onEachNode,

@@ -7,6 +7,7 @@ import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import {
   dataplaneConfig,
   type HostFirewallReport,
+  type HostReport,
   inspectHostFirewall,
   inspectKernel,
   type KernelInspection,
@@ -35,6 +36,7 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
     "kube-proxy": async () => checkKubeProxy(await kernel()),
     "other-enforcers": async () => checkEnforcers(await kernel()),
     ebpf: async () => checkEbpf(await kernel()),
+    "domain-names": async () => checkDomainNames(await kernel(), settings),
     "iptables-legacy": async () => checkLegacy(await firewall()),
     "forward-chain": async () => checkForwarding(await firewall(), await kernel(), settings),
   };
@@ -143,6 +145,24 @@ async function checkGate(settings: FelixConfig): Promise<readonly Finding[]> {
   } catch (error) {
     return notChecked(messageOf(error), "Run the command in the pod of a running agent to check the CNI gate");
   }
+}
+
+/** Only the agent knows whether a domain name rule selects a pod on this node, and which resolver that pod uses. */
+async function checkDomainNames({ canQueue }: KernelInspection, settings: FelixConfig): Promise<readonly Finding[]> {
+  const { problems = [], notices = [] } = await queryAgent<HostReport>(
+    { get: () => settings.AdminSocketPath },
+    "/api/v1/endpoints",
+  ).catch((): Partial<HostReport> => ({}));
+  const findings = [...problems, ...notices]
+    .filter(({ kind }) => kind === "DomainNamesUnavailable")
+    .map(({ message, remedy }) => fail(message, remedy));
+  if (canQueue || findings.length > 0) return orPass(findings, "The kernel can queue DNS packets for domain name rules");
+  return [
+    warn(
+      "The kernel cannot queue packets, so a rule with domain names would open no addresses",
+      "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE",
+    ),
+  ];
 }
 
 function filesIn(directory: string): string[] {

@@ -18,7 +18,7 @@ import type { ContainerEnv } from "./read-cluster.ts";
 const OWN_SETTINGS = /^(Typha|Health|Etcd|DatastoreType$|FelixHostname$|LogFilePath$)/i;
 
 /** The chart's default variables that affect traffic (templates/agent/_agent.tpl). */
-const CHART_ENV = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
+export const CHART_ENV = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
 
 /** Returns one settings layer for each FelixConfiguration. */
 export function configurations({ resources }: ManifestInput): ConfigLayer[] {

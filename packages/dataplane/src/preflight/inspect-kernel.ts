@@ -4,7 +4,7 @@ import { unsupportedFeatures } from "../features/policy/kernel-support.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
-import { probe } from "../kernel/nftables/probe.ts";
+import { probe, probeQueue } from "../kernel/nftables/probe.ts";
 
 /** Supported kernel features, and the objects that other programs created in one network namespace. */
 export interface KernelInspection {
@@ -12,6 +12,8 @@ export interface KernelInspection {
   readonly rejectedTables: readonly TableRef[];
   /** The warnings that the agent would log about optional kernel features. */
   readonly warnings: readonly string[];
+  /** Whether the kernel accepts a rule that queues packets, as domain name rules need. */
+  readonly canQueue: boolean;
   readonly devices: ReadonlySet<string>;
   readonly tables: readonly TableRef[];
   /** The requested chains that have rules in iptables-nft's filter tables, or in iptables-legacy. */
@@ -50,6 +52,7 @@ export function inspectKernel(config: DataplaneConfig, chainNames: readonly stri
     return {
       rejectedTables,
       warnings,
+      canQueue: probeQueue(nft, 0) !== undefined,
       devices,
       tables,
       dropPolicies,

@@ -1,0 +1,109 @@
+/** Checks that the cluster's DNS setup lets rules with domain names open addresses. */
+import { formatList } from "@bulrush/base";
+import { policyIdText } from "@bulrush/calc";
+import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import { canonicalAddress, familyOf } from "@bulrush/ip";
+import { type EndpointSliceResource, isObject, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
+import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
+import { fail, type Finding, notChecked, orPass, pass } from "./finding.ts";
+import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
+import { CHART_ENV, configurations } from "./settings.ts";
+
+const SERVICE_PREFIX = "k8s-service:";
+const TRUST = "Set FELIX_DNSTRUSTEDSERVERS in the chart value agent.extraEnv to the resolvers that the pods use";
+const MAX_NAMES = 3;
+
+interface PodDns {
+  readonly dnsPolicy?: string;
+  readonly dnsConfig?: { readonly nameservers?: readonly string[] };
+}
+
+/** @param isComplete False for manifests, which need not include the resolver's Service. */
+export function checkDomainNames(
+  input: PolicyInput,
+  containers: readonly NodeContainer[],
+  agentEnvs: readonly ContainerEnv[],
+  isComplete: boolean,
+): readonly Finding[] {
+  if (!input.updates.some(hasDomainNames)) return [pass("No rule has domain names")];
+  const layers = configurations(input).filter(({ name }) => name === "FelixConfiguration default");
+  const settings = loadFelixConfig({ env: agentEnvs[0]?.values ?? CHART_ENV, layers }).values;
+  const explainer = new Explainer();
+  explainer.update(input.updates);
+  const { policies, workloadEndpoints } = explainer.state;
+  const pods = [...workloadEndpoints.values()].flatMap(({ id, endpoint }) => {
+    const ids = endpoint.tiers.flatMap((tier) => tier.egress_policies).map(policyIdText);
+    return ids.some((each) => policies.get(each)?.policy.outbound_rules.some((rule) => rule.dst_domains)) ? id.workload : [];
+  });
+
+  const literals = settings.DNSTrustedServers.flatMap((server) => canonicalAddress(server) ?? []);
+  const services = settings.DNSTrustedServers.filter((server) => server.startsWith(SERVICE_PREFIX)).map((server) =>
+    readService(input.updates, server.slice(SERVICE_PREFIX.length)),
+  );
+  const findings = services.flatMap(({ name, addresses, hasEndpoints }) => {
+    if (addresses.length > 0 && hasEndpoints) return [];
+    const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
+    if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
+    const remedy = addresses.length === 0 ? TRUST : "Start the pods of the cluster's resolver";
+    return fail(`${problem}, so its replies open no addresses for rules with domain names`, remedy);
+  });
+
+  const trusted = [...literals, ...services.flatMap(({ addresses }) => addresses)];
+  const cache = containers.find(({ container }) => container.name === "node-cache");
+  const cacheAddresses = (/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1] ?? "").split(",").flatMap((text) => canonicalAddress(text) ?? []);
+  const dnsOf = new Map(
+    input.resources.flatMap(({ resource: { kind, metadata, spec } }) =>
+      kind === "Pod" ? [[`${metadata.namespace}/${metadata.name}`, (spec ?? {}) as PodDns] as const] : [],
+    ),
+  );
+  const usesClusterDns = (pod: string): boolean => !/^(None|Default)$/.test(dnsOf.get(pod)?.dnsPolicy ?? "");
+  const untrusted = pods.filter((pod) => {
+    if (usesClusterDns(pod)) return false;
+    const { dnsPolicy, dnsConfig } = dnsOf.get(pod) ?? {};
+    // The node's own resolvers are not visible here, but they are not the Service.
+    if (dnsPolicy === "Default") return literals.length === 0;
+    return ![...trusted, ...cacheAddresses].includes(canonicalAddress(String(dnsConfig?.nameservers?.[0])) ?? "");
+  });
+  if (untrusted.length > 0)
+    findings.push(fail(`Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted, MAX_NAMES)}`, TRUST));
+
+  // Pods keep using the Service's address if the cache has taken it over.
+  const address = cacheAddresses.find((each) => trusted.includes(each)) ?? cacheAddresses[0];
+  if (cache !== undefined && address !== undefined)
+    findings.push(...checkCache(cache.owner, address, pods.filter(usesClusterDns), explainer, settings));
+  return orPass(findings, "The resolvers support rules with domain names. `preflight --node` checks a node's kernel");
+}
+
+function hasDomainNames({ value }: Update): boolean {
+  const { outbound_rules: rules, allowedEgressDomains: domains } = isObject(value) ? value : {};
+  return domains !== undefined || (Array.isArray(rules) && rules.some((rule) => isObject(rule) && rule["dst_domains"]));
+}
+
+function readService(updates: readonly Update[], name: string) {
+  const valuesOf = (kind: string): unknown[] =>
+    updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value] : []));
+  const service = (valuesOf("KubernetesService") as ServiceResource[]).find(
+    ({ metadata }) => `${metadata.namespace}/${metadata.name}` === name,
+  );
+  const stored = (valuesOf("KubernetesEndpointSlice") as EndpointSliceResource[]).filter((slice) => serviceOfSlice(slice) === name);
+  const slices = stored.length > 0 || !service ? stored : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
+  const { clusterIP = "", clusterIPs = [] } = service?.spec ?? {};
+  const addresses = [clusterIP, ...clusterIPs].flatMap((text) => canonicalAddress(text) ?? []);
+  return { name, addresses, hasEndpoints: slices.some(({ endpoints = [] }) => endpoints.length > 0) };
+}
+
+/** NodeLocal DNSCache answers on the pod's own node, so a rule that selects the resolver's pods does not allow it. */
+function* checkCache(owner: string, address: string, pods: readonly string[], explainer: Explainer, settings: FelixConfig) {
+  if (settings.DefaultEndpointToHostAction === "DROP")
+    yield fail(
+      `DefaultEndpointToHostAction drops the queries of all pods to ${owner}`,
+      "Set FELIX_DEFAULTENDPOINTTOHOSTACTION=ACCEPT, as the chart does",
+    );
+  const query = { destination: { address }, protocol: "udp", port: 53 };
+  const denied = pods.filter((workload) => explainer.explain({ ...query, source: { workload } }).egress?.verdict === "deny");
+  if (denied.length > 0)
+    yield fail(
+      `Policy denies the DNS queries to ${owner} of pods with domain name rules: ${formatList(denied, MAX_NAMES)}`,
+      `Allow UDP and TCP port 53 to ${address}/${familyOf(address) === 4 ? 32 : 128}, as in deploy/examples/egress-by-name.yaml`,
+    );
+}
