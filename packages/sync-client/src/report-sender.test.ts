@@ -29,6 +29,19 @@ function setUp() {
   return { clock, sent, link, sender: new ReportSender(clock) };
 }
 
+test("ReportSender splits flows with the longest names into reports that fit in a frame", async () => {
+  const { clock, sent, link, sender } = setUp();
+  const resolved = { name: "n".repeat(253), reason: "r".repeat(253) };
+  const flows = Array.from({ length: 100 }, (_, i) => ({ ...flow("a".repeat(45), 60_000 + i), resolved, packets: 1e6 }));
+  sender.connect(link);
+  sender.reportFlows(flows, 0);
+  await clock.advance(60_000);
+  assert.deepEqual(
+    sent.flatMap((message) => (message.type === "flow-report" ? message.flows : [])),
+    flows,
+  );
+});
+
 test("ReportSender bounds a port scan, keeps another source's flow and accounts for every packet", async () => {
   const { clock, sent, link, sender } = setUp();
   sender.connect(link);

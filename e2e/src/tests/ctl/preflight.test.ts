@@ -199,6 +199,36 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     assert.match(of("http-rules"), /^warn GlobalNetworkPolicy broken: /);
   });
 
+  test("fails if a pod with domain name rules may not query NodeLocal DNSCache", async () => {
+    const allow = (destination: object) => ({ action: "Allow", protocol: "UDP", destination });
+    const policy = (name: string, destination: object) =>
+      calico("GlobalNetworkPolicy", name, { selector: "all()", types: ["Egress"], egress: [allow(destination)] });
+    const pod = {
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "client", namespace },
+      spec: { nodeName: "n1", containers: [{ name: "client", image: "image" }] },
+    };
+    const agent = (env: object) => daemonSet("bulrush-agent", { env: variables({ FELIX_DNSTRUSTEDSERVERS: "10.96.0.10", ...env }) });
+    await create(
+      pod,
+      agent(ACCEPT),
+      daemonSet("node-cache", { args: ["-localip", "169.254.20.10,10.96.0.10", "-conf", "/etc/Corefile"] }),
+      policy("by-name", { domains: ["example.com"] }),
+      policy("resolver-pods", { selector: "k8s-app == 'kube-dns'", ports: [53] }),
+    );
+    await server.admin.patchStatus(pod, { phase: "Running", podIP: "10.0.0.1" });
+    const finding = async () => (await preflight()).of("domain-names");
+    assert.match(await finding(), /^fail Policy denies .*node-cache .*kube-system\/client: Allow .* 10\.96\.0\.10\/32/);
+    await create(policy("cache", { nets: ["10.96.0.10/32"], ports: [53] }));
+    assert.match(await finding(), /^pass /);
+    await create(calico("FelixConfiguration", "default", { defaultEndpointToHostAction: "Drop" }));
+    assert.match(await finding(), /^pass /, "the agent's environment takes precedence");
+    await server.admin.delete(agent({}));
+    await server.admin.create(agent({}));
+    assert.match(await finding(), /^fail DefaultEndpointToHostAction drops/);
+  });
+
   test("fails a cluster with a KubeVirt migration or virtual machine", async () => {
     assert.match((await preflight()).of("features"), /^pass /);
     const [group, kind, plural] = [

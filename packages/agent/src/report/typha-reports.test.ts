@@ -19,7 +19,7 @@ test("a server accepts the node report of any rejections, and one namespace does
   assert.equal(report.rejected.length + report.omitted, 1001);
 });
 
-test("a server accepts a flow whose rule has any name", () => {
+test("a server accepts a flow whose rule and domain have any name", () => {
   const rule = {
     verdict: "deny",
     direction: "egress",
@@ -35,8 +35,10 @@ test("a server accepts a flow whose rule has any name", () => {
     source: "::1",
     destination: "::2",
     protocol: "icmpv6",
+    resolved: { name: "\x1b[2Jé".repeat(100), reason: "r" },
     packets: 1,
   });
+  assert.match(flow.resolved?.name ?? "", /^\?\[2J\?/);
   const report = { type: "flow-report", flows: [flow], lost: 0 } as const;
   assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
 });

@@ -5,6 +5,7 @@ import type { DeniedFlowView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 import { runTypha } from "../testing/running-typha.ts";
+import { formatLocalFlow } from "./format-flow.ts";
 
 function pod(namespace: string, name: string, nodeName: string, podIP: string): string {
   return JSON.stringify({
@@ -68,4 +69,16 @@ test("flows names both workloads and the rule, and applies filters", async (t) =
     );
   }
   assert.equal((await run("--port", "http")).code, 2);
+});
+
+test("flows shows the name that a denied pod resolved, without its control characters", async (t) => {
+  const typha = await runTypha(t, FILES);
+  const flow = { ...DENIED, direction: "egress", resolved: { name: "api.example.com", reason: "the reason" } } as const;
+  typha.connectAgent("b").reportFlows([flow], 0);
+  await waitFor("the flow arrives", async () => {
+    const { out } = await runCli(["flows", "--admin", typha.admin, "-A"]);
+    assert.match(out, / \[api\.example\.com: the reason\]\n$/);
+  });
+  const local = { ...flow, atMs: 0, endpoint: "", interfaceName: "", resolved: { name: "\x1b[2J\n", reason: "r" } };
+  assert.match(formatLocalFlow(local), / \[\\u001b\[2J\\u000a: r\]$/);
 });

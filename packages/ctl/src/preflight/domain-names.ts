@@ -5,7 +5,7 @@ import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { canonicalAddress, familyOf } from "@bulrush/ip";
 import { type EndpointSliceResource, isObject, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
-import { fail, type Finding, notChecked, orPass, pass } from "./finding.ts";
+import { fail, type Finding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
 import { CHART_ENV, configurations } from "./settings.ts";
 
@@ -18,14 +18,18 @@ interface PodDns {
   readonly dnsConfig?: { readonly nameservers?: readonly string[] };
 }
 
-/** @param isComplete False for manifests, which need not include the resolver's Service. */
+/**
+ * Returns no finding if no rule has domain names.
+ *
+ * @param isComplete False for manifests, which need not include the resolver's Service.
+ */
 export function checkDomainNames(
   input: PolicyInput,
   containers: readonly NodeContainer[],
   agentEnvs: readonly ContainerEnv[],
   isComplete: boolean,
 ): readonly Finding[] {
-  if (!input.updates.some(hasDomainNames)) return [pass("No rule has domain names")];
+  if (!input.updates.some(hasDomainNames)) return [];
   const layers = configurations(input).filter(({ name }) => name === "FelixConfiguration default");
   const settings = loadFelixConfig({ env: agentEnvs[0]?.values ?? CHART_ENV, layers }).values;
   const explainer = new Explainer();

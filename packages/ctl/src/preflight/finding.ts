@@ -15,7 +15,7 @@ export interface CheckResult extends Finding {
   readonly check: string;
 }
 
-/** Checks by name, in output order. A check returns at least one finding, or throws if it cannot read its input. */
+/** Checks by name, in output order. A check throws if it cannot read its input, and has no finding if nothing needs it. */
 export type Checks = Readonly<Record<string, () => readonly Finding[] | Promise<readonly Finding[]>>>;
 
 export const pass = (message: string): Finding => ({ status: "pass", message, remedy: "" });

@@ -114,6 +114,16 @@ kernelTests(import.meta.filename, () => {
     assert.match((await run("cni", env)).text, /^fail the detail$/m);
   });
 
+  test("preflight --host fails if the agent cannot learn the addresses of domain names", async (t) => {
+    const env = { FELIX_ADMINSOCKETPATH: join(directory, "dns.sock") };
+    assert.match((await run("domain-names", env)).text, /^pass The kernel can queue/);
+    const problems = ["UnprotectedPod", "DomainNamesUnavailable"].map((kind) => ({ kind, message: kind, remedy: "r" }));
+    const agent = createServer((_, response) => response.end(JSON.stringify({ problems })));
+    agent.listen(env.FELIX_ADMINSOCKETPATH);
+    t.after(() => agent.close());
+    assert.deepEqual(await run("domain-names", env), { code: 1, text: "fail DomainNamesUnavailable" });
+  });
+
   test("preflight --host commits no nftables transaction and changes no rule or device", async () => {
     sh(`iptables-nft -P FORWARD DROP; ${felix("iptables-nft")}; ${felix("iptables-legacy")}`);
     const nft = openNftConnection();
