@@ -153,7 +153,7 @@ test("the map shows flows that were reported to another Typha, and explains one 
   await page.keyboard.press("Enter");
   await waitForText(
     page,
-    /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/,
+    /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*<b>\.test: why[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/,
   );
   await page.waitForFunction("document.activeElement.closest('aside') !== null");
   await clickOnMap("denied workload:web workload:db");

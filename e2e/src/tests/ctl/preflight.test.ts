@@ -217,7 +217,7 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
       policy("by-name", { domains: ["example.com"] }),
       policy("resolver-pods", { selector: "k8s-app == 'kube-dns'", ports: [53] }),
     );
-    await server.admin.patchStatus(pod, { phase: "Running", podIP: "10.0.0.1" });
+    await server.admin.patch(pod, { status: { phase: "Running", podIP: "10.0.0.1" } }, "status");
     const finding = async () => (await preflight()).of("domain-names");
     assert.match(await finding(), /^fail Policy denies .*node-cache .*kube-system\/client: Allow .* 10\.96\.0\.10\/32/);
     await create(policy("cache", { nets: ["10.96.0.10/32"], ports: [53] }));
