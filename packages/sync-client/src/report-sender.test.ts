@@ -32,7 +32,11 @@ function setUp() {
 test("ReportSender splits flows with the longest names into reports that fit in a frame", async () => {
   const { clock, sent, link, sender } = setUp();
   const resolved = { name: "n".repeat(253), reason: "r".repeat(253) };
-  const flows = Array.from({ length: 100 }, (_, i) => ({ ...flow("a".repeat(45), 60_000 + i), resolved, packets: 1e6 }));
+  const flows = Array.from({ length: 100 }, (_, i) => ({
+    ...flow("a".repeat(45), 60_000 + i),
+    resolved,
+    packets: 1e6,
+  }));
   sender.connect(link);
   sender.reportFlows(flows, 0);
   await clock.advance(60_000);

@@ -21,7 +21,13 @@ const DEMO_NODES = ["oak", "elm"];
  * outside.
  */
 const DENIED_FLOWS: readonly ReportedFlow[] = [
-  { source: "10.65.1.66", destination: "10.65.2.10", port: 9000, packets: 7, resolved: { name: "<b>.test", reason: "why" } },
+  {
+    source: "10.65.1.66",
+    destination: "10.65.2.10",
+    port: 9000,
+    packets: 7,
+    resolved: { name: "<b>.test", reason: "why" },
+  },
   { source: "10.65.1.10", destination: "10.65.2.11", port: 5432, packets: 12 },
   { source: "203.0.113.9", destination: "10.65.2.11", port: 22, packets: 3 },
 ].map((flow) => ({

@@ -209,7 +209,8 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
       metadata: { name: "client", namespace },
       spec: { nodeName: "n1", containers: [{ name: "client", image: "image" }] },
     };
-    const agent = (env: object) => daemonSet("bulrush-agent", { env: variables({ FELIX_DNSTRUSTEDSERVERS: "10.96.0.10", ...env }) });
+    const agent = (env: object) =>
+      daemonSet("bulrush-agent", { env: variables({ FELIX_DNSTRUSTEDSERVERS: "10.96.0.10", ...env }) });
     await create(
       pod,
       agent(ACCEPT),

@@ -24,7 +24,11 @@ const asks = (server: string) => ({ dnsPolicy: "None", dnsConfig: { nameservers:
 /** Returns the findings for a datastore with the example policy, which selects the namespace shop. */
 async function check(objects: readonly object[], withRules = true, asManifests = false): Promise<string> {
   const directory = tempDirectory();
-  const namespaces = ["shop", "kube-system"].map((name) => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } }));
+  const namespaces = ["shop", "kube-system"].map((name) => ({
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name },
+  }));
   const items = [...namespaces, ...objects];
   writeFileSync(join(directory, "cluster.json"), JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   if (withRules) copyFileSync(EXAMPLE, join(directory, "policy.yaml"));

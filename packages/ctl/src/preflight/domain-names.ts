@@ -1,9 +1,14 @@
 /** Checks that the cluster's DNS setup lets rules with domain names open addresses. */
-import { formatList } from "@bulrush/base";
+import { formatList, isNonEmpty } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { canonicalAddress, familyOf } from "@bulrush/ip";
-import { type EndpointSliceResource, isObject, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
+import {
+  type EndpointSliceResource,
+  serviceOfSlice,
+  type ServiceResource,
+  type Update,
+} from "@bulrush/model";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
 import { fail, type Finding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
@@ -37,7 +42,9 @@ export function checkDomainNames(
   const { policies, workloadEndpoints } = explainer.state;
   const pods = [...workloadEndpoints.values()].flatMap(({ id, endpoint }) => {
     const ids = endpoint.tiers.flatMap((tier) => tier.egress_policies).map(policyIdText);
-    return ids.some((each) => policies.get(each)?.policy.outbound_rules.some((rule) => rule.dst_domains)) ? id.workload : [];
+    return ids.some((each) => policies.get(each)?.policy.outbound_rules.some((rule) => rule.dst_domains))
+      ? id.workload
+      : [];
   });
 
   const literals = settings.DNSTrustedServers.flatMap((server) => canonicalAddress(server) ?? []);
@@ -54,8 +61,10 @@ export function checkDomainNames(
 
   const trusted = [...literals, ...services.flatMap(({ addresses }) => addresses)];
   const cache = containers.find(({ container }) => container.name === "node-cache");
-  const cacheAddresses = (/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1] ?? "").split(",").flatMap((text) => canonicalAddress(text) ?? []);
-  const dnsOf = new Map(
+  const cacheAddresses = (/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1] ?? "")
+    .split(",")
+    .flatMap((text) => canonicalAddress(text) ?? []);
+  const dnsOf = new Map<string, PodDns>(
     input.resources.flatMap(({ resource: { kind, metadata, spec } }) =>
       kind === "Pod" ? [[`${metadata.namespace}/${metadata.name}`, (spec ?? {}) as PodDns] as const] : [],
     ),
@@ -69,7 +78,12 @@ export function checkDomainNames(
     return ![...trusted, ...cacheAddresses].includes(canonicalAddress(String(dnsConfig?.nameservers?.[0])) ?? "");
   });
   if (untrusted.length > 0)
-    findings.push(fail(`Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted, MAX_NAMES)}`, TRUST));
+    findings.push(
+      fail(
+        `Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted, MAX_NAMES)}`,
+        TRUST,
+      ),
+    );
 
   // Pods keep using the Service's address if the cache has taken it over.
   const address = cacheAddresses.find((each) => trusted.includes(each)) ?? cacheAddresses[0];
@@ -79,8 +93,9 @@ export function checkDomainNames(
 }
 
 function hasDomainNames({ value }: Update): boolean {
-  const { outbound_rules: rules, allowedEgressDomains: domains } = isObject(value) ? value : {};
-  return domains !== undefined || (Array.isArray(rules) && rules.some((rule) => isObject(rule) && rule["dst_domains"]));
+  if (value === undefined || typeof value !== "object") return false;
+  if ("allowedEgressDomains" in value) return isNonEmpty(value.allowedEgressDomains);
+  return "outbound_rules" in value && (value.outbound_rules ?? []).some((rule) => isNonEmpty(rule.dst_domains));
 }
 
 function readService(updates: readonly Update[], name: string) {
@@ -89,22 +104,35 @@ function readService(updates: readonly Update[], name: string) {
   const service = (valuesOf("KubernetesService") as ServiceResource[]).find(
     ({ metadata }) => `${metadata.namespace}/${metadata.name}` === name,
   );
-  const stored = (valuesOf("KubernetesEndpointSlice") as EndpointSliceResource[]).filter((slice) => serviceOfSlice(slice) === name);
-  const slices = stored.length > 0 || !service ? stored : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
+  const stored = (valuesOf("KubernetesEndpointSlice") as EndpointSliceResource[]).filter(
+    (slice) => serviceOfSlice(slice) === name,
+  );
+  const slices =
+    stored.length > 0 || !service
+      ? stored
+      : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
   const { clusterIP = "", clusterIPs = [] } = service?.spec ?? {};
   const addresses = [clusterIP, ...clusterIPs].flatMap((text) => canonicalAddress(text) ?? []);
   return { name, addresses, hasEndpoints: slices.some(({ endpoints = [] }) => endpoints.length > 0) };
 }
 
 /** NodeLocal DNSCache answers on the pod's own node, so a rule that selects the resolver's pods does not allow it. */
-function* checkCache(owner: string, address: string, pods: readonly string[], explainer: Explainer, settings: FelixConfig) {
+function* checkCache(
+  owner: string,
+  address: string,
+  pods: readonly string[],
+  explainer: Explainer,
+  settings: FelixConfig,
+) {
   if (settings.DefaultEndpointToHostAction === "DROP")
     yield fail(
       `DefaultEndpointToHostAction drops the queries of all pods to ${owner}`,
       "Set FELIX_DEFAULTENDPOINTTOHOSTACTION=ACCEPT, as the chart does",
     );
   const query = { destination: { address }, protocol: "udp", port: 53 };
-  const denied = pods.filter((workload) => explainer.explain({ ...query, source: { workload } }).egress?.verdict === "deny");
+  const denied = pods.filter(
+    (workload) => explainer.explain({ ...query, source: { workload } }).egress?.verdict === "deny",
+  );
   if (denied.length > 0)
     yield fail(
       `Policy denies the DNS queries to ${owner} of pods with domain name rules: ${formatList(denied, MAX_NAMES)}`,

@@ -156,7 +156,8 @@ async function checkDomainNames({ canQueue }: KernelInspection, settings: FelixC
   const findings = [...problems, ...notices]
     .filter(({ kind }) => kind === "DomainNamesUnavailable")
     .map(({ message, remedy }) => fail(message, remedy));
-  if (canQueue || findings.length > 0) return orPass(findings, "The kernel can queue DNS packets for domain name rules");
+  if (canQueue || findings.length > 0)
+    return orPass(findings, "The kernel can queue DNS packets for domain name rules");
   return [
     warn(
       "The kernel cannot queue packets, so a rule with domain names would open no addresses",
