@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
 import { withOwnedAddresses } from "@bulrush/convert";
-import { type ProfileRules, type Resource, SERVICE_NAME_LABEL, type ServiceResource, type Update } from "@bulrush/model";
+import {
+  type ProfileRules,
+  type Resource,
+  SERVICE_NAME_LABEL,
+  type ServiceResource,
+  type Update,
+} from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";

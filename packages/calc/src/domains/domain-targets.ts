@@ -107,7 +107,8 @@ class TargetIndex {
       }
     this.#backends.countService(claims, change);
     const isResolver =
-      this.#inputs.servers.includes(SERVICE_PREFIX + id) || this.#literals.some((ip) => claims.clusterIps?.includes(ip));
+      this.#inputs.servers.includes(SERVICE_PREFIX + id) ||
+      this.#literals.some((ip) => claims.clusterIps?.includes(ip));
     if (isResolver) setOrDelete(this.#resolverIds, claims, change > 0 ? id : undefined);
   }
 
@@ -148,7 +149,8 @@ class TargetIndex {
 
   #targetOf(key: string): DomainTarget | undefined {
     const claim = this.#claimants.find(({ byKey }) => byKey.has(key));
-    if (claim === undefined) return !key.includes("/") && this.#inputs.releases.isHeld(hostNets([key])[0] ?? "") ? POD : undefined;
+    if (claim === undefined)
+      return !key.includes("/") && this.#inputs.releases.isHeld(hostNets([key])[0] ?? "") ? POD : undefined;
     if (claim.kind === "podNetworks") return POD;
     if (claim.kind === "nodeAddresses") return NODE;
     const lists = new Set<readonly string[]>();

@@ -49,7 +49,9 @@ class BackendGroup<Service> extends IndexedSelector {
   /** Updates `backends`, and returns true if they changed. */
   refresh(): boolean {
     const changed = ([4, 6] as const).filter((family) => {
-      const lowest = this.#addresses[family].values().filter((address, i) => address !== this.#addresses[family][i - 1]);
+      const lowest = this.#addresses[family]
+        .values()
+        .filter((address, i) => address !== this.#addresses[family][i - 1]);
       const next = lowest.take(MAX_BACKENDS).toArray();
       if (sameValue(next, this.backends[family])) return false;
       this.backends[family] = next;

@@ -38,7 +38,7 @@ export class SliceFilter {
     const out: Update[] = [];
     for (const update of updates) {
       const { key } = update;
-      if (key.type === "Policy" || key.type === "ProfileRules") 
+      if (key.type === "Policy" || key.type === "ProfileRules")
         this.#onReferrer(update, servicesNamedBy(update.value as ProfileRules | undefined), out);
       else if (key.type === "Resource" && key.kind === "KubernetesService")
         this.#onReferrer(update, servesDns(update) ? [`${key.namespace}/${key.name}`] : [], out);

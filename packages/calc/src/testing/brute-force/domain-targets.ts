@@ -22,7 +22,9 @@ export function expectedDomainTargets({ contents, config }: View): {
     return {
       id: `${namespace}/${name}`,
       clusterIps: (spec?.clusterIPs ?? []).filter((ip) => ip !== "None"),
-      ingressIps: (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ipMode }) => (ip && ipMode !== "Proxy" ? ip : [])),
+      ingressIps: (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ipMode }) =>
+        ip && ipMode !== "Proxy" ? ip : [],
+      ),
       backends: pods
         .filter(({ labels }) => labels.get("projectcalico.org/namespace") === namespace)
         .filter(({ labels }) => terms.length > 0 && terms.every(([label, text]) => labels.get(label) === text))

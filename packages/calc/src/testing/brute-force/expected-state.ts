@@ -78,7 +78,10 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
   const hasDomains = [...enforced, ...Object.values(sections.profiles)].some(({ outbound_rules }) =>
     outbound_rules.some((rule) => Object.hasOwn(rule as object, "dst_domains")),
   );
-  return plain({ ...sections, ...(hasDomains ? expectedDomainTargets(view) : { domainTargets: {} }) }) as Record<string, Plain>;
+  return plain({ ...sections, ...(hasDomains ? expectedDomainTargets(view) : { domainTargets: {} }) }) as Record<
+    string,
+    Plain
+  >;
 }
 
 function expectedRules(rules: readonly Rule[]): Plain[] {
