@@ -56,17 +56,18 @@ export class Program {
     this.exited = once(this.child, "exit").then(() => this.child.exitCode ?? undefined);
   }
 
-  /** Starts Typha or the agent from source. */
+  /** Starts Typha or the agent from source, or from `bundle`, a directory that `buildBundle()` has returned. */
   static start({
     name,
     args = [],
     env,
+    bundle,
     ...options
-  }: ProgramOptions & { readonly name: keyof typeof PROGRAMS }): Program {
+  }: ProgramOptions & { readonly name: keyof typeof PROGRAMS; readonly bundle?: string | undefined }): Program {
     const { entry, defaults } = PROGRAMS[name];
-    return new Program(process.execPath, {
+    return new Program(bundle === undefined ? process.execPath : join(bundle, "bin", name), {
       ...options,
-      args: ["--conditions=bulrush-source", join(REPOSITORY, entry), ...args],
+      args: bundle === undefined ? ["--conditions=bulrush-source", join(REPOSITORY, entry), ...args] : args,
       env: { HOME: "/root", NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? "", ...defaults, ...env },
     });
   }

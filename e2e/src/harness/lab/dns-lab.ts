@@ -2,27 +2,37 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
-import { type Address, parseAddress } from "@bulrush/ip";
+import { type Address, familyOf, parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { encode, type Question } from "dns-packet";
 import { execaSync } from "execa";
 import { Program } from "../program.ts";
 import { corednsBinary } from "../real-cluster/tools.ts";
 import { runningPod } from "../resources.ts";
 import { WORK_DIR } from "./guarded-fixture.ts";
 import type { NetNamespace } from "./namespace.ts";
+import { FABRIC_ADDRESS } from "./network.ts";
 import { StandaloneAgentLab } from "./standalone-agent.ts";
 
 /** The addresses of the Service kube-system/kube-dns. */
 export const DNS_SERVICE = { 4: "10.96.0.10", 6: "fd00:96::10" } as const;
+/** An address on the internet that `DNSTrustedServers` lists. Nothing listens on it at first. */
+export const EXTERNAL_RESOLVER = "198.19.2.1";
 export const ALLOWED_PORT = 443;
-/** Ports that the rule also allows, and on which nothing listens. */
+/** TCP and UDP ports that the rule also allows, and on which nothing listens. */
 export const SPARE_PORTS = { start: 4430, end: 4439 } as const;
 /** The zone has the names `n0` to `n9999` under both `allowed.test` and `unlisted.test`. */
-const NUMBERED_NAMES = 10_000;
+export const NUMBERED_NAMES = 10_000;
+export const ADMIN_SOCKET: string = join(WORK_DIR, "agent.sock");
+/** Another node of the cluster. The internet host answers for it and for its pods. */
+export const PEER_NODE = { name: "peer", address: "198.19.9.1", podCidr: "198.19.10.0/24" } as const;
+/** The networks in which the internet host answers on every address. They include those of cloud metadata servers. */
+const INTERNET = ["198.19.0.0/16", "169.254.0.0/16", "2001:db8:19::/64", "fd00:ec2::/64"];
 
 /** The policy selects the namespaces `shop` and `tenant`. */
 const PODS = {
@@ -30,6 +40,7 @@ const PODS = {
   "shop/client": ["10.65.0.10", "fd00:65::10"],
   "shop/neighbor": ["10.65.0.11", "fd00:65::11"],
   "tenant/attacker": ["10.65.0.20", "fd00:65::20"],
+  "team/app": ["10.65.0.25", "fd00:65::25"],
   "other/unselected": ["10.65.0.30", "fd00:65::30"],
 } as const;
 /** More pods of the hostile tenant, for floods from many pods at once. */
@@ -45,6 +56,44 @@ export function numbered(domain: "allowed" | "unlisted", n: number): { name: str
   return { name: `n${n}.${domain}.test`, address: `198.19.${(domain === "allowed" ? 64 : 128) + (n >> 8)}.${n & 255}` };
 }
 
+/** Returns a DNS query without EDNS. */
+export function dnsQuery(name: string, id: number, type = "A"): Buffer {
+  return encode({ type: "query", id, questions: [{ name, type } as Question] });
+}
+
+/** Returns a Service, and an EndpointSlice for each IP family of `endpoints`. */
+export function serviceWithEndpoints(id: string, spec: object, endpoints: readonly string[], status = {}): Resource[] {
+  const [namespace = "", name = ""] = id.split("/");
+  const slices = [...Map.groupBy(endpoints, familyOf)].map(([family, addresses]) => ({
+    apiVersion: "discovery.k8s.io/v1",
+    kind: "EndpointSlice",
+    metadata: { name: `${name}-v${family}`, namespace, labels: { "kubernetes.io/service-name": name } },
+    addressType: `IPv${family}`,
+    endpoints: addresses.map((address) => ({ addresses: [address] })),
+    ports: (spec as { ports?: { port: number; targetPort?: number }[] }).ports?.map(({ targetPort, ...port }) => ({
+      ...port,
+      port: targetPort ?? port.port,
+    })),
+  }));
+  return [{ apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec, status }, ...slices];
+}
+
+interface LabOptions {
+  readonly env?: Readonly<Record<string, string>>;
+  /** Zone file lines. Relative names are under `test`. */
+  readonly records?: readonly string[];
+  /** If set, the agent and a Typha run from this bundle. By default a standalone agent runs from source. */
+  readonly bundle?: string | undefined;
+}
+
+interface WorldOptions {
+  /** Networks that the policy allows besides the names. */
+  readonly networks?: readonly string[];
+  /** More resources. */
+  readonly extra?: readonly Resource[];
+  readonly edit?: (resource: Resource) => Resource;
+}
+
 /**
  * A node with an agent, CoreDNS behind a Service address, and a host that stands for the internet.
  *
@@ -54,14 +103,23 @@ export class DnsLab {
   readonly lab: StandaloneAgentLab;
   readonly node: NetNamespace;
   readonly internet: NetNamespace;
+  readonly #coredns: string;
+  readonly #programs: Program[] = [];
   readonly #sockets: Socket[] = [];
+  #revision = 0;
 
-  private constructor(env: Readonly<Record<string, string>>) {
+  private constructor(coredns: string, { env, bundle }: LabOptions) {
+    this.#coredns = coredns;
     const host = (name: string, n: number) => ({ name, addresses: [`192.0.2.${n}`, `2001:db8::${n}`].map(addressOf) });
-    this.lab = new StandaloneAgentLab([host("node", 1), host("internet", 2)], env, {
-      connectTimeoutMs: 10_000,
-      dropTimeoutMs: 300,
-    });
+    const settings = {
+      FELIX_DNSTRUSTEDSERVERS: `k8s-service:kube-system/kube-dns,${EXTERNAL_RESOLVER}`,
+      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+      FELIX_ADMINSOCKETPATH: ADMIN_SOCKET,
+      ...(bundle !== undefined && { DATASTORE_TYPE: "kubernetes", FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:5473` }),
+      ...env,
+    };
+    const options = { connectTimeoutMs: 10_000, dropTimeoutMs: 300, bundle };
+    this.lab = new StandaloneAgentLab([host("node", 1), host("internet", 2)], settings, options);
     const { network, prober } = this.lab;
     this.node = must(network.host("node"), "the node").namespace;
     this.internet = must(network.host("internet"), "the internet").namespace;
@@ -71,40 +129,34 @@ export class DnsLab {
       network.addPod({ name, host: "node", interfaceName, addresses: ips.map(addressOf), ports: [] });
     }
     const device = /dev (\S+)/.exec(execaSync`ip route get 192.0.2.2`.stdout)?.[1] ?? "";
-    for (const [cidr, via] of [
-      ["198.19.0.0/16", "192.0.2.2"],
-      ["2001:db8:19::/64", "2001:db8::2"],
-    ] as const) {
+    for (const cidr of INTERNET) {
+      const via = cidr.includes(":") ? "2001:db8::2" : "192.0.2.2";
       execaSync("ip", ["route", "add", cidr, "via", via, "dev", device, "onlink"]);
       this.internet.run(() => execaSync`ip route add local ${cidr} dev lo`);
     }
     for (const port of [ALLOWED_PORT, 80]) prober.serve(this.internet, "TCP", port);
-    const [backend4, backend6] = PODS["kube-system/coredns"];
-    this.nft(`table inet services { chain dnat_dns { type nat hook prerouting priority dstnat;
-      ip daddr ${DNS_SERVICE[4]} dnat ip to ${backend4}; ip6 daddr ${DNS_SERVICE[6]} dnat ip6 to ${backend6}; }; }`);
+    this.translate();
   }
 
-  /** Runs `action` once the policy for `*.allowed.test` is enforced. `records` are added to the zone `test`. */
-  static async use<T>(
-    {
-      env = {},
-      records = [],
-    }: { readonly env?: Readonly<Record<string, string>>; readonly records?: readonly string[] },
-    action: (dns: DnsLab) => Promise<T>,
-  ): Promise<T> {
-    const binary = await corednsBinary();
-    const dns = new DnsLab(env);
-    const coredns = startCoreDns(binary, dns.pod("kube-system/coredns"), records);
+  /** Runs `action` once the policy for `*.allowed.test` is enforced. */
+  static async use<T>(options: LabOptions, action: (dns: DnsLab) => Promise<T>): Promise<T> {
+    const { bundle, records = [] } = options;
+    const dns = new DnsLab(await corednsBinary(), options);
     try {
+      const coredns = dns.startCoreDns(dns.pod("kube-system/coredns"), clusterResolver(records));
       dns.write(["*.allowed.test"]);
+      if (bundle !== undefined) {
+        const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: dns.lab.directory };
+        dns.#programs.push(Program.start({ name: "bulrush-typha", bundle, env, logFile: join(WORK_DIR, "typha.log") }));
+      }
       dns.lab.start();
       await dns.lab.waitUntilReady();
       await waitFor("CoreDNS answers", () => dns.resolve("other/unselected", "n0.allowed.test"), coredns.whileRunning);
       return await action(dns);
     } finally {
       for (const socket of dns.#sockets) socket.close();
-      await coredns.stop("SIGKILL");
       await dns.lab.stop();
+      await Promise.all(dns.#programs.map((program) => program.stop("SIGKILL")));
     }
   }
 
@@ -117,32 +169,62 @@ export class DnsLab {
     return this.node.run(() => execaSync`nft ${command}`).stdout;
   }
 
-  /** Writes a policy that allows DNS, `domainNames` and `networks`, and denies all other egress. */
-  write(
-    domainNames: readonly string[],
-    edit = (resource: Resource): Resource => resource,
-    networks: readonly string[] = [],
-  ): void {
+  /** Replaces the node's DNAT rules, as kube-proxy does. The rules of kube-dns follow `rules`. */
+  translate(...rules: readonly string[]): void {
+    const [backend4, backend6] = PODS["kube-system/coredns"];
+    const dns = [
+      `ip daddr ${DNS_SERVICE[4]} dnat ip to ${backend4}`,
+      `ip6 daddr ${DNS_SERVICE[6]} dnat ip6 to ${backend6}`,
+    ];
+    this.nft(`add table inet services; flush table inet services; table inet services { chain services {
+      type nat hook prerouting priority dstnat; ${[...rules, ...dns].join("; ")}; }; }`);
+  }
+
+  /** Starts CoreDNS with the directives of one server block. It stops with the lab at the latest. */
+  startCoreDns(namespace: NetNamespace, directives: readonly string[]): Program {
+    const file = join(WORK_DIR, `Corefile-${this.#programs.length}`);
+    writeFileSync(file, `.:53 {\n${directives.join("\n")}\n}\n`);
+    const program = new Program(this.#coredns, { args: ["-conf", file], namespace, logFile: `${file}.log` });
+    this.#programs.push(program);
+    return program;
+  }
+
+  /** Writes a policy that allows DNS and `domainNames`, and denies all other egress. */
+  write(domainNames: readonly string[], { edit = (same) => same, extra = [], networks = [] }: WorldOptions = {}): void {
     const port = (protocol: string, number: number): object => ({ [protocol]: { destinationPort: { number } } });
     const everywhere = [{ networks: ["0.0.0.0/0", "::/0"] }];
-    const protocols = [port("tcp", ALLOWED_PORT), { tcp: { destinationPort: { range: SPARE_PORTS } } }];
+    const spare = { destinationPort: { range: SPARE_PORTS } };
+    const protocols = [port("tcp", ALLOWED_PORT), { tcp: spare }, { udp: spare }];
     const byName = { action: "Accept", to: [{ domainNames }], protocols };
+    const node = (name: string, address: string, spec = {}): Resource => ({
+      apiVersion: "v1",
+      kind: "Node",
+      metadata: { name },
+      spec,
+      status: { addresses: [{ type: "InternalIP", address }] },
+    });
     const resources: Resource[] = [
-      ...["shop", "tenant", "other", "kube-system"].map((name) => ({
+      node("node", "192.0.2.1"),
+      node(PEER_NODE.name, PEER_NODE.address, { podCIDR: PEER_NODE.podCidr, podCIDRs: [PEER_NODE.podCidr] }),
+      ...["shop", "tenant", "team", "other", "kube-system"].map((name) => ({
         apiVersion: "v1",
         kind: "Namespace",
         metadata: { name, labels: { egress: name === "shop" || name === "tenant" ? "restricted" : "open" } },
       })),
       ...ALL_PODS.map(([id, ips]) => {
         const [namespace = "", name = ""] = id.split("/");
-        return runningPod({ namespace, name, labels: {}, node: "node", ips });
+        return runningPod({ namespace, name, labels: { app: name }, node: "node", ips });
       }),
-      {
-        apiVersion: "v1",
-        kind: "Service",
-        metadata: { name: "kube-dns", namespace: "kube-system" },
-        spec: { clusterIP: DNS_SERVICE[4], clusterIPs: Object.values(DNS_SERVICE), ports: [{ port: 53 }] },
-      },
+      ...serviceWithEndpoints(
+        "kube-system/kube-dns",
+        {
+          clusterIP: DNS_SERVICE[4],
+          clusterIPs: Object.values(DNS_SERVICE),
+          selector: { app: "coredns" },
+          ports: [{ port: 53, protocol: "UDP" }],
+        },
+        PODS["kube-system/coredns"],
+      ),
       {
         apiVersion: "policy.networking.k8s.io/v1alpha2",
         kind: "ClusterNetworkPolicy",
@@ -160,7 +242,22 @@ export class DnsLab {
         },
       },
     ];
-    this.lab.write(resources.map(edit));
+    this.lab.write([...extra, ...resources.map(edit)]);
+  }
+
+  /** Calls {@link write}, and waits until the kernel has the change. The policy allows a new address as a marker. */
+  async apply(domainNames: readonly string[], options: WorldOptions = {}): Promise<void> {
+    const marker = `198.19.255.${++this.#revision}`;
+    this.write(domainNames, { ...options, networks: [...(options.networks ?? []), `${marker}/32`] });
+    await waitFor("the policy is in the kernel", () => this.isInKernel(marker), {
+      ...this.lab.agent.whileRunning,
+      intervalMs: 20,
+    });
+  }
+
+  /** Returns whether the node's ruleset has an address. Unlike a probe, this creates no flow that keeps it open. */
+  isInKernel(address: string): boolean {
+    return this.nft("list ruleset").split(/[\s,]+/).includes(address);
   }
 
   /** Looks a name up over UDP with c-ares, without a cache or retries. */
@@ -170,6 +267,14 @@ export class DnsLab {
     return this.pod(from).run(() => (type === "A" ? resolver.resolve4(name) : resolver.resolve6(name)));
   }
 
+  /** Sends a query over UDP and returns the reply, even a truncated one. */
+  async exchange(from: PodName, query: Buffer, server: string = DNS_SERVICE[4]): Promise<Buffer> {
+    const socket = this.udpSocket(this.pod(from));
+    socket.send(query, 53, server);
+    const [reply] = (await once(socket, "message", { signal: AbortSignal.timeout(30_000) })) as [Buffer];
+    return reply;
+  }
+
   /** Asserts that a connection to each address succeeds at its first SYN, or that each one fails. */
   async expect(
     from: PodName,
@@ -177,15 +282,25 @@ export class DnsLab {
     connects: boolean,
     port: number = ALLOWED_PORT,
   ): Promise<void> {
+    const before = retransmittedSegments(this.pod(from));
+    await this.#probe(from, addresses, connects, port, connects);
+    if (connects)
+      assert.equal(retransmittedSegments(this.pod(from)), before, `a SYN to ${addresses[0]} was retransmitted`);
+  }
+
+  /** Waits until a connection to each address succeeds, or until each one fails. */
+  async eventually(from: PodName, addresses: readonly string[], connects: boolean): Promise<void> {
+    const probe = (): Promise<void> => this.#probe(from, addresses, connects, ALLOWED_PORT, false);
+    await waitFor("the verdict changes", probe, { ...this.lab.agent.whileRunning, timeoutMs: 60_000 });
+  }
+
+  async #probe(from: PodName, addresses: readonly string[], connects: boolean, port: number, isPatient: boolean): Promise<void> {
     assert.notEqual(addresses.length, 0);
-    const namespace = this.pod(from);
-    const before = retransmittedSegments(namespace);
     const results = await this.lab.prober.run(
-      addresses.map((text) => ({ from: namespace, to: addressOf(text), protocol: "TCP", port, expect: connects })),
+      addresses.map((text) => ({ from: this.pod(from), to: addressOf(text), protocol: "TCP", port, expect: isPatient })),
     );
     const wrong = addresses.filter((_, i) => results[i] !== connects);
     assert.deepEqual(wrong, [], `${from} should ${connects ? "" : "not "}connect to ${wrong.join(", ")}`);
-    if (connects) assert.equal(retransmittedSegments(namespace), before, `a SYN to ${addresses[0]} was retransmitted`);
   }
 
   /** Returns a bound IPv4 UDP socket, which is closed with the lab. */
@@ -209,20 +324,16 @@ function retransmittedSegments(namespace: NetNamespace): string {
   return must(values[names.indexOf("RetransSegs")], "the counter RetransSegs");
 }
 
-function startCoreDns(binary: string, namespace: NetNamespace, records: readonly string[]): Program {
-  const directory = join(WORK_DIR, "coredns");
-  mkdirSync(directory, { recursive: true });
+/** Writes the zones and returns the directives that serve them, with `autopath` for the search list of `shop`. */
+function clusterResolver(records: readonly string[]): string[] {
+  const [zone, resolvConf] = [join(WORK_DIR, "zone"), join(WORK_DIR, "resolv.conf")];
   const generated = (["allowed", "unlisted"] as const).flatMap((domain) =>
     Array.from({ length: NUMBERED_NAMES }, (_, n) => numbered(domain, n)).map(
       ({ address, name }) => `${name}. A ${address}`,
     ),
   );
-  const zone = ["$ORIGIN test.", "$TTL 600", "@ SOA ns admin 1 600 600 600 600", ...generated, ...records, ""];
-  writeFileSync(join(directory, "zone"), zone.join("\n"));
-  writeFileSync(join(directory, "Corefile"), `test:53 {\n  file ${join(directory, "zone")} {\n    reload 0\n  }\n}\n`);
-  return new Program(binary, {
-    args: ["-conf", join(directory, "Corefile")],
-    namespace,
-    logFile: join(directory, "log"),
-  });
+  const header = ["$TTL 600", ". SOA ns.test. admin.test. 1 600 600 600 600", "$ORIGIN test."];
+  writeFileSync(zone, [...header, ...generated, ...records, ""].join("\n"));
+  writeFileSync(resolvConf, "search shop.svc.cluster.local svc.cluster.local cluster.local\n");
+  return [`autopath ${resolvConf}`, `file ${zone} {`, "reload 0", "}"];
 }

@@ -18,6 +18,12 @@ import { WORK_DIR } from "./guarded-fixture.ts";
 const PROBE_TIMEOUTS = { connectTimeoutMs: 2000, dropTimeoutMs: 300 } as const;
 const HEALTH_PORT = 9099;
 
+interface LabOptions extends ProberOptions {
+  readonly wait?: WaitOptions;
+  /** Runs the agents from this bundle instead of from source. */
+  readonly bundle?: string | undefined;
+}
+
 /**
  * A test setup in which one or more agents read manifests directly from a directory, without Typha or Kubernetes.
  *
@@ -32,15 +38,17 @@ export class StandaloneAgentLab {
   readonly directory: string = join(WORK_DIR, "manifests");
   readonly #env: Readonly<Record<string, string>>;
   readonly #wait: WaitOptions;
+  readonly #bundle: string | undefined;
   readonly #agents = new Map<string, Program>();
 
   /** Creates the hosts. By default the agent runs on the first host. */
   constructor(
     hosts: readonly [HostPlan, ...HostPlan[]],
     env: Readonly<Record<string, string>> = {},
-    { wait = {}, ...timeouts }: ProberOptions & { readonly wait?: WaitOptions } = PROBE_TIMEOUTS,
+    { wait = {}, bundle, ...timeouts }: LabOptions = PROBE_TIMEOUTS,
   ) {
     this.#wait = wait;
+    this.#bundle = bundle;
     this.prober = new Prober(timeouts);
     this.#host = hosts[0].name;
     this.#env = env;
@@ -62,6 +70,7 @@ export class StandaloneAgentLab {
     const { namespace } = must(this.network.host(host), host);
     const agent = Program.start({
       name: "bulrush-agent",
+      bundle: this.#bundle,
       namespace,
       logFile: join(WORK_DIR, `agent-${host}.log`),
       env: {

@@ -2,24 +2,21 @@ import assert from "node:assert/strict";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { on, once } from "node:events";
 import { seededRandom } from "@bulrush/base";
-import { readLearnedAddresses } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
-import { DNS_SERVICE, DnsLab, FLOODING_PODS, numbered } from "../../harness/lab/dns-lab.ts";
+import { DNS_SERVICE, DnsLab, dnsQuery as query, EXTERNAL_RESOLVER as TRUSTED, FLOODING_PODS, numbered } from "../../harness/lab/dns-lab.ts";
 import type { ScenarioFigures } from "../scenario.ts";
 
 const ATTACKER = "tenant/attacker";
 const VICTIM = "shop/client";
-/** Two resolvers that send whatever the test chooses. The agent trusts the first. */
-const TRUSTED = "198.19.2.1";
+/** Like the trusted resolver, this one sends whatever the test chooses. */
 const UNTRUSTED = "198.19.2.2";
 const NAME = "x.allowed.test";
 /** The documented limit of learned addresses for one pod. */
 const MAX_ADDRESSES = 1000;
 
 const record = (name: string, data: string): Answer => ({ type: "A", name, data, ttl: 600 });
-const query = (name: string, id: number): Buffer => encode({ type: "query", id, questions: [{ name, type: "A" }] });
 const reply = (address: string, changes: Packet = {}): Buffer =>
   encode({
     type: "response",
@@ -39,7 +36,7 @@ const FORGERIES: readonly ((address: string) => Buffer)[] = [
     }),
   (address) => reply(address, { answers: [record("y.allowed.test", address)] }),
   (address) => reply(address, { answers: [], additionals: [record(NAME, address)] }),
-  (address) => reply(address, { flags: TRUNCATED_RESPONSE }),
+  (address) => reply(address, { flags: TRUNCATED_RESPONSE }).subarray(0, -1),
   (address) => reply(address, { flags: 3 }),
   (address) => reply(address, { type: "query" }),
   (address) => reply(address, { answers: [{ type: "CNAME", name: NAME, data: NAME }, record(NAME, address)] }),
@@ -49,7 +46,7 @@ const FORGERIES: readonly ((address: string) => Buffer)[] = [
 /** Sends forged, malformed and flooding DNS traffic from a pod that a domain name rule selects. */
 export function dnsAttacks(seed: number, lookups: number): Promise<ScenarioFigures> {
   return DnsLab.use(
-    { env: { FELIX_DNSTRUSTEDSERVERS: `k8s-service:kube-system/kube-dns,${TRUSTED}` } },
+    {},
     async (dns) => {
       const trusted = dns.udpSocket(dns.internet, TRUSTED, 53);
       await forge(dns, trusted);
@@ -128,6 +125,8 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   const attackers = ([ATTACKER, ...FLOODING_PODS] as const).map((pod) => dns.udpSocket(dns.pod(pod)));
   const victim = dns.udpSocket(dns.pod(VICTIM));
   const first = await dns.resolve(VICTIM, numbered("allowed", 0).name);
+  const nft = dns.node.run(openNftConnection);
+  const generation = nft.generation();
   let sent = 0;
   const delaysMs: number[] = [];
   for (let n = 1; n <= lookups; n++) {
@@ -147,15 +146,10 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   await dns.expect(VICTIM, first, true);
   // A pod's packets stay in order, so the attacker's last reply has been handled after this lookup.
   await waitFor("the attacker's packets are handled", () => dns.resolve(ATTACKER, numbered("allowed", 0).name));
-  const nft = dns.node.run(openNftConnection);
-  // The other attackers' replies may still be changing the set, and only an undisturbed read is a snapshot.
-  const held = await waitFor("the learned addresses stop changing", () => {
-    const generation = nft.generation();
-    const learned = readLearnedAddresses(nft, 0);
-    assert.equal(nft.generation(), generation);
-    return learned.filter(({ pod }) => pod === ATTACKER).length;
-  });
+  // iptables-nft and `nft list` start over whenever the generation changes.
+  assert.equal(nft.generation(), generation, "the lookups caused nftables transactions");
   nft.close();
+  const held = dns.nft("list table ip calico").split(" 10.65.0.20 . ").length - 1;
   assert.ok(held > MAX_ADDRESSES / 2 && held <= MAX_ADDRESSES, `the attacker holds ${held} addresses`);
   delaysMs.sort((a, b) => a - b);
   const [median = 0, worst = 0] = [delaysMs[delaysMs.length >> 1], delaysMs.at(-1)];
