@@ -28,7 +28,6 @@ export const ALLOWED_PORT = 443;
 export const SPARE_PORTS = { start: 4430, end: 4439 } as const;
 /** The zone has the names `n0` to `n9999` under both `allowed.test` and `unlisted.test`. */
 export const NUMBERED_NAMES = 10_000;
-export const ADMIN_SOCKET: string = join(WORK_DIR, "agent.sock");
 /** Another node of the cluster. The internet host answers for it and for its pods. */
 export const PEER_NODE = { name: "peer", address: "198.19.9.1", podCidr: "198.19.10.0/24" } as const;
 /** The networks in which the internet host answers on every address. They include those of cloud metadata servers. */
@@ -114,7 +113,6 @@ export class DnsLab {
     const settings = {
       FELIX_DNSTRUSTEDSERVERS: `k8s-service:kube-system/kube-dns,${EXTERNAL_RESOLVER}`,
       FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
-      FELIX_ADMINSOCKETPATH: ADMIN_SOCKET,
       ...(bundle !== undefined && { DATASTORE_TYPE: "kubernetes", FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:5473` }),
       ...env,
     };

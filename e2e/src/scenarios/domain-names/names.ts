@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { decode } from "dns-packet";
 import { execaSync } from "execa";
-import { ADMIN_SOCKET, ALLOWED_PORT, DNS_SERVICE, type DnsLab, dnsQuery } from "../../harness/lab/dns-lab.ts";
+import { ALLOWED_PORT, DNS_SERVICE, type DnsLab, dnsQuery } from "../../harness/lab/dns-lab.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { addressesIn, ALLOWED, CLIENT, type LabChecks, resolveAll, resolveOverTcp } from "./lab-checks.ts";
 
@@ -175,7 +175,7 @@ function calicoResources(allowedEgressDomains: readonly string[]): Resource[] {
 
 function ctl(dns: DnsLab, ...args: readonly string[]): string {
   const command = ["--conditions=bulrush-source", join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts"), ...args];
-  const options = { reject: false, env: { FELIX_ADMINSOCKETPATH: ADMIN_SOCKET } };
+  const options = { reject: false, env: { FELIX_ADMINSOCKETPATH: dns.lab.socketOf() } };
   const { stdout, stderr, exitCode } = dns.node.run(() => execaSync(process.execPath, command, options));
   // `explain` exits with 1 for a denied flow.
   assert.ok(exitCode === 0 || stdout !== "", stderr);

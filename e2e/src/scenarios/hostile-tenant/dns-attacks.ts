@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { on, once } from "node:events";
 import { seededRandom } from "@bulrush/base";
+import type { Resolution } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
@@ -149,7 +150,8 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   // iptables-nft and `nft list` start over whenever the generation changes.
   assert.equal(nft.generation(), generation, "the lookups caused nftables transactions");
   nft.close();
-  const held = dns.nft("list table ip calico").split(" 10.65.0.20 . ").length - 1;
+  const resolutions = await dns.lab.query<Resolution[]>("/api/v1/dns");
+  const held = resolutions.filter(({ closed, pod }) => pod === ATTACKER && closed === undefined).length;
   assert.ok(held > MAX_ADDRESSES / 2 && held <= MAX_ADDRESSES, `the attacker holds ${held} addresses`);
   delaysMs.sort((a, b) => a - b);
   const [median = 0, worst = 0] = [delaysMs[delaysMs.length >> 1], delaysMs.at(-1)];
