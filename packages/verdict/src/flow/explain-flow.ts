@@ -124,6 +124,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const contextOf = (hop?: Hop): MatchContext => ({
     state,
     packet: hop?.packet ?? packet,
+    originalPort: original?.port,
     describeIpSet,
     itemsAt,
     ...(details.isResolved && { isResolved: details.isResolved }),
