@@ -1,9 +1,14 @@
 /** Checks which resolvers the agent trusts. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { execaSync } from "execa";
+import { parse } from "yaml";
 import { DNS_SERVICE, type DnsLab, EXTERNAL_RESOLVER, serviceWithEndpoints } from "../../harness/lab/dns-lab.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import { REPOSITORY } from "../../harness/paths.ts";
 import type { Program } from "../../harness/program.ts";
 import { ALLOWED, CLIENT, type LabChecks, resolveOverTcp } from "./lab-checks.ts";
 
@@ -52,7 +57,10 @@ export const RESOLVERS: LabChecks = {
     async "trusts an untracked cache on the node, at the link-local and at the Service's address"(dns) {
       const addresses = [NODE_LOCAL, DNS_SERVICE[4]];
       // NodeLocal DNSCache uses a dummy device, which not every kernel has.
-      const commands = ["link add nodelocaldns type veth", ...addresses.map((a) => `address add ${a} dev nodelocaldns`)];
+      const commands = [
+        "link add nodelocaldns type veth",
+        ...addresses.map((a) => `address add ${a} dev nodelocaldns`),
+      ];
       dns.node.run(() => execaSync({ input: commands.join("\n") })`ip -batch -`);
       const notrack = (address: string, port: string): string =>
         `ip ${address} { ${addresses.join()} } meta l4proto { tcp, udp } th ${port} 53 notrack;`;
@@ -60,6 +68,7 @@ export const RESOLVERS: LabChecks = {
         chain prerouting { type filter hook prerouting priority raw; ${notrack("daddr", "dport")} };
         chain output { type filter hook output priority raw; ${notrack("saddr", "sport")} }; }`);
       const cache = await forwarder(dns, dns.node, addresses);
+      await dns.apply(ALLOWED, { edit: withExampleDnsRule });
       for (const [i, address] of addresses.entries()) {
         await dns.expect(CLIENT, await lookUp(dns, 10 + i, address), true);
         await dns.expect(CLIENT, resolveOverTcp(dns, `h${12 + i}.allowed.test`, address), true);
@@ -68,9 +77,19 @@ export const RESOLVERS: LabChecks = {
       await cache.stop("SIGKILL");
       dns.node.run(() => execaSync`ip link delete nodelocaldns`);
       dns.nft("delete table ip cache");
+      await dns.apply(ALLOWED);
     },
   },
 };
+
+/** Replaces the policy's first rule, which allows DNS to any address, with that of the shipped example. */
+function withExampleDnsRule(resource: Resource): Resource {
+  if (resource.kind !== "ClusterNetworkPolicy") return resource;
+  const example = parse(readFileSync(join(REPOSITORY, "deploy/examples/egress-by-name.yaml"), "utf8")) as Resource;
+  const rulesOf = ({ spec }: Resource): object[] => (spec as { egress: object[] }).egress;
+  const egress = [rulesOf(example)[0], ...rulesOf(resource).slice(1)];
+  return { ...resource, spec: { ...(resource.spec as object), egress } };
+}
 
 async function lookUp(dns: DnsLab, host: number, server: string): Promise<string[]> {
   const addresses = await dns.resolve(CLIENT, `h${host}.allowed.test`, "A", server);
@@ -82,6 +101,10 @@ async function lookUp(dns: DnsLab, host: number, server: string): Promise<string
 async function forwarder(dns: DnsLab, namespace: NetNamespace, addresses: readonly string[]): Promise<Program> {
   const server = dns.startCoreDns(namespace, [`bind ${addresses.join(" ")}`, `forward . ${COREDNS_POD}`]);
   for (const address of addresses)
-    await waitFor(`${address} answers`, () => dns.resolve("other/unselected", "h0.allowed.test", "A", address), server.whileRunning);
+    await waitFor(
+      `${address} answers`,
+      () => dns.resolve("other/unselected", "h0.allowed.test", "A", address),
+      server.whileRunning,
+    );
   return server;
 }

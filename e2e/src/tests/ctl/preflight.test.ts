@@ -220,7 +220,10 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     );
     await server.admin.patch(pod, { status: { phase: "Running", podIP: "10.0.0.1" } }, "status");
     const finding = async () => (await preflight()).of("domain-names");
-    assert.match(await finding(), /^fail Policy denies .*node-cache .*kube-system\/client: Allow .* 10\.96\.0\.10\/32/);
+    assert.match(
+      await finding(),
+      /^fail .* may not query NodeLocal DNSCache: kube-system\/client: Allow .* 10\.96\.0\.10\/32/,
+    );
     await create(policy("cache", { nets: ["10.96.0.10/32"], ports: [53] }));
     assert.match(await finding(), /^pass /);
     await create(calico("FelixConfiguration", "default", { defaultEndpointToHostAction: "Drop" }));

@@ -153,11 +153,12 @@ export class LiveDataplane implements DataplaneHandle {
       return { problem: `${parsed.problem}. ${reasons.join(" ") || "The agent knows only the pods on its own node"}` };
     }
     try {
+      const { phase, reason, problems } = this.report();
+      const canLearn = !problems.some(({ kind }) => kind === "DomainNamesUnavailable");
       const details = { ...lookups, whatIf: true, hostname: settings.FelixHostname, settingsOf: () => settings };
-      const verdict = explainResolved(state, parsed.flow, resolutions, (flow, isResolved) =>
+      const verdict = explainResolved(state, parsed.flow, { resolutions, canLearn }, (flow, isResolved) =>
         explainFlow(state, flow, { ...details, isResolved }),
       );
-      const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
         ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),

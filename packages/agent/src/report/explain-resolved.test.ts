@@ -36,7 +36,14 @@ const RESOURCES = [
 
 function resolved(address: string, closed?: Resolution["closed"], fields: Partial<Resolution> = {}): Resolution {
   const source = { pod: "shop/web", podAddress: "10.0.0.1" };
-  return { ...source, names: [NAME], address, expiresInMs: 30_000, ...(closed && { closed }), ...fields };
+  return {
+    ...source,
+    names: [NAME],
+    address,
+    expiresInMs: closed === "expired" ? 0 : 30_000,
+    ...(closed && { closed }),
+    ...fields,
+  };
 }
 
 const chain = { names: ["alias.test", NAME] };
@@ -76,6 +83,13 @@ test("the agent explains a flow with the addresses that its source has resolved"
     const { verdict, notes = [] } = "problem" in result ? assert.fail(`${title}: ${result.problem}`) : result.verdict;
     assert.match(`${verdict} ${notes.join("; ")}`, expected, title);
   }
+  const problem = { kind: "DomainNamesUnavailable", subject: "", message: "", remedy: "" } as const;
+  rig.dataplane.status("in-sync", "In sync", {}, { workloads: 1, problems: [problem] });
+  const verdicts = [[], [resolved(PUBLIC, "expired")], [resolved(PUBLIC)]].map((resolutions) => {
+    const result = rig.agent.explain({ from: "shop/web", to: NAME, protocol: "tcp", port: 443 }, resolutions);
+    return result && "verdict" in result && result.verdict.verdict;
+  });
+  assert.deepEqual(verdicts, ["deny", "deny", "allow"], "while lookups open nothing, only an open address is allowed");
   await rig.agent.stop();
 });
 

@@ -12,12 +12,13 @@ type Explain = (flow: Flow, isResolved?: (patterns: readonly string[]) => boolea
 
 /**
  * Evaluates a flow with the addresses that its source pod has resolved, and lists them in notes. A domain name stands
- * for its addresses, and is allowed if one of them is, because clients try each. Throws like `explainFlow`.
+ * for its addresses, and is allowed if one of them is, because clients try each. `canLearn` is false while
+ * lookups open nothing. Throws like `explainFlow`.
  */
 export function explainResolved(
   state: DataplaneState,
   flow: Flow,
-  resolutions: readonly Resolution[],
+  { resolutions, canLearn }: { readonly resolutions: readonly Resolution[]; readonly canLearn: boolean },
   explain: Explain,
 ): FlowVerdict {
   const { packet, source } = resolveFlow(state, flow);
@@ -29,12 +30,12 @@ export function explainResolved(
     .filter(({ address, names }) => address === destination || (domain !== undefined && names.includes(domain)))
     .filter(({ address }) => ipVersion === undefined || familyOf(address) === ipVersion);
   // A connection to a name starts with a lookup, which renews its addresses unless it has returned newer ones.
-  const isRenewed = domain !== undefined && found.every(({ closed }) => closed === "expired");
-  const listed = found
-    .filter(({ closed }) => domain === undefined || isRenewed || closed !== "expired")
+  const current = found.filter(({ closed, expiresInMs }) => closed === undefined || expiresInMs > 0);
+  const isRenewed = domain !== undefined && current.length === 0 && canLearn;
+  const listed = (current.length > 0 ? current : found)
     .sort((a, b) => Number(a.closed !== undefined) - Number(b.closed !== undefined))
     .slice(0, MAX_ADDRESSES);
-  if (listed.length === 0) return explain(flow);
+  if (listed.length === 0) return explain(flow, canLearn ? undefined : () => false);
   const verdicts = [...new Set(listed.map(({ address }) => address))].map((address) =>
     explain(flowTo(state, flow, address), (patterns) =>
       own.some((each) => each.address === address && isOpenFor(patterns, each, isRenewed)),

@@ -3,12 +3,8 @@ import { formatList, isNonEmpty } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { canonicalAddress, familyOf } from "@bulrush/ip";
-import {
-  type EndpointSliceResource,
-  serviceOfSlice,
-  type ServiceResource,
-  type Update,
-} from "@bulrush/model";
+import { type EndpointSliceResource, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
+import type { PolicyID } from "@bulrush/proto";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
 import { fail, type Finding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
@@ -16,7 +12,6 @@ import { CHART_ENV, configurations } from "./settings.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
 const TRUST = "Set FELIX_DNSTRUSTEDSERVERS in the chart value agent.extraEnv to the resolvers that the pods use";
-const MAX_NAMES = 3;
 
 interface PodDns {
   readonly dnsPolicy?: string;
@@ -40,56 +35,59 @@ export function checkDomainNames(
   const explainer = new Explainer();
   explainer.update(input.updates);
   const { policies, workloadEndpoints } = explainer.state;
-  const pods = [...workloadEndpoints.values()].flatMap(({ id, endpoint }) => {
-    const ids = endpoint.tiers.flatMap((tier) => tier.egress_policies).map(policyIdText);
-    return ids.some((each) => policies.get(each)?.policy.outbound_rules.some((rule) => rule.dst_domains))
-      ? id.workload
-      : [];
-  });
-
-  const literals = settings.DNSTrustedServers.flatMap((server) => canonicalAddress(server) ?? []);
+  const hasNames = (id: PolicyID) =>
+    policies.get(policyIdText(id))?.policy.outbound_rules.some((rule) => rule.dst_domains);
+  const pods = [...workloadEndpoints.values()].flatMap(({ id, endpoint }) =>
+    endpoint.tiers.some((tier) => tier.egress_policies.some(hasNames)) ? id.workload : [],
+  );
+  const literals = addressesIn(settings.DNSTrustedServers);
   const services = settings.DNSTrustedServers.filter((server) => server.startsWith(SERVICE_PREFIX)).map((server) =>
     readService(input.updates, server.slice(SERVICE_PREFIX.length)),
   );
-  const findings = services.flatMap(({ name, addresses, hasEndpoints }) => {
-    if (addresses.length > 0 && hasEndpoints) return [];
-    const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
-    if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
-    const remedy = addresses.length === 0 ? TRUST : "Start the pods of the cluster's resolver";
-    return fail(`${problem}, so its replies open no addresses for rules with domain names`, remedy);
-  });
-
   const trusted = [...literals, ...services.flatMap(({ addresses }) => addresses)];
   const cache = containers.find(({ container }) => container.name === "node-cache");
-  const cacheAddresses = (/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1] ?? "")
-    .split(",")
-    .flatMap((text) => canonicalAddress(text) ?? []);
-  const dnsOf = new Map<string, PodDns>(
-    input.resources.flatMap(({ resource: { kind, metadata, spec } }) =>
-      kind === "Pod" ? [[`${metadata.namespace}/${metadata.name}`, (spec ?? {}) as PodDns] as const] : [],
-    ),
-  );
-  const usesClusterDns = (pod: string): boolean => !/^(None|Default)$/.test(dnsOf.get(pod)?.dnsPolicy ?? "");
-  const untrusted = pods.filter((pod) => {
-    if (usesClusterDns(pod)) return false;
-    const { dnsPolicy, dnsConfig } = dnsOf.get(pod) ?? {};
-    // The node's own resolvers are not visible here, but they are not the Service.
-    if (dnsPolicy === "Default") return literals.length === 0;
-    return ![...trusted, ...cacheAddresses].includes(canonicalAddress(String(dnsConfig?.nameservers?.[0])) ?? "");
-  });
-  if (untrusted.length > 0)
-    findings.push(
-      fail(
-        `Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted, MAX_NAMES)}`,
-        TRUST,
-      ),
-    );
-
+  const cacheAddresses = addressesIn(/-localip[= ](\S+)/.exec(cache?.commandLine ?? "")?.[1]?.split(",") ?? []);
   // Pods keep using the Service's address if the cache has taken it over.
-  const address = cacheAddresses.find((each) => trusted.includes(each)) ?? cacheAddresses[0];
-  if (cache !== undefined && address !== undefined)
-    findings.push(...checkCache(cache.owner, address, pods.filter(usesClusterDns), explainer, settings));
+  const cacheAddress = cacheAddresses.find((each) => trusted.includes(each)) ?? cacheAddresses[0];
+  const nameservers = ownNameservers(input);
+  const untrusted = pods.filter((pod) => {
+    const server = nameservers.get(pod);
+    // The node's resolvers are not visible here, but they are not a Service.
+    if (server === "node") return literals.length === 0;
+    return server !== undefined && ![...trusted, ...cacheAddresses].includes(server);
+  });
+  const message = `Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted)}`;
+  const clients = pods.filter((pod) => !nameservers.has(pod));
+  const findings = [
+    ...services.flatMap((service) => checkService(service, isComplete)),
+    ...(untrusted.length > 0 ? [fail(message, TRUST)] : []),
+    ...(cacheAddress === undefined ? [] : checkCache(cacheAddress, clients, explainer, settings)),
+  ];
   return orPass(findings, "The resolvers support rules with domain names. `preflight --node` checks a node's kernel");
+}
+
+function addressesIn(texts: readonly unknown[]): string[] {
+  return texts.flatMap((text) => canonicalAddress(String(text)) ?? []);
+}
+
+/** Returns the first nameserver, or "node" for those of the node, of each pod that does not use the cluster's resolver. */
+function ownNameservers({ resources }: PolicyInput): Map<string, string> {
+  const servers = new Map<string, string>();
+  for (const { kind, metadata, spec } of resources.map(({ resource }) => resource)) {
+    const { dnsPolicy, dnsConfig } = (kind === "Pod" && (spec as PodDns | undefined)) || {};
+    const name = `${metadata.namespace}/${metadata.name}`;
+    if (dnsPolicy === "Default") servers.set(name, "node");
+    if (dnsPolicy === "None") servers.set(name, addressesIn([dnsConfig?.nameservers?.[0]])[0] ?? "");
+  }
+  return servers;
+}
+
+function checkService({ name, addresses, hasEndpoints }: ReturnType<typeof readService>, isComplete: boolean) {
+  if (addresses.length > 0 && hasEndpoints) return [];
+  const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
+  if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
+  const remedy = addresses.length === 0 ? TRUST : "Start the pods of the cluster's resolver";
+  return [fail(`${problem}, so rules with domain names open no addresses`, remedy)];
 }
 
 function hasDomainNames({ value }: Update): boolean {
@@ -112,21 +110,15 @@ function readService(updates: readonly Update[], name: string) {
       ? stored
       : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
   const { clusterIP = "", clusterIPs = [] } = service?.spec ?? {};
-  const addresses = [clusterIP, ...clusterIPs].flatMap((text) => canonicalAddress(text) ?? []);
+  const addresses = addressesIn([clusterIP, ...clusterIPs]);
   return { name, addresses, hasEndpoints: slices.some(({ endpoints = [] }) => endpoints.length > 0) };
 }
 
 /** NodeLocal DNSCache answers on the pod's own node, so a rule that selects the resolver's pods does not allow it. */
-function* checkCache(
-  owner: string,
-  address: string,
-  pods: readonly string[],
-  explainer: Explainer,
-  settings: FelixConfig,
-) {
+function* checkCache(address: string, pods: readonly string[], explainer: Explainer, settings: FelixConfig) {
   if (settings.DefaultEndpointToHostAction === "DROP")
     yield fail(
-      `DefaultEndpointToHostAction drops the queries of all pods to ${owner}`,
+      "DefaultEndpointToHostAction drops the queries of all pods to NodeLocal DNSCache",
       "Set FELIX_DEFAULTENDPOINTTOHOSTACTION=ACCEPT, as the chart does",
     );
   const query = { destination: { address }, protocol: "udp", port: 53 };
@@ -135,7 +127,7 @@ function* checkCache(
   );
   if (denied.length > 0)
     yield fail(
-      `Policy denies the DNS queries to ${owner} of pods with domain name rules: ${formatList(denied, MAX_NAMES)}`,
+      `Pods with domain name rules may not query NodeLocal DNSCache: ${formatList(denied)}`,
       `Allow UDP and TCP port 53 to ${address}/${familyOf(address) === 4 ? 32 : 128}, as in deploy/examples/egress-by-name.yaml`,
     );
 }

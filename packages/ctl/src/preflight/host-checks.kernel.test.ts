@@ -117,11 +117,15 @@ kernelTests(import.meta.filename, () => {
   test("preflight --host fails if the agent cannot learn the addresses of domain names", async (t) => {
     const env = { FELIX_ADMINSOCKETPATH: join(directory, "dns.sock") };
     assert.match((await run("domain-names", env)).text, /^pass The kernel can queue/);
-    const problems = ["UnprotectedPod", "DomainNamesUnavailable"].map((kind) => ({ kind, message: kind, remedy: "r" }));
-    const agent = createServer((_, response) => response.end(JSON.stringify({ problems })));
+    const report = (...kinds: string[]) => kinds.map((kind) => ({ kind, message: kind, remedy: "r" }));
+    const [problems, notices] = [report("UnprotectedPod", "DomainNamesUnavailable"), report("DomainNamesIgnored")];
+    const agent = createServer((_, response) => response.end(JSON.stringify({ problems, notices })));
     agent.listen(env.FELIX_ADMINSOCKETPATH);
     t.after(() => agent.close());
-    assert.deepEqual(await run("domain-names", env), { code: 1, text: "fail DomainNamesUnavailable" });
+    assert.deepEqual(await run("domain-names", env), {
+      code: 1,
+      text: "fail DomainNamesUnavailable\nfail DomainNamesIgnored",
+    });
   });
 
   test("preflight --host commits no nftables transaction and changes no rule or device", async () => {

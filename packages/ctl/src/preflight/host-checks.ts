@@ -154,7 +154,7 @@ async function checkDomainNames({ canQueue }: KernelInspection, settings: FelixC
     "/api/v1/endpoints",
   ).catch((): Partial<HostReport> => ({}));
   const findings = [...problems, ...notices]
-    .filter(({ kind }) => kind === "DomainNamesUnavailable")
+    .filter(({ kind }) => kind.startsWith("DomainNames"))
     .map(({ message, remedy }) => fail(message, remedy));
   if (canQueue || findings.length > 0)
     return orPass(findings, "The kernel can queue DNS packets for domain name rules");

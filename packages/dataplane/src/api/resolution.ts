@@ -46,5 +46,6 @@ export interface Resolution {
  */
 export function isOpenFor(patterns: readonly string[], { closed, names }: Resolution, ignoresExpiry = false): boolean {
   const isUsable = closed === undefined || closed === "name-not-allowed" || (closed === "expired" && ignoresExpiry);
-  return isUsable && names.some((name) => matchesDomain(patterns, name));
+  // An address that was taken over from the kernel at a restart may have no name.
+  return isUsable && (names.length === 0 || names.some((name) => matchesDomain(patterns, name)));
 }

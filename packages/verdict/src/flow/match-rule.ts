@@ -233,9 +233,10 @@ function domainMismatch(
 ): string | undefined {
   if (isResolved?.(patterns)) return undefined;
   if (isHostPolicy) return "domain names match nothing in the policy of a host endpoint";
-  if ([domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name))) return undefined;
+  if (isResolved === undefined && [domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name)))
+    return undefined;
   const list = formatList(patterns, MAX_LISTED_DOMAINS);
-  if (domain !== undefined) return `destination ${domain} does not match ${list}`;
+  if (domain !== undefined && isResolved === undefined) return `destination ${domain} does not match ${list}`;
   return `the rule ${hasOnlyNames ? "" : "otherwise "}matches only addresses that the source has resolved for ${list}`;
 }
 

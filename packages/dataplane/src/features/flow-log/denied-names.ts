@@ -10,7 +10,7 @@ export type ResolutionsOf = (podAddress: string, address: string) => readonly Re
 /** Finds the name for which a pod resolved the destination of a denied flow, and why the name did not allow the flow. */
 export class DeniedNames {
   readonly #resolutionsOf: ResolutionsOf;
-  /** The egress rules with domain names, by policy. */
+  /** The egress rules of each enforced policy and profile. */
   readonly #rules = new Map<string, readonly DataplaneRule[]>();
 
   constructor(resolutionsOf: ResolutionsOf) {
@@ -18,29 +18,29 @@ export class DeniedNames {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "ActivePolicyRemove") this.#rules.delete(policyIdText(message.id));
-    if (message.msg !== "ActivePolicyUpdate" || isStaged(message.id)) return;
-    const rules = message.policy.outbound_rules.filter((rule) => rule.dst_domains !== undefined);
-    this.#rules.set(policyIdText(message.id), rules);
+    if (message.msg === "ActivePolicyUpdate" && !isStaged(message.id))
+      this.#rules.set(policyIdText(message.id), message.policy.outbound_rules);
+    else if (message.msg === "ActivePolicyRemove") this.#rules.delete(policyIdText(message.id));
+    else if (message.msg === "ActiveProfileUpdate") this.#rules.set(message.id, message.profile.outbound_rules);
+    else if (message.msg === "ActiveProfileRemove") this.#rules.delete(message.id);
   }
 
   /** Returns `undefined` unless the flow is an egress denial and its source has resolved its destination. */
-  describe(flow: FlowRecord, { tiers }: DataplaneWorkloadEndpoint): FlowRecord["resolved"] {
+  describe(flow: FlowRecord, { profile_ids, tiers }: DataplaneWorkloadEndpoint): FlowRecord["resolved"] {
     if (flow.verdict !== "deny" || flow.direction !== "egress") return undefined;
     const [resolution] = this.#resolutionsOf(flow.source, flow.destination).toSorted(
       (a, b) => Number(a.closed !== undefined) - Number(b.closed !== undefined) || b.expiresInMs - a.expiresInMs,
     );
     if (resolution === undefined) return undefined;
     const { address, closed, names } = resolution;
-    const because = (reason: string) => ({ name: names[0] ?? "", reason });
+    const because = (reason: string) => ({ name: names[0] ?? address, reason });
     if (closed !== undefined) return because(`the address is closed because ${CLOSED_REASONS[closed]}`);
     // The rules name the Service's port, but the logged packet has the backend's.
     if (address !== flow.destination)
       return because("the name is allowed, but not on this port or only after this denial");
-    const allowsPort = tiers
-      .flatMap((tier) => tier.egress_policies)
-      .flatMap((id) => this.#rules.get(policyIdText(id)) ?? [])
-      .some((rule) => isOpenFor(rule.dst_domains ?? [], resolution) && matchesPort(rule, flow));
+    const allowsPort = [...tiers.flatMap((tier) => tier.egress_policies.map(policyIdText)), ...profile_ids]
+      .flatMap((id) => this.#rules.get(id) ?? [])
+      .some((rule) => rule.dst_domains && isOpenFor(rule.dst_domains, resolution) && matchesPort(rule, flow));
     return because(`the name is allowed, but ${allowsPort ? "only after this denial" : "not on this port"}`);
   }
 }
