@@ -115,7 +115,12 @@ export function group<T extends object>(table: FieldTable<T>): FieldType<T> {
   return {
     spec,
     optional: false,
-    encode: (value) => encodeFields(table, value, []),
+    encode(value) {
+      const fields = encodeFields(table, value, []);
+      // Without its absent last fields, a group is encoded as it was before they were added.
+      while (fields.at(-1) === null) fields.pop();
+      return fields;
+    },
     decode(raw, field) {
       if (!Array.isArray(raw)) throw badField(field, "an array", raw);
       return decodeFields(table, raw, 0, `${field}.`);

@@ -92,7 +92,7 @@ function localAddressNotes(
   state: DataplaneState,
   { packet, source, destination }: ResolvedFlow,
   { egress }: FlowVerdict,
-  { whatIf }: ExplainDetails,
+  { isResolved, whatIf }: ExplainDetails,
 ): string[] {
   const { workload } = source;
   const isUnlisted = destination.workload === undefined && destination.host === undefined;
@@ -106,7 +106,7 @@ function localAddressNotes(
       : (addressOfHost(state, node, undefined, 4) ?? addressOfHost(state, node, undefined, 6));
   if (destinationAsNode === undefined) return [];
   const { verdict } = evaluateWorkload(
-    { state, packet, describeIpSet: undefined, destinationAsNode },
+    { state, packet, describeIpSet: undefined, destinationAsNode, isResolved },
     workload,
     "egress",
     {},
@@ -127,7 +127,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     originalPort: original?.port,
     describeIpSet,
     itemsAt,
-    ...(details.isResolved && { isResolved: details.isResolved }),
+    isResolved: details.isResolved,
   });
   const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
   const hops = hopsOf(state, resolved, lookup);

@@ -48,8 +48,8 @@ export interface RuleContext {
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
   /** If set, `nodes` peers also match the destination as if it were this address. */
   readonly destinationAsNode?: Address | undefined;
-  /** Returns whether the source has resolved the destination address for any of the patterns. Defaults to false. */
-  readonly isResolved?: (patterns: readonly string[]) => boolean;
+  /** Returns whether the source has resolved the destination address for any of the patterns. Overrides `packet.domain`. */
+  readonly isResolved?: ((patterns: readonly string[]) => boolean) | undefined;
   /** The destination port before DNAT, if a node translated the packet. A match by domain name compares it. */
   readonly originalPort?: number | undefined;
   /** Set for the policy of a host endpoint. Only pods learn addresses, so the names in `packet` match no pattern. */
