@@ -6,7 +6,16 @@ import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { execa } from "execa";
 import { buildBundle } from "../harness/bundle.ts";
-import { DNS_SERVICE, DnsLab, dnsQuery, EXTERNAL_RESOLVER, FLOODING_PODS, NUMBERED_NAMES, numbered, type PodName } from "../harness/lab/dns-lab.ts";
+import {
+  DNS_SERVICE,
+  DnsLab,
+  dnsQuery,
+  EXTERNAL_RESOLVER,
+  FLOODING_PODS,
+  NUMBERED_NAMES,
+  numbered,
+  type PodName,
+} from "../harness/lab/dns-lab.ts";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
@@ -142,7 +151,12 @@ class Lookups {
   async during(action: () => Promise<unknown>): Promise<Samples> {
     const samples: Samples = { selected: [], unselected: [] };
     let waiting = 0;
-    const clients = ([[SELECTED, samples.selected], [UNSELECTED.name, samples.unselected]] as const).map(([pod, latenciesMs]) => {
+    const clients = (
+      [
+        [SELECTED, samples.selected],
+        [UNSELECTED.name, samples.unselected],
+      ] as const
+    ).map(([pod, latenciesMs]) => {
       const socket = this.#dns.udpSocket(this.#dns.pod(pod));
       const sentAtMs: number[] = [];
       socket.on("message", (message) => {
@@ -185,7 +199,9 @@ async function measureRestore(dns: DnsLab, rounds: number, print: Print): Promis
   const restore = async (): Promise<number> => {
     const durationsMs: number[] = [];
     for (let i = 0; i < rounds; i++)
-      durationsMs.push((await dns.node.run(() => execa({ timeout: 30_000 })`iptables-nft-restore --noflush ${file}`)).durationMs);
+      durationsMs.push(
+        (await dns.node.run(() => execa({ timeout: 30_000 })`iptables-nft-restore --noflush ${file}`)).durationMs,
+      );
     return median(durationsMs);
   };
   // The first run creates the chains, and later ones replace their rules.

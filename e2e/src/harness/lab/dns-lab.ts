@@ -255,7 +255,9 @@ export class DnsLab {
 
   /** Returns whether the node's ruleset has an address. Unlike a probe, this creates no flow that keeps it open. */
   isInKernel(address: string): boolean {
-    return this.nft("list ruleset").split(/[\s,]+/).includes(address);
+    return this.nft("list ruleset")
+      .split(/[\s,]+/)
+      .includes(address);
   }
 
   /** Looks a name up over UDP with c-ares, without a cache or retries. */
@@ -292,10 +294,22 @@ export class DnsLab {
     await waitFor("the verdict changes", probe, { ...this.lab.agent.whileRunning, timeoutMs: 60_000 });
   }
 
-  async #probe(from: PodName, addresses: readonly string[], connects: boolean, port: number, isPatient: boolean): Promise<void> {
+  async #probe(
+    from: PodName,
+    addresses: readonly string[],
+    connects: boolean,
+    port: number,
+    isPatient: boolean,
+  ): Promise<void> {
     assert.notEqual(addresses.length, 0);
     const results = await this.lab.prober.run(
-      addresses.map((text) => ({ from: this.pod(from), to: addressOf(text), protocol: "TCP", port, expect: isPatient })),
+      addresses.map((text) => ({
+        from: this.pod(from),
+        to: addressOf(text),
+        protocol: "TCP",
+        port,
+        expect: isPatient,
+      })),
     );
     const wrong = addresses.filter((_, i) => results[i] !== connects);
     assert.deepEqual(wrong, [], `${from} should ${connects ? "" : "not "}connect to ${wrong.join(", ")}`);

@@ -53,7 +53,12 @@ export const LIFETIME: LabChecks = {
     },
     async "matches the saved names against rules that changed while the agent was down"(dns) {
       await dns.apply([...ALLOWED, "*.dropped.test"]);
-      const [kept = "", added = "", dropped = ""] = await resolveAll(dns, "saved.allowed.test", "www.later.test", "www.dropped.test");
+      const [kept = "", added = "", dropped = ""] = await resolveAll(
+        dns,
+        "saved.allowed.test",
+        "www.later.test",
+        "www.dropped.test",
+      );
       await dns.lab.agent.stop("SIGTERM");
       dns.write([...ALLOWED, "*.later.test"]);
       dns.lab.start();
@@ -121,7 +126,12 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
 }
 
 /** Checks that `addresses` stay open while the agent restarts, and that resolving `name` in between opens nothing. */
-export async function restart(dns: DnsLab, signal: NodeJS.Signals, name: string, addresses: readonly string[]): Promise<void> {
+export async function restart(
+  dns: DnsLab,
+  signal: NodeJS.Signals,
+  name: string,
+  addresses: readonly string[],
+): Promise<void> {
   await dns.lab.agent.stop(signal);
   const whileDown = await dns.resolve(CLIENT, name);
   await dns.expect(CLIENT, addresses, true);
@@ -141,7 +151,9 @@ export async function checkRemoval(dns: DnsLab): Promise<void> {
   await dns.lab.agent.stop("SIGKILL");
   dns.write(ALLOWED, {
     edit: (resource) =>
-      resource.metadata.name === "client" ? { ...resource, metadata: { ...resource.metadata, name: "next" } } : resource,
+      resource.metadata.name === "client"
+        ? { ...resource, metadata: { ...resource.metadata, name: "next" } }
+        : resource,
   });
   dns.lab.start();
   // The new pod has no interface, so the agent does not become ready. It reports the pod after its first apply.

@@ -83,7 +83,11 @@ export const NAMES: LabChecks = {
       assert.ok(decode(reply).flag_tc);
       const received = addressesIn(reply);
       await dns.expect(CLIENT, received, true);
-      await dns.expect(CLIENT, MANY.filter((address) => !received.includes(address)), false);
+      await dns.expect(
+        CLIENT,
+        MANY.filter((address) => !received.includes(address)),
+        false,
+      );
       assert.deepEqual(resolveOverTcp(dns, "many.allowed.test").sort(), MANY.toSorted());
       await dns.expect(CLIENT, MANY, true);
     },
@@ -95,7 +99,10 @@ export const NAMES: LabChecks = {
     },
     async "drops no SYN while the patterns are edited, and closes the names that they no longer match"(dns) {
       await dns.apply([...ALLOWED, "www.edited.test"]);
-      const kept = [...(await resolveAll(dns, "www.edited.test")), ...(await dns.resolve(CLIENT, "www.edited.test", "AAAA"))];
+      const kept = [
+        ...(await resolveAll(dns, "www.edited.test")),
+        ...(await dns.resolve(CLIENT, "www.edited.test", "AAAA")),
+      ];
       const sibling = await resolveAll(dns, "api.edited.test");
       for (const [pattern, opensSibling] of [
         ["*.edited.test", true],
@@ -126,7 +133,9 @@ export const NAMES: LabChecks = {
       await dns.eventually(app, ["198.19.0.22"], false);
     },
     async "agrees with bulrushctl debug dns and explain"(dns) {
-      const rows = JSON.parse(ctl(dns, "debug", "dns", "-o", "json")) as { readonly address: string }[];
+      const rows = JSON.parse(ctl(dns, "debug", "dns", "-o", "json", "--socket", dns.lab.socketOf())) as {
+        readonly address: string;
+      }[];
       const row = rows.find(({ address }) => address === "198.19.0.4");
       assert.match(JSON.stringify(row), /shop\/client.*alias\.allowed\.test/);
       for (const [name, verdict] of [
@@ -175,8 +184,7 @@ function calicoResources(allowedEgressDomains: readonly string[]): Resource[] {
 
 function ctl(dns: DnsLab, ...args: readonly string[]): string {
   const command = ["--conditions=bulrush-source", join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts"), ...args];
-  const options = { reject: false, env: { FELIX_ADMINSOCKETPATH: dns.lab.socketOf() } };
-  const { stdout, stderr, exitCode } = dns.node.run(() => execaSync(process.execPath, command, options));
+  const { stdout, stderr, exitCode } = dns.node.run(() => execaSync(process.execPath, command, { reject: false }));
   // `explain` exits with 1 for a denied flow.
   assert.ok(exitCode === 0 || stdout !== "", stderr);
   return stdout;

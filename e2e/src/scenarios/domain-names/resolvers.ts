@@ -52,7 +52,10 @@ export const RESOLVERS: LabChecks = {
     async "trusts an untracked cache on the node, at the link-local and at the Service's address"(dns) {
       const addresses = [NODE_LOCAL, DNS_SERVICE[4]];
       // NodeLocal DNSCache uses a dummy device, which not every kernel has.
-      const commands = ["link add nodelocaldns type veth", ...addresses.map((a) => `address add ${a} dev nodelocaldns`)];
+      const commands = [
+        "link add nodelocaldns type veth",
+        ...addresses.map((a) => `address add ${a} dev nodelocaldns`),
+      ];
       dns.node.run(() => execaSync({ input: commands.join("\n") })`ip -batch -`);
       const notrack = (address: string, port: string): string =>
         `ip ${address} { ${addresses.join()} } meta l4proto { tcp, udp } th ${port} 53 notrack;`;
@@ -82,6 +85,10 @@ async function lookUp(dns: DnsLab, host: number, server: string): Promise<string
 async function forwarder(dns: DnsLab, namespace: NetNamespace, addresses: readonly string[]): Promise<Program> {
   const server = dns.startCoreDns(namespace, [`bind ${addresses.join(" ")}`, `forward . ${COREDNS_POD}`]);
   for (const address of addresses)
-    await waitFor(`${address} answers`, () => dns.resolve("other/unselected", "h0.allowed.test", "A", address), server.whileRunning);
+    await waitFor(
+      `${address} answers`,
+      () => dns.resolve("other/unselected", "h0.allowed.test", "A", address),
+      server.whileRunning,
+    );
   return server;
 }

@@ -64,7 +64,13 @@ export const TARGETS: LabChecks = {
           remotePod("other/login-six", six, "login"),
           ...serviceWithEndpoints(
             "other/login",
-            { type: "LoadBalancer", clusterIP, clusterIPs: [clusterIP, clusterIP6], selector: { app: "login" }, ports: PORTS },
+            {
+              type: "LoadBalancer",
+              clusterIP,
+              clusterIPs: [clusterIP, clusterIP6],
+              selector: { app: "login" },
+              ports: PORTS,
+            },
             [selected, six],
             { loadBalancer: { ingress: [{ ip: balancer }] } },
           ),
@@ -113,7 +119,9 @@ export const TARGETS: LabChecks = {
       await dns.apply(ALLOWED, { extra });
       const addresses = await resolveAll(dns, "trap.allowed.test", "mixed.allowed.test", "public.allowed.test");
       const divertTo = async (endpoint: string): Promise<void> => {
-        dns.translate(`ip daddr { ${addresses.join()} } tcp dport ${ALLOWED_PORT} dnat ip to ${endpoint}:${TARGET_PORT}`);
+        dns.translate(
+          `ip daddr { ${addresses.join()} } tcp dport ${ALLOWED_PORT} dnat ip to ${endpoint}:${TARGET_PORT}`,
+        );
         await dns.expect(UNSELECTED, addresses, true);
       };
       for (const endpoint of victims) {

@@ -1,12 +1,20 @@
 import assert from "node:assert/strict";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { on, once } from "node:events";
-import { seededRandom } from "@bulrush/base";
+import { must, seededRandom } from "@bulrush/base";
 import type { Resolution } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
 import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
-import { DNS_SERVICE, DnsLab, dnsQuery as query, EXTERNAL_RESOLVER as TRUSTED, FLOODING_PODS, numbered } from "../../harness/lab/dns-lab.ts";
+import {
+  DNS_SERVICE,
+  DnsLab,
+  dnsQuery as query,
+  EXTERNAL_RESOLVER as TRUSTED,
+  FLOODING_PODS,
+  numbered,
+} from "../../harness/lab/dns-lab.ts";
+import type { NetNamespace } from "../../harness/lab/namespace.ts";
 import type { ScenarioFigures } from "../scenario.ts";
 
 const ATTACKER = "tenant/attacker";
@@ -46,17 +54,15 @@ const FORGERIES: readonly ((address: string) => Buffer)[] = [
 
 /** Sends forged, malformed and flooding DNS traffic from a pod that a domain name rule selects. */
 export function dnsAttacks(seed: number, lookups: number): Promise<ScenarioFigures> {
-  return DnsLab.use(
-    {},
-    async (dns) => {
-      const trusted = dns.udpSocket(dns.internet, TRUSTED, 53);
-      await forge(dns, trusted);
-      await overtake(dns, trusted);
-      const figures = await flood(dns, trusted, seed, lookups);
-      dns.lab.agent.assertRunning();
-      return figures;
-    },
-  );
+  return DnsLab.use({}, async (dns) => {
+    const trusted = dns.udpSocket(dns.internet, TRUSTED, 53);
+    await forge(dns, trusted);
+    await forgeUpdate(dns);
+    await overtake(dns, trusted);
+    const figures = await flood(dns, trusted, seed, lookups);
+    dns.lab.agent.assertRunning();
+    return figures;
+  });
 }
 
 async function forge(dns: DnsLab, trusted: Socket): Promise<void> {
@@ -78,6 +84,31 @@ async function forge(dns: DnsLab, trusted: Socket): Promise<void> {
   await exchange(trusted, query(NAME, 1), reply("198.19.3.4"));
   await dns.expect(ATTACKER, ["198.19.3.4"], true);
   await dns.expect(VICTIM, ["198.19.3.4"], false);
+}
+
+/** Sends the datagram with which the agent opens an address, but without the packet mark that needs a capability. */
+async function forgeUpdate(dns: DnsLab): Promise<void> {
+  const [pod, target] = ["10.65.0.20", "198.19.3.5"];
+  const table = dns.nft("list table ip calico");
+  const [, ...listId] = must(/(0x\w+) \. (0x\w+) \. 10\.65\.0\.20 /.exec(table) ?? undefined, "an element");
+  const mark = must(/meta mark (0x\w+) oifname "lo"/.exec(table)?.[1], "the mark of an update");
+  const datagram = Buffer.concat([
+    Buffer.of(8, 0, 0, 0),
+    Buffer.from(Uint32Array.from(listId, Number).buffer),
+    ...[pod, target, target].map((address) => Uint8Array.from(address.split("."), Number)),
+  ]);
+  const sendFrom = (namespace: NetNamespace, address: string): Promise<unknown> =>
+    new Promise((resolve) => dns.udpSocket(namespace).send(datagram, 9, address, resolve));
+  for (const address of ["127.0.0.1", "192.0.2.1"]) await sendFrom(dns.node, address);
+  await sendFrom(dns.pod("other/unselected"), "192.0.2.1");
+  await dns.expect(ATTACKER, [target], false);
+  // With the mark, the same datagram opens the address.
+  dns.nft(
+    `table ip marker { chain output { type filter hook output priority -500; udp dport 9 meta mark set ${mark}; }; }`,
+  );
+  await sendFrom(dns.node, "127.0.0.1");
+  dns.nft("delete table ip marker");
+  await dns.expect(ATTACKER, [target], true);
 }
 
 /** Queues the victim's query behind 480 queries of other pods, and checks that it does not wait for them. */
