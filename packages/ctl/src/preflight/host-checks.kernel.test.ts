@@ -116,7 +116,8 @@ kernelTests(import.meta.filename, () => {
 
   test("preflight --host fails if the agent cannot learn the addresses of domain names", async (t) => {
     const env = { FELIX_ADMINSOCKETPATH: join(directory, "dns.sock") };
-    assert.match((await run("domain-names", env)).text, /^pass The kernel can queue/);
+    assert.deepEqual(await run("domain-names", env), { code: 0, text: "" });
+    assert.doesNotMatch((await run("kernel")).text, /cannot queue/);
     const report = (...kinds: string[]) => kinds.map((kind) => ({ kind, message: kind, remedy: "r" }));
     const [problems, notices] = [report("UnprotectedPod", "DomainNamesUnavailable"), report("DomainNamesIgnored")];
     const agent = createServer((_, response) => response.end(JSON.stringify({ problems, notices })));

@@ -36,7 +36,7 @@ export function hostChecks(env: Readonly<Record<string, string | undefined>>): C
     "kube-proxy": async () => checkKubeProxy(await kernel()),
     "other-enforcers": async () => checkEnforcers(await kernel()),
     ebpf: async () => checkEbpf(await kernel()),
-    "domain-names": async () => checkDomainNames(await kernel(), settings),
+    "domain-names": () => checkDomainNames(settings),
     "iptables-legacy": async () => checkLegacy(await firewall()),
     "forward-chain": async () => checkForwarding(await firewall(), await kernel(), settings),
   };
@@ -90,7 +90,7 @@ function checkForwarding(
   ];
 }
 
-function checkKernel({ rejectedTables, warnings }: KernelInspection): readonly Finding[] {
+function checkKernel({ canQueue, rejectedTables, warnings }: KernelInspection): readonly Finding[] {
   const isOld = release().localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0;
   const findings = [
     ...rejectedTables.map(({ family, name }) =>
@@ -102,6 +102,13 @@ function checkKernel({ rejectedTables, warnings }: KernelInspection): readonly F
     ...(isOld ? [warn(`Linux ${release()} is not supported`, `Upgrade to Linux ${MIN_KERNEL} or later`)] : []),
     ...warnings.map((message) => warn(`The agent would log: ${message}`, "Enable the kernel feature if you use it")),
   ];
+  if (!canQueue)
+    findings.push(
+      warn(
+        "The kernel cannot queue packets, so rules with domain names would open no addresses",
+        "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE",
+      ),
+    );
   const accepted = pass(`Linux ${release()} accepts the agent's base ruleset`);
   return rejectedTables.length > 0 ? findings : [accepted, ...findings];
 }
@@ -148,22 +155,12 @@ async function checkGate(settings: FelixConfig): Promise<readonly Finding[]> {
 }
 
 /** Only the agent knows whether a domain name rule selects a pod on this node, and which resolver that pod uses. */
-async function checkDomainNames({ canQueue }: KernelInspection, settings: FelixConfig): Promise<readonly Finding[]> {
-  const { problems = [], notices = [] } = await queryAgent<HostReport>(
-    { get: () => settings.AdminSocketPath },
-    "/api/v1/endpoints",
-  ).catch((): Partial<HostReport> => ({}));
-  const findings = [...problems, ...notices]
+async function checkDomainNames(settings: FelixConfig): Promise<readonly Finding[]> {
+  const report = queryAgent<HostReport>({ get: () => settings.AdminSocketPath }, "/api/v1/endpoints");
+  const { problems = [], notices = [] } = await report.catch((): Partial<HostReport> => ({}));
+  return [...problems, ...notices]
     .filter(({ kind }) => kind.startsWith("DomainNames"))
     .map(({ message, remedy }) => fail(message, remedy));
-  if (canQueue || findings.length > 0)
-    return orPass(findings, "The kernel can queue DNS packets for domain name rules");
-  return [
-    warn(
-      "The kernel cannot queue packets, so a rule with domain names would open no addresses",
-      "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE",
-    ),
-  ];
 }
 
 function filesIn(directory: string): string[] {
