@@ -36,6 +36,9 @@ export const REPORTS: LabChecks = {
       const before = await replies(dns);
       for (const { name, server } of CASES) await dns.resolve(POD, name, "A", server);
       await Promise.all(CASES.map((each) => checkReports(dns, each)));
+      await waitFor("the untrusted resolver is logged", () =>
+        dns.lab.agent.log().some(({ kind, subject }) => kind === "DomainNamesIgnored" && subject === POD),
+      );
       // The counters reach the agent's main thread with the dataplane's next status.
       await dns.apply(ALLOWED);
       await waitFor("the replies are counted", async () => {

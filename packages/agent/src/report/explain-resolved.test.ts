@@ -10,19 +10,29 @@ const [NAME, PUBLIC, FORBIDDEN, METADATA] = ["api.example.com", "203.0.113.1", "
 const [GOOD_SERVICE, BAD_SERVICE] = ["10.96.0.1", "10.96.0.2"];
 
 const pod = (name: string, podIP: string, nodeName: string) => ({
-  ...{ apiVersion: "v1", kind: "Pod", metadata: { namespace: "shop", name, labels: { app: name } } },
-  ...{ spec: { nodeName, containers: [{ name: "c", image: "i" }] }, status: { phase: "Running", podIP } },
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { namespace: "shop", name, labels: { app: name } },
+  spec: { nodeName, containers: [{ name: "c", image: "i" }] },
+  status: { phase: "Running", podIP },
 });
 const service = (name: string, clusterIP: string) => ({
-  ...{ apiVersion: "v1", kind: "Service", metadata: { namespace: "shop", name } },
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { namespace: "shop", name },
   spec: { clusterIP, selector: { app: name }, ports: [{ port: 443, targetPort: 8443, protocol: "TCP" }] },
 });
 const RESOURCES = [
   { apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } },
-  ...[pod("web", "10.0.0.1", "h"), pod("good", "10.0.1.1", "other"), pod("bad", "198.51.100.2", "other")],
-  ...[service("good", GOOD_SERVICE), service("bad", BAD_SERVICE)],
+  pod("web", "10.0.0.1", "h"),
+  pod("good", "10.0.1.1", "other"),
+  pod("bad", "198.51.100.2", "other"),
+  service("good", GOOD_SERVICE),
+  service("bad", BAD_SERVICE),
   {
-    ...{ apiVersion: CALICO_V3, kind: "NetworkPolicy", metadata: { namespace: "shop", name: "egress" } },
+    apiVersion: CALICO_V3,
+    kind: "NetworkPolicy",
+    metadata: { namespace: "shop", name: "egress" },
     spec: {
       selector: "all()",
       types: ["Egress"],
@@ -99,8 +109,15 @@ test("the metric of DNS replies has every result before the first reply", option
   rig.dataplane.status("in-sync", "In sync", { dnsReplies: { "untrusted-resolver": 2 } });
   const lines = (await rig.metrics.text()).matchAll(/^bulrush_agent_dns_replies_total\{result="(.*)"\} (\d+)$/gm);
   assert.deepEqual(Object.fromEntries(lines.map(([, result, count]) => [result, Number(count)])), {
-    ...{ opened: 0, unsolicited: 0, "no-address": 0, "name-not-allowed": 0, "untrusted-resolver": 2 },
-    ...{ "internal-address": 0, "service-without-pods": 0, "over-limit": 0, "write-failed": 0 },
+    opened: 0,
+    unsolicited: 0,
+    "no-address": 0,
+    "name-not-allowed": 0,
+    "untrusted-resolver": 2,
+    "internal-address": 0,
+    "service-without-pods": 0,
+    "over-limit": 0,
+    "write-failed": 0,
   });
   await rig.agent.stop();
 });

@@ -23,6 +23,11 @@ const PROBLEM_LINES = {
 const NOTICE_LINES: Partial<Record<Problem["kind"], { level: "info" | "warn"; detected: string; resolved: string }>> = {
   BlockedPod: { level: "warn", detected: "Pod is blocked", resolved: "Pod is no longer blocked" },
   AddressRefused: { level: "warn", detected: "Refused a protected address", resolved: "Address is no longer refused" },
+  DomainNamesIgnored: {
+    level: "warn",
+    detected: "Domain names are ignored",
+    resolved: "Domain names are no longer ignored",
+  },
   DegradedIdentity: {
     level: "info",
     detected: "Pod identity is degraded",
@@ -52,7 +57,7 @@ export class ProtectionLog {
     // The dataplane logs the connections that it keeps.
     for (const problem of [
       ...problems,
-      ...notices.filter(({ kind }) => kind === "BlockedPod" || kind === "AddressRefused"),
+      ...notices.filter(({ kind }) => kind !== "ConnectionsKept" && kind !== "DegradedIdentity"),
     ])
       current.set(`${problem.kind} ${problem.subject}`, problem);
     // The key has no subject, so that the node logs this once however its pods change.

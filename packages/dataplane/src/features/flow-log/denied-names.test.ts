@@ -8,9 +8,19 @@ import { DeniedNames } from "./denied-names.ts";
 const [ENFORCED, STAGED, ELSEWHERE] = [policyId("gnp/a"), policyId("sgnp/b"), policyId("gnp/c")];
 const ADDRESS = "203.0.113.1";
 const DENIED: FlowRecord = {
-  ...{ verdict: "deny", direction: "egress", tier: "default", policy: "", rule: "end of tier" },
-  ...{ atMs: 0, endpoint: "default/a", interfaceName: "calia", packets: 1 },
-  ...{ source: "10.65.0.1", destination: ADDRESS, protocol: "tcp", destinationPort: 443 },
+  verdict: "deny",
+  direction: "egress",
+  tier: "default",
+  policy: "",
+  rule: "end of tier",
+  atMs: 0,
+  endpoint: "default/a",
+  interfaceName: "calia",
+  packets: 1,
+  source: "10.65.0.1",
+  destination: ADDRESS,
+  protocol: "tcp",
+  destinationPort: 443,
 };
 const OPEN: Resolution = {
   pod: "default/a",
