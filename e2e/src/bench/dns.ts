@@ -7,6 +7,7 @@ import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench"
 import { execa } from "execa";
 import { buildBundle } from "../harness/bundle.ts";
 import {
+  ALLOWED_PORT,
   DNS_SERVICE,
   DnsLab,
   dnsQuery,
@@ -52,7 +53,7 @@ export const dnsBench: Bench = {
     if (!isInsideLab()) {
       await corednsBinary();
       process.env[BUNDLE_VARIABLE] = await buildBundle();
-      process.exitCode = await runInsideLab();
+      process.exitCode = await runInsideLab({ keepRoot: true });
       return;
     }
     prepareLab();
@@ -96,7 +97,10 @@ async function measureLatency(dns: DnsLab, rounds: number, print: Print): Promis
 
   await lookups.during(() => setTimeout(2000));
   await report("idle", () => lookups.during(() => setTimeout(2000)));
+  // Until a policy isolates the pod, every port is open and shows nothing.
+  dns.lab.prober.serve(dns.pod(UNSELECTED.name), "TCP", ALLOWED_PORT);
   await writePolicies(1);
+  await dns.eventually("team/app", [UNSELECTED.address], false);
   await report(`${POLICIES} policy writes`, () => lookups.during(() => writePolicies(POLICIES)));
 
   await writePolicies(1);

@@ -1,11 +1,16 @@
 /** Checks how long an address stays open. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { execaSync } from "execa";
 import { type DnsLab, SPARE_PORTS } from "../../harness/lab/dns-lab.ts";
+import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { Connection } from "../revocation/connection.ts";
 import { ALLOWED, CLIENT, type LabChecks, resolveAll } from "./lab-checks.ts";
+
+const SAVED_NAMES = join(WORK_DIR, "state-node", "resolutions.json");
 
 export const LIFETIME: LabChecks = {
   records: [
@@ -108,6 +113,7 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     const removed = await lookUp("removed.test");
     const widened = await lookUp("www.widened.test");
     const neverResolved = await open("a connection to an address that no name has", unlisted);
+    await waitFor("the names are saved", () => readFileSync(SAVED_NAMES, "utf8").includes("www.widened.test"));
     // The kernel expires addresses while the agent is down, so that the next agent finds only the connection.
     await dns.lab.agent.stop("SIGKILL");
     const whileDown = await resolveAll(dns, "down.allowed.test");

@@ -104,13 +104,13 @@ export const NAMES: LabChecks = {
         ...(await dns.resolve(CLIENT, "www.edited.test", "AAAA")),
       ];
       const sibling = await resolveAll(dns, "api.edited.test");
-      for (const [pattern, opensSibling] of [
-        ["*.edited.test", true],
-        ["*.test", true],
-        ["www.edited.test", false],
+      for (const [patterns, opensSibling] of [
+        [["*.edited.test"], true],
+        [["api.edited.test", "www.edited.test"], true],
+        [["www.edited.test"], false],
       ] as const) {
         const edit = async (): Promise<void> => {
-          await dns.apply([pattern, ...ALLOWED]);
+          await dns.apply([...patterns, ...ALLOWED]);
           await dns.eventually(CLIENT, sibling, opensSibling);
         };
         await whileConnecting(dns, kept, edit());
