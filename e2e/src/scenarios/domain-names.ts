@@ -6,6 +6,7 @@ import { execaSync } from "execa";
 import { DNS_SERVICE, DnsLab, numbered, SPARE_PORTS } from "../harness/lab/dns-lab.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
+import { runOnCluster } from "./domain-names-cluster/run.ts";
 import { Connection } from "./revocation/connection.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -39,6 +40,7 @@ export const domainNames: Scenario = {
   name: "domain-names",
   summary: "With CoreDNS behind a Service, a domainNames rule allows the first connection after a lookup, and no other",
   prepare: corednsBinary,
+  afterLab: runOnCluster,
   run: ({ quick, progress }) =>
     DnsLab.use({ records: RECORDS, env: ENV }, async (dns) => {
       for (const [name, check] of Object.entries(CHECKS)) {

@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
-import { LimitError, type Scenario, skipReason } from "./scenario.ts";
+import { LimitError, type Scenario, type ScenarioFigures, skipReason } from "./scenario.ts";
 import { SUITES } from "./scenario.ts";
 
 /** Exit code of a skipped test, as in Automake and Meson. */
@@ -15,8 +15,10 @@ Runs one scenario with real processes, network namespaces and packets. The last 
 
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
-  --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30)
-  --network X  Run real-cluster, no-harm, hostile-node, mistakes or conformance on one pod network: ${NETWORKS.join(", ")}
+  --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30,
+               domain-names on the real cluster: 1000)
+  --network X  Run real-cluster, no-harm, hostile-node, mistakes, conformance or domain-names on one pod network:
+               ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 
@@ -74,17 +76,34 @@ if (values.list || values.help) {
 } else {
   const skipped = skipReason(scenario);
   if (skipped === false) await scenario.prepare?.();
-  if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runInsideLab()));
+  if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runFromOutside(scenario)));
   process.stdout.write(`${JSON.stringify({ scenario: scenario.name, skipped })}\n`);
   process.exitCode = EXIT_SKIPPED;
 }
 
-/** Runs a scenario in this process, prints its result and returns the exit code. */
-async function run(scenario: Scenario): Promise<number> {
+/** Runs a scenario in a lab, and then its second part in this process. Prints one result and returns the exit code. */
+async function runFromOutside(scenario: Scenario): Promise<number> {
+  const { afterLab } = scenario;
+  if (afterLab === undefined || values.quick) return runInsideLab();
+  let output = "";
+  const exitCode = await runInsideLab((text) => (output += text));
+  if (exitCode === 0) {
+    const { passed: _, ...labFigures } = JSON.parse(output.trimEnd().split("\n").at(-1) ?? "") as ScenarioFigures;
+    return run({ ...scenario, run: afterLab }, labFigures);
+  }
+  process.stdout.write(output);
+  return exitCode;
+}
+
+/** Runs a scenario in this process, prints its result with those of an `earlier` part, and returns the exit code. */
+async function run(
+  scenario: Scenario,
+  { seconds: earlierSeconds = 0, ...earlier }: ScenarioFigures = {},
+): Promise<number> {
   const seed = Number(values.seed);
   process.env["BULRUSH_SEED"] = values.seed;
   process.stderr.write(`Running ${scenario.name} with --seed ${seed}\n`);
-  const startedMs = performance.now();
+  const startedMs = performance.now() - Number(earlierSeconds) * 1000;
   try {
     const figures = await scenario.run({
       seed,
@@ -96,12 +115,16 @@ async function run(scenario: Scenario): Promise<number> {
       progress: (text) => process.stderr.write(`${text}\n`),
     });
     const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: true, seed, ...figures, seconds })}\n`);
+    process.stdout.write(
+      `${JSON.stringify({ scenario: scenario.name, passed: true, seed, ...earlier, ...figures, seconds })}\n`,
+    );
     return 0;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
     const figures = error instanceof LimitError ? error.figures : {};
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed, ...figures })}\n`);
+    process.stdout.write(
+      `${JSON.stringify({ scenario: scenario.name, passed: false, seed, ...earlier, ...figures })}\n`,
+    );
     return 1;
   }
 }

@@ -53,6 +53,8 @@ export interface Scenario {
   /** Downloads the programs that the scenario needs. Runs before the scenario is cut off from the network. */
   prepare?(): Promise<unknown>;
   run(options: ScenarioOptions): Promise<ScenarioFigures>;
+  /** A second part, which the full form runs without the lab's namespaces once `run()` has passed. */
+  readonly afterLab?: (options: ScenarioOptions) => Promise<ScenarioFigures>;
 }
 
 /** Returns the first unmet prerequisite of a scenario, or false if it can run. */

@@ -34,9 +34,9 @@ export function labProblem(): string | undefined {
  *
  * `unshare` ignores signals while it waits, so use {@link stopLab} to stop the program.
  */
-function spawnInsideLab(args: readonly string[]): ChildProcess {
+function spawnInsideLab(args: readonly string[], stdout: "pipe" | "inherit"): ChildProcess {
   const child = spawn("unshare", [...LAB_NAMESPACES, process.execPath, ...args], {
-    stdio: ["inherit", "inherit", "inherit", "pipe"],
+    stdio: ["inherit", stdout, "inherit", "pipe"],
     env: { ...process.env, [LAB_ENV_VARIABLE]: "1" },
   });
   controlPipeOf(child).on("error", () => {}); // The lab process may already have exited.
@@ -52,16 +52,25 @@ function controlPipeOf(child: ChildProcess): Writable {
   return child.stdio[CONTROL_PIPE_FD] as Writable;
 }
 
-/** Re-executes the current program in private Linux namespaces ({@link spawnInsideLab}) and returns its exit code. */
-export async function runInsideLab(): Promise<number> {
-  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)]);
-  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => stopLab(child));
+/**
+ * Re-executes the current program in private Linux namespaces ({@link spawnInsideLab}) and returns its exit code.
+ * With `onOutput`, the program's standard output goes there instead of to this process's.
+ */
+export async function runInsideLab(onOutput?: (text: string) => void): Promise<number> {
+  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)], onOutput ? "pipe" : "inherit");
+  if (onOutput) child.stdout?.setEncoding("utf8").on("data", onOutput);
+  const stop = (): void => stopLab(child);
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) {
+    process.on(signal, stop);
+    child.once("exit", () => process.off(signal, stop));
+  }
   const failed = once(child, "error").then(([error]) => {
     const reason = (error as Error).message;
     process.stderr.write(`Cannot create namespaces: ${reason}. Install 'unshare' (util-linux).\n`);
     return 1;
   });
-  const exited = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
+  const drained = child.stdout && once(child.stdout, "end");
+  const exited = Promise.all([once(child, "exit"), drained]).then(() => child.exitCode ?? 1);
   return Promise.race([failed, exited]);
 }
 

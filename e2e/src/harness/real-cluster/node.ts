@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
@@ -16,7 +16,19 @@ import { CLUSTER_WAIT } from "./deadline.ts";
 import { BUSYBOX_IMAGE, cloneImageStore } from "./images.ts";
 import type { Sandbox } from "./sandbox.ts";
 
-export type ProxyMode = "iptables" | "nftables";
+/** For each mode of kube-proxy, a command that succeeds once it has written its rules. */
+const PROXY_CHECKS = {
+  iptables: "iptables -t nat -S KUBE-SERVICES",
+  nftables: "nft list table ip kube-proxy",
+  ipvs: "grep -q ^TCP /proc/net/ip_vs",
+};
+
+export type ProxyMode = keyof typeof PROXY_CHECKS;
+
+/** Returns the reason why kube-proxy cannot run in IPVS mode, or false if it can. The harness loads no modules. */
+export function skipWithoutIpvs(): string | false {
+  return !existsSync("/proc/net/ip_vs") && "the kernel has no IPVS, or the module ip_vs is not loaded";
+}
 
 /** Sysctls that the kubelet would set machine-wide. Each node sees plain files that already have these values. */
 const KUBELET_SYSCTLS = {
@@ -122,7 +134,7 @@ export class ClusterNode {
   }
 
   /** Stops a daemon and waits until it has exited. Containers keep running. */
-  async stopDaemon(name: "kubelet" | "kube-proxy"): Promise<void> {
+  async stopDaemon(name: "kubelet" | "kube-proxy" | "coredns"): Promise<void> {
     await this.sandbox.shell(`pid=$(<${name}.pid); kill "$pid"; tail --pid "$pid" -s 0.1 -f /dev/null`);
   }
 
@@ -149,7 +161,7 @@ export class ClusterNode {
       // Stop kube-proxy from resizing the conntrack table, because that would affect the whole host machine.
       "--conntrack-max-per-core=0",
     ]);
-    const check = this.#proxyMode === "iptables" ? "iptables -t nat -S KUBE-SERVICES" : "nft list table ip kube-proxy";
+    const check = PROXY_CHECKS[this.#proxyMode];
     await waitFor(`kube-proxy on ${this.name}`, () => this.sandbox.shell(check), CLUSTER_WAIT);
   }
 

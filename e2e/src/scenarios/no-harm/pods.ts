@@ -2,7 +2,7 @@
 import { buildArchive } from "../../harness/real-cluster/images.ts";
 import { firstPacketPrograms } from "../../harness/real-cluster/tools.ts";
 
-const IMAGE = "registry.example.com/first-packet:1";
+export const IMAGE = "registry.example.com/first-packet:1";
 export const SERVER_NODE = "node-1";
 export const CLIENT_NODE = "node-2";
 /** The server's port that policies close to denied clients. */

@@ -64,8 +64,8 @@ function hostPlan({ addresses, name }: Peer): HostPlan {
 export class VmLab extends StandaloneAgentLab {
   readonly #namespaces = new Map<string, NetNamespace>();
 
-  constructor([first, ...others]: readonly [Peer, ...Peer[]]) {
-    super([hostPlan(first), ...others.map(hostPlan)], {}, { ...PROBE_TIMEOUTS, wait: WAIT });
+  constructor([first, ...others]: readonly [Peer, ...Peer[]], env: Readonly<Record<string, string>> = {}) {
+    super([hostPlan(first), ...others.map(hostPlan)], env, { ...PROBE_TIMEOUTS, wait: WAIT });
     for (const { namespace, plan } of this.network.hosts) this.register(plan.name, namespace);
   }
 
