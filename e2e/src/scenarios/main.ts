@@ -86,7 +86,7 @@ async function runFromOutside(scenario: Scenario): Promise<number> {
   const { afterLab } = scenario;
   if (afterLab === undefined || values.quick) return runInsideLab();
   let output = "";
-  const exitCode = await runInsideLab((text) => (output += text));
+  const exitCode = await runInsideLab({ onOutput: (text) => (output += text) });
   if (exitCode === 0) {
     const { passed: _, ...labFigures } = JSON.parse(output.trimEnd().split("\n").at(-1) ?? "") as ScenarioFigures;
     return run({ ...scenario, run: afterLab }, labFigures);

@@ -141,15 +141,14 @@ export class DnsLab {
     const { bundle, records = [] } = options;
     const dns = new DnsLab(await corednsBinary(), options);
     try {
-      const coredns = dns.startCoreDns(dns.pod("kube-system/coredns"), clusterResolver(records));
       dns.write(["*.allowed.test"]);
       if (bundle !== undefined) {
         const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: dns.lab.directory };
         dns.#programs.push(Program.start({ name: "bulrush-typha", bundle, env, logFile: join(WORK_DIR, "typha.log") }));
       }
       dns.lab.start();
+      await dns.startCoreDns(dns.pod("kube-system/coredns"), clusterResolver(records));
       await dns.lab.waitUntilReady();
-      await waitFor("CoreDNS answers", () => dns.resolve("other/unselected", "n0.allowed.test"), coredns.whileRunning);
       return await action(dns);
     } finally {
       for (const socket of dns.#sockets) socket.close();
@@ -179,11 +178,13 @@ export class DnsLab {
   }
 
   /** Starts CoreDNS with the directives of one server block. It stops with the lab at the latest. */
-  startCoreDns(namespace: NetNamespace, directives: readonly string[]): Program {
+  async startCoreDns(namespace: NetNamespace, directives: readonly string[]): Promise<Program> {
     const file = join(WORK_DIR, `Corefile-${this.#programs.length}`);
     writeFileSync(file, `.:53 {\n${directives.join("\n")}\n}\n`);
     const program = new Program(this.#coredns, { args: ["-conf", file], namespace, logFile: `${file}.log` });
     this.#programs.push(program);
+    // CoreDNS prints its version once it listens.
+    await waitFor("CoreDNS listens", () => program.logTail().includes("CoreDNS-"), program.whileRunning);
     return program;
   }
 

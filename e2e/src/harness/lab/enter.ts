@@ -20,7 +20,8 @@ const CONTROL_PIPE_FD = 3;
 
 /** Options of unshare(1) for a PID namespace whose processes are all killed when its PID 1 exits. */
 export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-child=SIGKILL"];
-const LAB_NAMESPACES = ["--user", "--map-root-user", "--net", "--mount", ...PID_NAMESPACE];
+const ROOT_NAMESPACES = ["--net", "--mount", ...PID_NAMESPACE];
+const LAB_NAMESPACES = ["--user", "--map-root-user", ...ROOT_NAMESPACES];
 
 /** Returns the reason why this machine cannot create a lab, or undefined if it can. */
 export function labProblem(): string | undefined {
@@ -34,8 +35,8 @@ export function labProblem(): string | undefined {
  *
  * `unshare` ignores signals while it waits, so use {@link stopLab} to stop the program.
  */
-function spawnInsideLab(args: readonly string[], stdout: "pipe" | "inherit"): ChildProcess {
-  const child = spawn("unshare", [...LAB_NAMESPACES, process.execPath, ...args], {
+function spawnInsideLab(args: readonly string[], stdout: "pipe" | "inherit", keepRoot: boolean): ChildProcess {
+  const child = spawn("unshare", [...(keepRoot ? ROOT_NAMESPACES : LAB_NAMESPACES), process.execPath, ...args], {
     stdio: ["inherit", stdout, "inherit", "pipe"],
     env: { ...process.env, [LAB_ENV_VARIABLE]: "1" },
   });
@@ -54,10 +55,11 @@ function controlPipeOf(child: ChildProcess): Writable {
 
 /**
  * Re-executes the current program in private Linux namespaces ({@link spawnInsideLab}) and returns its exit code.
- * With `onOutput`, the program's standard output goes there instead of to this process's.
+ * With `onOutput`, the program's standard output goes there instead of to this process's. `keepRoot` omits the user
+ * namespace, and requires root.
  */
-export async function runInsideLab(onOutput?: (text: string) => void): Promise<number> {
-  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)], onOutput ? "pipe" : "inherit");
+export async function runInsideLab({ onOutput, keepRoot = false }: { readonly onOutput?: (text: string) => void; readonly keepRoot?: boolean } = {}): Promise<number> {
+  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)], onOutput ? "pipe" : "inherit", keepRoot);
   if (onOutput) child.stdout?.setEncoding("utf8").on("data", onOutput);
   const stop = (): void => stopLab(child);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) {

@@ -82,13 +82,6 @@ async function lookUp(dns: DnsLab, host: number, server: string): Promise<string
 }
 
 /** Starts a CoreDNS that listens on `addresses` and forwards to the cluster's resolver. */
-async function forwarder(dns: DnsLab, namespace: NetNamespace, addresses: readonly string[]): Promise<Program> {
-  const server = dns.startCoreDns(namespace, [`bind ${addresses.join(" ")}`, `forward . ${COREDNS_POD}`]);
-  for (const address of addresses)
-    await waitFor(
-      `${address} answers`,
-      () => dns.resolve("other/unselected", "h0.allowed.test", "A", address),
-      server.whileRunning,
-    );
-  return server;
+function forwarder(dns: DnsLab, namespace: NetNamespace, addresses: readonly string[]): Promise<Program> {
+  return dns.startCoreDns(namespace, [`bind ${addresses.join(" ")}`, `forward . ${COREDNS_POD}`]);
 }
