@@ -46,6 +46,9 @@ export class DomainNames implements Reconciler {
   /** The pods that a domain name rule selects, and their lists. */
   #pods: readonly ScopedPod[] = [];
   #lists: readonly PatternList[] = [];
+  /** The lists in each pod's desired rules and in its programmed rules, by its key. It has both until they are equal. */
+  #desired: ReadonlyMap<string, readonly PatternList[]> = new Map();
+  #programmed = this.#desired;
   #resolvers: Resolvers = { addresses: [], endpoints: [] };
   /** The changes since the last apply. */
   #targets = new Map<string, DomainTarget | undefined>();
@@ -110,6 +113,11 @@ export class DomainNames implements Reconciler {
     if (creations !== this.#restoredCreations)
       for (const store of this.#resolutions.all()) store.restore(this.#host.clock.monotonicMs());
     this.#restoredCreations = creations;
+    this.#programmed = this.#desired;
+    if (this.#pods.some((pod) => pod.lists.size > (this.#desired.get(pod.key)?.length ?? 0))) {
+      this.#isStale = true;
+      context.requeueAt(context.nowMs);
+    }
     if (this.#patterns.isEmpty) return;
     this.#addNotices(context);
     const [cause, remedy] = (this.#pods.length > 0 && this.#findObstacle()) || [];
@@ -176,6 +184,7 @@ export class DomainNames implements Reconciler {
   #selectPods(): ScopedPod[] {
     const { endpoints } = this.#host;
     const lists = new Map<string, PatternList>();
+    const desired = new Map<string, readonly PatternList[]>();
     const pods: ScopedPod[] = [];
     for (const interfaceName of endpoints.interfaceNames()) {
       const workload = endpoints.ownerOf(interfaceName);
@@ -184,10 +193,13 @@ export class DomainNames implements Reconciler {
       const addresses = addressesOf(workload.endpoint).filter((text) =>
         this.#policy.managers.tables.has(familyOf(text)),
       );
-      for (const list of own) lists.set(list.id, list);
       const key = [interfaceName, name, ...addresses].join(" ");
-      pods.push({ key, name, addresses, lists: new Set(own.map(({ id }) => id)) });
+      const both = [...own, ...(this.#programmed.get(key) ?? [])];
+      desired.set(key, own);
+      for (const list of both) lists.set(list.id, list);
+      pods.push({ key, name, addresses, lists: new Set(both.map(({ id }) => id)) });
     }
+    this.#desired = desired;
     this.#pods = pods.filter((pod) => pod.lists.size > 0);
     this.#lists = [...lists.values()];
     return pods;
