@@ -1,4 +1,5 @@
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
+import { runOnCluster } from "./domain-names-cluster/run.ts";
 import { checkInLab } from "./domain-names/lab.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -7,4 +8,5 @@ export const domainNames: Scenario = {
   summary: "With CoreDNS behind a Service, a domainNames rule allows the first connection after a lookup, and no other",
   prepare: corednsBinary,
   run: checkInLab,
+  afterLab: runOnCluster,
 };

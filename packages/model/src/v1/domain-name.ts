@@ -31,7 +31,7 @@ export function canonicalDomain(text: string): string {
   return text.replace(/\.$/, "").replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
-/** Returns the patterns that match a canonical name: the name itself, and a wildcard for each of its parents. */
+/** Returns the keys under which to look a canonical name up in an index of exact and leading-wildcard patterns. */
 export function patternsMatching(name: string): string[] {
   const patterns = [name];
   for (let dot = name.indexOf(".", 1); dot > 0; dot = name.indexOf(".", dot + 1)) patterns.push(`*${name.slice(dot)}`);
