@@ -48,8 +48,8 @@ export interface RuleContext {
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
   /** If set, `nodes` peers also match the destination as if it were this address. */
   readonly destinationAsNode?: Address | undefined;
-  /** Returns whether the source has resolved the destination address for any of the patterns. Defaults to false. */
-  readonly isResolved?: (patterns: readonly string[]) => boolean;
+  /** Returns whether the source has resolved the destination address for any of the patterns. Overrides `packet.domain`. */
+  readonly isResolved?: ((patterns: readonly string[]) => boolean) | undefined;
   /** The destination port before DNAT, if a node translated the packet. A match by domain name compares it. */
   readonly originalPort?: number | undefined;
   /** Set for the policy of a host endpoint. Only pods learn addresses, so the names in `packet` match no pattern. */
@@ -233,9 +233,10 @@ function domainMismatch(
 ): string | undefined {
   if (isResolved?.(patterns)) return undefined;
   if (isHostPolicy) return "domain names match nothing in the policy of a host endpoint";
-  if ([domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name))) return undefined;
+  if (isResolved === undefined && [domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name)))
+    return undefined;
   const list = formatList(patterns, MAX_LISTED_DOMAINS);
-  if (domain !== undefined) return `destination ${domain} does not match ${list}`;
+  if (domain !== undefined && isResolved === undefined) return `destination ${domain} does not match ${list}`;
   return `the rule ${hasOnlyNames ? "" : "otherwise "}matches only addresses that the source has resolved for ${list}`;
 }
 
