@@ -36,6 +36,7 @@ test("the bundled worker loads a snapshot without Node globals", async () => {
         new Response(snapshotBody(), { headers: { "x-bulrush-epoch": "e", "x-bulrush-keys": "0" } }),
       );
     },
+    queueMicrotask,
     TextDecoder,
     TextEncoder,
   };
