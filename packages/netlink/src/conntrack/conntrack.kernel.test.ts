@@ -11,7 +11,7 @@ import { openConntrack } from "./open-conntrack.ts";
 
 const CT_NEW = 1 << 8;
 /** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7, MARK: 8 };
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7, MARK: 8, ZONE: 18 };
 
 /** Inserts a UDP conntrack entry, as the flow's first packet would. */
 function addFlow(
@@ -46,15 +46,27 @@ function writeTuple(
   fromPort: number,
   toPort: number,
 ): void {
+  writeTupleWith(writer, type, from, to, () => {
+    writer.attrU8(1, 17);
+    writer.attrU16be(2, fromPort);
+    writer.attrU16be(3, toPort);
+  });
+}
+
+function writeTupleWith(
+  writer: MessageWriter,
+  type: number,
+  from: Address,
+  to: Address,
+  writeProtocol: () => void,
+): void {
   const tuple = writer.nest(type);
   const ip = writer.nest(1);
   writer.attrBytes(from.family === 4 ? 1 : 3, addressBytes(from));
   writer.attrBytes(from.family === 4 ? 2 : 4, addressBytes(to));
   writer.endNest(ip);
   const protocol = writer.nest(2);
-  writer.attrU8(1, 17);
-  writer.attrU16be(2, fromPort);
-  writer.attrU16be(3, toPort);
+  writeProtocol();
   writer.endNest(protocol);
   writer.endNest(tuple);
 }
@@ -100,6 +112,42 @@ kernelTests(import.meta.filename, () => {
       },
     );
   });
+
+  // `idAttribute` is CTA_PROTO_ICMP_ID or CTA_PROTO_ICMPV6_ID. The attributes of the type and the code follow it.
+  for (const { client, server, protocol, idAttribute, request, response } of [
+    { client: "10.0.0.8", server: "10.0.0.9", protocol: 1, idAttribute: 4, request: 8, response: 0 },
+    { client: "fd00::8", server: "fd00::9", protocol: 58, idAttribute: 7, request: 128, response: 129 },
+  ])
+    test(`flows() decodes the type, code, mark and zone of an echo request from ${client}`, () => {
+      const [from, to] = [parse(client), parse(server)];
+      seedFlows().socket.request("Add flow", CT_NEW, NLM_F.CREATE | NLM_F.EXCL, (writer) => {
+        const echo = (type: number) => () => {
+          writer.attrU8(1, protocol);
+          writer.attrU16be(idAttribute, 77);
+          writer.attrU8(idAttribute + 1, type);
+          writer.attrU8(idAttribute + 2, 3);
+        };
+        writeNfgen(writer, from.family === 4 ? 2 : 10);
+        writeTupleWith(writer, CTA.TUPLE_ORIG, from, to, echo(request));
+        writeTupleWith(writer, CTA.TUPLE_REPLY, to, from, echo(response));
+        writer.attrU32be(CTA.TIMEOUT, 600);
+        writer.attrU32be(CTA.MARK, 0x8001_0203);
+        writer.attrU16be(CTA.ZONE, 0x8102);
+      });
+      const [flow] = openConntrack().flows({ originalDestination: server });
+      assert.deepEqual(
+        { ...flow, status: 0 },
+        {
+          family: from.family,
+          protocol,
+          original: { source: client, destination: server, icmp: { type: request, code: 3 } },
+          reply: { source: server, destination: client, icmp: { type: response, code: 3 } },
+          status: 0,
+          mark: 0x8001_0203,
+          zone: 0x8102,
+        },
+      );
+    });
 
   test("flowsWithMark() lists the flows of both families whose mark has every bit of the mask", () => {
     const { socket } = seedFlows();

@@ -42,7 +42,8 @@ class FakeConntrackSocket {
     const wanted = readSource(request);
     const isFiltered = hasAttribute(request, CTA.FILTER);
     return [...this.sources]
-      .filter((source) => source.includes(":") === isIPv6 && (!isFiltered || (source === wanted) !== isIPv6))
+      .filter((source) => request.u8(0) === 0 || source.includes(":") === isIPv6)
+      .filter((source) => !isFiltered || (source === wanted) !== isIPv6)
       .flatMap((source) => decode(buildMessage((writer) => writeFlow(writer, source))) ?? []);
   }
 
@@ -145,4 +146,13 @@ describe("createConntrack() on an older kernel", () => {
       for (const entry of part) entry.delete();
     assert.deepEqual([...socket.sources], ["10.0.0.1", "10.0.0.3", "fd00::1"]);
   });
+});
+
+it("decodes every address of a table that has more addresses than the decoder caches", () => {
+  const sources = Array.from({ length: 10_000 }, (_, i) => `10.0.${i >> 8}.${i & 255}`);
+  const flows = createConntrack(() => new FakeConntrackSocket(sources)).flows();
+  assert.deepEqual(
+    flows.map(({ original, reply }) => [original.source, reply.destination]),
+    sources.map((source) => [source, source]),
+  );
 });

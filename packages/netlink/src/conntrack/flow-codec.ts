@@ -1,5 +1,6 @@
-import { addressBytes } from "@bulrush/ip";
-import type { AttributeReader } from "../message/attribute-reader.ts";
+import { addressBytes, type Family } from "@bulrush/ip";
+import { align4, NLA_TYPE_MASK } from "../message/header.ts";
+import { malformed } from "../message/malformed.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { NFGEN_BYTES } from "../message/nfgen.ts";
@@ -38,6 +39,8 @@ const TCP_STATE = { TIME_WAIT: 7, CLOSE: 8 } as const;
 const TCP_FLAG = { WINDOW_SCALE: 0x01, BE_LIBERAL: 0x08 } as const;
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 const FILTER_FLAG = { source: 1, destination: 2 } as const;
+/** The size of struct nlattr: a 16-bit length and a 16-bit type, in host order. */
+const HEADER_BYTES = 4;
 
 /** Selects the flows that have an address at one end of one direction. */
 export interface FlowFilter {
@@ -61,97 +64,114 @@ export function writeFilter(writer: MessageWriter, { address: text, direction, e
   writer.endNest(filter);
 }
 
-/** Decodes a conntrack entry. Returns `undefined` if it is not IPv4 or IPv6, or lacks a tuple. */
+/**
+ * Decodes a conntrack entry. Returns `undefined` if it is not IPv4 or IPv6, or lacks a tuple. Throws NETLINK_MALFORMED.
+ *
+ * Revocation waits for the whole table to be decoded, so this works on offsets. Without TurboFan, which the agent
+ * disables, an `AttributeReader` for each nested attribute takes more than twice as long.
+ */
 export function decodeFlow(message: MessageReader): Flow | undefined {
-  const family = message.u8(0);
-  if (family !== AF_INET && family !== AF_INET6) return undefined;
-  let original: DecodedTuple | undefined;
-  let reply: DecodedTuple | undefined;
-  let status = 0;
-  let mark = 0;
-  let zone = 0;
-  let tcp: Flow["tcp"];
-  const attributes = message.attributes(NFGEN_BYTES);
-  while (attributes.next()) {
-    if (attributes.type === CTA.TUPLE_ORIG) original = decodeTuple(attributes.nested());
-    else if (attributes.type === CTA.TUPLE_REPLY) reply = decodeTuple(attributes.nested());
-    else if (attributes.type === CTA.STATUS) status = attributes.u32be();
-    else if (attributes.type === CTA.MARK) mark = attributes.u32be();
-    else if (attributes.type === CTA.ZONE) zone = attributes.u16be();
-    else if (attributes.type === CTA.PROTOINFO) tcp = decodeTcp(attributes.nested());
-  }
+  const addressFamily = message.u8(0);
+  if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
+  const family = addressFamily === AF_INET ? 4 : 6;
+  const { bodyEnd: end, bodyStart, bytes } = message;
+  const start = bodyStart + NFGEN_BYTES;
+  const original = find(bytes, start, end, CTA.TUPLE_ORIG);
+  const reply = find(bytes, start, end, CTA.TUPLE_REPLY);
   if (original === undefined || reply === undefined) return undefined;
   const flow: { -readonly [K in keyof Flow]: Flow[K] } = {
-    family: family === AF_INET ? 4 : 6,
-    protocol: original.protocol,
-    original: original.tuple,
-    reply: reply.tuple,
-    status,
-    mark,
-    zone,
+    family,
+    protocol: integer(bytes, child(bytes, child(bytes, original, CTA_TUPLE.PROTO), CTA_PROTO.NUM), 1) ?? 0,
+    original: decodeTuple(bytes, original, family),
+    reply: decodeTuple(bytes, reply, family),
+    status: integer(bytes, find(bytes, start, end, CTA.STATUS), 4) ?? 0,
+    mark: integer(bytes, find(bytes, start, end, CTA.MARK), 4) ?? 0,
+    zone: integer(bytes, find(bytes, start, end, CTA.ZONE), 2) ?? 0,
   };
-  if (tcp !== undefined) flow.tcp = tcp;
-  return flow;
-}
-
-function decodeTcp(protocolInfo: AttributeReader): Flow["tcp"] {
-  if (!protocolInfo.next() || protocolInfo.type !== CTA_PROTOINFO_TCP) return undefined;
-  let state = 0;
-  let flags: number = TCP_FLAG.BE_LIBERAL;
-  const attributes = protocolInfo.nested();
-  while (attributes.next()) {
-    if (attributes.type === CTA_TCP.STATE) state = attributes.u8();
-    else if (attributes.type === CTA_TCP.FLAGS_ORIGINAL) flags = attributes.u8();
-  }
-  return {
+  const tcp = child(bytes, find(bytes, start, end, CTA.PROTOINFO), CTA_PROTOINFO_TCP);
+  if (tcp === undefined) return flow;
+  const state = integer(bytes, child(bytes, tcp, CTA_TCP.STATE), 1);
+  const flags = integer(bytes, child(bytes, tcp, CTA_TCP.FLAGS_ORIGINAL), 1) ?? TCP_FLAG.BE_LIBERAL;
+  flow.tcp = {
     // Conntrack sets BE_LIBERAL when it picks up a connection midway. Flow offload sets it too, but only a SYN can
     // carry the window scale.
     sawHandshake: (flags & TCP_FLAG.BE_LIBERAL) === 0 || (flags & TCP_FLAG.WINDOW_SCALE) !== 0,
     isClosed: state === TCP_STATE.TIME_WAIT || state === TCP_STATE.CLOSE,
   };
+  return flow;
 }
 
-interface DecodedTuple {
-  readonly protocol: number;
-  readonly tuple: FlowTuple;
+function decodeTuple(bytes: Uint8Array, tuple: number, family: Family): FlowTuple {
+  const isIPv4 = family === 4;
+  const ip = child(bytes, tuple, CTA_TUPLE.IP);
+  const source = decodeAddress(bytes, child(bytes, ip, isIPv4 ? CTA_IP.V4_SRC : CTA_IP.V6_SRC));
+  const destination = decodeAddress(bytes, child(bytes, ip, isIPv4 ? CTA_IP.V4_DST : CTA_IP.V6_DST));
+  const proto = child(bytes, tuple, CTA_TUPLE.PROTO);
+  const sourcePort = integer(bytes, child(bytes, proto, CTA_PROTO.SRC_PORT), 2);
+  const destinationPort = integer(bytes, child(bytes, proto, CTA_PROTO.DST_PORT), 2);
+  if (sourcePort !== undefined && destinationPort !== undefined)
+    return { source, destination, sourcePort, destinationPort };
+  const type = integer(
+    bytes,
+    child(bytes, proto, CTA_PROTO.ICMP_TYPE) ?? child(bytes, proto, CTA_PROTO.ICMPV6_TYPE),
+    1,
+  );
+  const code = integer(
+    bytes,
+    child(bytes, proto, CTA_PROTO.ICMP_CODE) ?? child(bytes, proto, CTA_PROTO.ICMPV6_CODE),
+    1,
+  );
+  return type === undefined ? { source, destination } : { source, destination, icmp: { type, code: code ?? 0 } };
 }
 
-/** Recently formatted addresses, by hash. They repeat throughout a dump, and formatting is half of the decoding time. */
-const addressTexts = new Map<number, { readonly bytes: Uint8Array; readonly text: string | undefined }>();
+/** Recently formatted addresses, by hash. They repeat throughout a dump, and formatting is slower than decoding. */
+const addressTexts = new Map<number, { readonly octets: readonly number[]; readonly text: string }>();
 const ADDRESS_TEXT_SLOTS = 8192;
 
-function decodeAddress(attribute: AttributeReader): string | undefined {
-  const slot = attribute.hash() % ADDRESS_TEXT_SLOTS;
+function decodeAddress(bytes: Uint8Array, attribute: number | undefined): string {
+  if (attribute === undefined) return "";
+  const start = attribute + HEADER_BYTES;
+  const end = attribute + lengthOf(bytes, attribute);
+  let slot = 0;
+  for (let at = start; at < end; at++) slot = (slot * 257 + (bytes[at] ?? 0)) & (ADDRESS_TEXT_SLOTS - 1);
   const cached = addressTexts.get(slot);
-  if (cached !== undefined && attribute.equals(cached.bytes)) return cached.text;
-  const bytes = attribute.bytes().slice();
-  const text = addressText(bytes);
-  addressTexts.set(slot, { bytes, text });
+  if (cached?.octets.length === end - start) {
+    let at = start;
+    while (at < end && bytes[at] === cached.octets[at - start]) at++;
+    if (at === end) return cached.text;
+  }
+  const address = bytes.subarray(start, end);
+  const text = addressText(address) ?? "";
+  addressTexts.set(slot, { octets: [...address], text });
   return text;
 }
 
-function decodeTuple(attributes: AttributeReader): DecodedTuple {
-  let protocol = 0;
-  const tuple: { -readonly [K in keyof FlowTuple]: FlowTuple[K] } = { source: "", destination: "" };
-  while (attributes.next()) {
-    const nested = attributes.nested();
-    if (attributes.type === CTA_TUPLE.IP)
-      while (nested.next()) {
-        const text = decodeAddress(nested);
-        if (text === undefined) continue;
-        if (nested.type === CTA_IP.V4_SRC || nested.type === CTA_IP.V6_SRC) tuple.source = text;
-        else if (nested.type === CTA_IP.V4_DST || nested.type === CTA_IP.V6_DST) tuple.destination = text;
-      }
-    else if (attributes.type === CTA_TUPLE.PROTO)
-      while (nested.next()) {
-        if (nested.type === CTA_PROTO.NUM) protocol = nested.u8();
-        else if (nested.type === CTA_PROTO.SRC_PORT) tuple.sourcePort = nested.u16be();
-        else if (nested.type === CTA_PROTO.DST_PORT) tuple.destinationPort = nested.u16be();
-        else if (nested.type === CTA_PROTO.ICMP_TYPE || nested.type === CTA_PROTO.ICMPV6_TYPE)
-          tuple.icmp = { type: nested.u8(), code: tuple.icmp?.code ?? 0 };
-        else if (nested.type === CTA_PROTO.ICMP_CODE || nested.type === CTA_PROTO.ICMPV6_CODE)
-          tuple.icmp = { type: tuple.icmp?.type ?? 0, code: nested.u8() };
-      }
+/** Returns the offset of the first attribute of a type between two offsets. */
+function find(bytes: Uint8Array, start: number, end: number, type: number): number | undefined {
+  for (let at = start; at + HEADER_BYTES <= end; ) {
+    const length = lengthOf(bytes, at);
+    if (length < HEADER_BYTES || at + length > end) throw malformed(`invalid attribute length ${length}`);
+    if ((((bytes[at + 2] ?? 0) | ((bytes[at + 3] ?? 0) << 8)) & NLA_TYPE_MASK) === type) return at;
+    at += align4(length);
   }
-  return { protocol, tuple };
+  return undefined;
+}
+
+/** Returns the offset of the first attribute of a type within the attribute at offset `parent`. */
+function child(bytes: Uint8Array, parent: number | undefined, type: number): number | undefined {
+  return parent === undefined ? undefined : find(bytes, parent + HEADER_BYTES, parent + lengthOf(bytes, parent), type);
+}
+
+/** Returns the length of an attribute, including its header. */
+function lengthOf(bytes: Uint8Array, attribute: number): number {
+  return (bytes[attribute] ?? 0) | ((bytes[attribute + 1] ?? 0) << 8);
+}
+
+/** Reads an unsigned integer of `size` bytes, in network order, from the payload of an attribute. */
+function integer(bytes: Uint8Array, attribute: number | undefined, size: 1 | 2 | 4): number | undefined {
+  if (attribute === undefined) return undefined;
+  if (lengthOf(bytes, attribute) < HEADER_BYTES + size) throw malformed(`attribute has fewer than ${size} bytes`);
+  let value = 0;
+  for (let i = 0; i < size; i++) value = (value << 8) | (bytes[attribute + HEADER_BYTES + i] ?? 0);
+  return value >>> 0;
 }

@@ -55,7 +55,8 @@ export interface ConntrackConnection {
   flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]>;
   /**
    * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
-   * For each IP family, `beforeDelete` runs after its flows have been matched and before any of them is deleted.
+   * `beforeDelete` runs after all flows have been matched and before any is deleted. If a deletion fails, the other flows
+   * are still deleted, and then the first error is thrown.
    */
   deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number;
   /** Closes the socket. The connection must not be used afterward. */

@@ -138,15 +138,18 @@ export function createConntrack(
   }
 
   function deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
+    // One dump covers both IP families, because each dump walks the hash table that all namespaces share.
+    const entries = dump(AF_UNSPEC, (flow, message) => (matches(flow) ? entryOf(flow, message) : undefined));
+    beforeDelete?.();
     let deleted = 0;
-    const steps = ([4, 6] as const).map((family) => () => {
-      const entries = dump(kernelFamily(family), (flow, message) =>
-        matches(flow) ? entryOf(flow, message) : undefined,
-      );
-      beforeDelete?.();
-      runAll(entries.map((entry) => () => (deleted += Number(entry.delete()))));
-    });
-    runAll(steps);
+    let failure: unknown;
+    for (const entry of entries)
+      try {
+        deleted += Number(entry.delete());
+      } catch (error) {
+        failure ??= error;
+      }
+    if (failure !== undefined) throw failure;
     return deleted;
   }
 
@@ -176,16 +179,4 @@ function withFlow<T>(decode: (flow: Flow, message: MessageReader) => T): (messag
     const flow = decodeFlow(message);
     return flow && decode(flow, message);
   };
-}
-
-/** Runs every step even if some fail, then throws the first error. */
-function runAll(steps: readonly (() => void)[]): void {
-  let failure: unknown;
-  for (const step of steps)
-    try {
-      step();
-    } catch (error) {
-      failure ??= error;
-    }
-  if (failure !== undefined) throw failure;
 }

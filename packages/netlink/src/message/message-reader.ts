@@ -9,6 +9,7 @@ import { malformed } from "./malformed.ts";
  * Invariant: `next` advances by at least one header, so iteration always terminates.
  */
 export class MessageReader {
+  readonly bytes: Uint8Array;
   readonly view: DataView;
   readonly #end: number;
   #nextOffset = 0;
@@ -22,6 +23,7 @@ export class MessageReader {
   bodyEnd = 0;
 
   constructor(bytes: Uint8Array, length: number = bytes.length) {
+    this.bytes = bytes;
     this.view = new DataView(bytes.buffer, bytes.byteOffset, length);
     this.#end = length;
   }
