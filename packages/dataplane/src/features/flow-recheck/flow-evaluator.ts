@@ -33,6 +33,9 @@ export interface Uncertain {
 /** The verdict of a tracked flow, with the decisions on one of its possible paths. */
 type FlowVerdict = Uncertain | { readonly verdict: "allow" | "deny"; readonly decisions: readonly NodeDecision[] };
 
+/** The properties of a flow on which its verdict depends. */
+type KeyFields = readonly (string | number)[];
+
 const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
 
 /**
@@ -49,7 +52,8 @@ export class FlowEvaluator {
   readonly #paths: FlowPaths;
   readonly #nodes: { [F in Family]?: NodeEvaluator } = {};
   readonly #hostEndpoints: HostEndpointMatch;
-  readonly #verdicts = new Map<string, FlowVerdict>();
+  /** Verdicts by the hash of their key. A string key for each entry of a large table would cost more than decoding it. */
+  readonly #verdicts = new Map<number, { readonly fields: KeyFields; readonly result: FlowVerdict }>();
   #podRanges: PodRanges | undefined;
 
   constructor(inputs: FlowInputs) {
@@ -60,10 +64,15 @@ export class FlowEvaluator {
   }
 
   /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
-  keyOf({ family, mark, original, protocol, reply }: Flow): string {
-    const { destination, destinationPort, icmp, source, sourcePort = 0 } = original;
-    const detail = icmp === undefined ? this.#node(family).sourcePortClass(sourcePort) : `${icmp.type}/${icmp.code}`;
-    return `${protocol} ${mark} ${source} ${detail} ${destination} ${destinationPort} ${reply.source} ${reply.sourcePort}`;
+  keyOf(flow: Flow): string {
+    return this.#keyFields(flow, false).join(" ");
+  }
+
+  #keyFields({ family, mark, original, protocol, reply }: Flow, isStaged: boolean): KeyFields {
+    const { destination, destinationPort = -1, icmp, source, sourcePort = 0 } = original;
+    const detail = icmp === undefined ? this.#node(family).sourcePortClass(sourcePort) : icmp.type * 256 + icmp.code;
+    const port = reply.sourcePort ?? -1;
+    return [isStaged ? 1 : 0, protocol, mark, detail, source, destinationPort, destination, reply.source, port];
   }
 
   /** Returns false for a flow whose first packet no rule sees: a RELATED flow, or one in another zone or IP family. */
@@ -82,9 +91,12 @@ export class FlowEvaluator {
   /** Returns the verdict of a flow's first packet. `staged` is as in `NodeEvaluator`, and the same throughout a pass. */
   evaluate(flow: Flow, staged?: ReadonlySet<string>): FlowVerdict {
     if (!this.isFiltered(flow)) return UNFILTERED;
-    const key = staged ? `staged ${this.keyOf(flow)}` : this.keyOf(flow);
-    const result = this.#verdicts.get(key) ?? this.#evaluate(flow, staged);
-    if (this.#verdicts.size < MAX_CACHED_VERDICTS) this.#verdicts.set(key, result);
+    const fields = this.#keyFields(flow, staged !== undefined);
+    const hash = hashOf(fields);
+    const cached = this.#verdicts.get(hash);
+    if (cached?.fields.every((field, i) => field === fields[i])) return cached.result;
+    const result = this.#evaluate(flow, staged);
+    if (this.#verdicts.size < MAX_CACHED_VERDICTS) this.#verdicts.set(hash, { fields, result });
     return result;
   }
 
@@ -186,4 +198,13 @@ export class FlowEvaluator {
       loopback: this.loopback,
     }));
   }
+}
+
+/** Returns a non-cryptographic 32-bit hash. */
+function hashOf(fields: KeyFields): number {
+  let hash = 0;
+  for (const field of fields)
+    if (typeof field === "number") hash = Math.imul(hash ^ field, 0x9e3779b1);
+    else for (let i = 0; i < field.length; i++) hash = (hash * 31 + field.charCodeAt(i)) | 0;
+  return hash;
 }
