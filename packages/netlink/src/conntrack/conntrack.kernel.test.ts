@@ -157,8 +157,8 @@ kernelTests(import.meta.filename, () => {
     const portsOf = (mask: number): unknown[] =>
       openConntrack()
         .flowsWithMark(mask)
-        .map(({ original }) => original.destinationPort)
-        .sort();
+        .map(({ original }) => original.destinationPort ?? 0)
+        .sort((a, b) => a - b);
     assert.deepEqual(portsOf(0x0010_0000), [1, 2, 3]);
     assert.deepEqual(portsOf(0x8010_0000), [1, 3]);
     assert.deepEqual(portsOf(2), []);
