@@ -17,7 +17,7 @@ const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const ACCEPTED = "accepted";
 
 /** Fields that the CRDs define but always reject. */
-const NEVER_VALID = /^spec\.(?:egress\[0\]\.(?:http|source\.services)|ingress\[0\]\.destination\.services)/;
+const NEVER_VALID = /^spec\.(?:egress\[0\]\.(?:http|source\.(?:services|domains))|ingress\[0\]\.(?:destination\.services|\w+\.domains))/;
 
 function calico(kind: string, spec: unknown, name = "sample"): KubeObject {
   const namespace = lookupKind(CALICO_V3, kind)?.namespaced ? { namespace: "default" } : {};
@@ -135,8 +135,13 @@ describe("unknown fields", { skip: skipWithoutKube() }, () => {
     await assertRefused({ ...policy({}), selector: "app == 'db'" }, "selector");
     await assertRefused(policy({ selecter: null }), "spec.selecter");
     await assertRefused(policy({ description: "text" }), "spec.description");
-    const egress = [{ action: "Log" }, { action: "Log" }, { action: "Deny", destination: { domains: ["a.example"] } }];
-    await assertRefused(policy({ egress }), "spec.egress[2].destination.domains");
+    const egress = [
+      { action: "Log" },
+      { action: "Log" },
+      { action: "Deny", destination: { domainNames: ["a.example"] } },
+    ];
+    await assertRefused(policy({ egress }), "spec.egress[2].destination.domainNames");
+    await assertRefused(calico("GlobalNetworkSet", { domains: ["a.example"] }), "spec.domains");
     const ingress = [{}, { from: [{ podSelector: {} }, { podSelector: { app: "db" } }] }];
     await assertRefused(
       calico("StagedKubernetesNetworkPolicy", { ingress }),
