@@ -1,7 +1,6 @@
 export type {
   AddressesReleased,
   DomainTarget,
-  DomainTargetsUpdate,
   ResolversUpdate,
   ConfigUpdate,
   DataplaneHostEndpoint,

@@ -51,7 +51,8 @@ export const dnsBench: Bench = {
   summary: "latency that a domain name rule adds to a lookup, and the effect of lookups on iptables-nft-restore",
   async run({ quick }, printRow) {
     if (!isInsideLab()) {
-      if (process.getuid?.() !== 0) throw new Error("This benchmark needs root, because iptables sends a large ruleset");
+      if (process.getuid?.() !== 0)
+        throw new Error("This benchmark needs root, because iptables sends a large ruleset");
       await corednsBinary();
       process.env[BUNDLE_VARIABLE] = await buildBundle();
       process.exitCode = await runInsideLab({ keepRoot: true });

@@ -8,9 +8,20 @@ import { type Element, elementOf } from "./domain-set.ts";
 
 /** The networks that lead to the node itself or to its cloud provider, whatever the cluster. */
 const SPECIAL_NETWORKS = [
-  ...["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8"],
+  "0.0.0.0/8",
+  "127.0.0.0/8",
+  "169.254.0.0/16",
+  "224.0.0.0/3",
+  "::/96",
+  "::ffff:0:0/96",
+  "fe80::/10",
+  "ff00::/8",
   // The metadata services of Alibaba Cloud, Azure, AWS, Google Cloud and Oracle Cloud that are not link-local.
-  ...["100.100.100.200/32", "168.63.129.16/32", "fd00:ec2::/32", "fd20:ce::254/128", "fd00:c1::a9fe:a9fe/128"],
+  "100.100.100.200/32",
+  "168.63.129.16/32",
+  "fd00:ec2::/32",
+  "fd20:ce::254/128",
+  "fd00:c1::a9fe:a9fe/128",
 ];
 /** Maximum number of elements for one address: its matching rules times the pods behind it. */
 const MAX_ELEMENTS = 2000;
