@@ -33,11 +33,27 @@ function scheduleReport(): void {
 
 const queue = openPacketQueue({
   queue: queueNumber,
-  onPacket: (packet) => inspector.onPacket(packet),
-  onError(error) {
-    throw error;
+  onPacket(packet) {
+    try {
+      inspector.onPacket(packet);
+    } catch (error) {
+      // An exception would end the queue's read loop, which must go on to close the socket.
+      fail(error);
+    }
   },
+  onError: fail,
 });
+
+/** Ends the thread. A socket outlives its thread, and a queue that stays bound would hold every later DNS packet. */
+function fail(error: unknown): void {
+  set.close();
+  void queue.close().then(() => {
+    process.off("uncaughtException", fail);
+    throw error;
+  });
+}
+
+process.on("uncaughtException", fail);
 
 port.on("message", (message: ToDnsThread) => {
   if (message === "processed") {

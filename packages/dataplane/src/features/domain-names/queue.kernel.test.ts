@@ -5,6 +5,8 @@ import { openPacketQueue } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { kernelTests } from "@bulrush/testkit";
 import { probeQueue } from "../../kernel/nftables/probe.ts";
+import { testConfig } from "../../testing/config.ts";
+import { DnsThread } from "./dns-thread.ts";
 import { DNS_QUEUE } from "./queue-table.ts";
 
 kernelTests(import.meta.filename, () => {
@@ -32,5 +34,12 @@ kernelTests(import.meta.filename, () => {
     const listing = execFileSync("nft", ["list table inet count"], { encoding: "utf8" });
     const packets = Array.from(listing.matchAll(/packets (\d+)/g), (match) => Number(match[1]));
     assert.deepEqual(packets, [5000, 0]);
+  });
+
+  test("a DNS thread that fails unbinds the queue, so that packets bypass it and a new thread can bind it", async () => {
+    const thread = new DnsThread(testConfig(), () => {});
+    await thread.update({ targets: undefined as never });
+    assert.match((await thread.exited) ?? "", /iterable/);
+    await openPacketQueue({ queue: DNS_QUEUE, onPacket() {}, onError: (error) => assert.fail(error) }).close();
   });
 });
