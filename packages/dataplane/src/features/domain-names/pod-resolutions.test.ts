@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { DomainTarget } from "@bulrush/proto";
 import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
@@ -124,4 +124,17 @@ test("a full pod evicts expired addresses, then the least recently resolved, and
   const isOpen = (n: number): boolean => kernel.has(`wild ${POD} ${addressOf(n)} ${addressOf(n)}`);
   assert.deepEqual([0, 1, 2, 7, 2001].map(isOpen), [true, false, true, false, true]);
   assert.deepEqual([kernel.size, store.list(0).length], [MAX_ENTRIES, 2 * MAX_ENTRIES]);
+});
+
+test("rules that multiply a pod's elements cost no more writes than its limit allows", () => {
+  const lists = Array.from({ length: 200 }, (_, i) => ({ id: `list-${i}`, patterns: ["*.test"] }));
+  const { kernel, scope, store } = start();
+  for (let n = 0; n < MAX_ENTRIES; n++)
+    store.learn({ names: ["a.test"], address: `192.0.${n >> 8}.${n & 255}`, expiresAtMs: 60_000 }, 0);
+  const writes = mock.method(kernel, "set");
+  scope.update({ lists, targets: new Map() });
+  store.pod = { ...store.pod, lists: new Set(lists.map(({ id }) => id)) };
+  store.rematch(0);
+  assert.ok(writes.mock.callCount() <= 4200, `${writes.mock.callCount()} writes`);
+  assert.deepEqual([kernel.size, store.list(0).at(-1)?.address], [4000, "192.0.3.231"]);
 });

@@ -16,6 +16,9 @@ const KEEP_EXPIRED_MS = 600_000;
 /** An observation, or an element of the previous run whose name is unknown and which opens only the given lists. */
 export type Learned = Observation & { readonly lists?: readonly string[] };
 
+/** The elements that open an address, or why it stays closed. */
+type Outcome = readonly Element[] | ClosedReason;
+
 interface Entry extends Learned {
   readonly key: string;
   expiresAtMs: number;
@@ -81,9 +84,20 @@ export class PodResolutions {
   rematch(nowMs: number, addresses?: ReadonlyMap<string, unknown>): void {
     const changed = addresses && this.#byAddress.keys().filter((address) => addresses.has(address));
     const entries = changed?.flatMap((address) => this.#byAddress.get(address) ?? []).toArray() ?? this.#entries();
-    for (const entry of entries) {
+    // A tenant's rules or Service can multiply the elements, so entries beyond the limit go before any are computed.
+    const outcomes: [Entry, Outcome][] = [];
+    let weight = 0;
+    const byPriority = entries.sort(
+      (a, b) => Number(b.isExpired) - Number(a.isExpired) || Number(a.wasOpen) - Number(b.wasOpen),
+    );
+    for (const entry of byPriority.reverse()) {
+      const outcome = weight > MAX_WEIGHT.open ? undefined : this.#outcomeOf(entry);
+      if (outcome === undefined) this.#remove(entry);
+      else outcomes.push([entry, outcome]);
+      if (typeof outcome === "object") weight += outcome.length;
+    }
+    for (const [entry, outcome] of outcomes.reverse()) {
       const before = new Set(entry.elements);
-      const outcome = this.#outcomeOf(entry);
       if (typeof outcome === "string") {
         if (outcome === entry.closed) continue;
       } else if (outcome.length === before.size && outcome.every((element) => before.has(element))) continue;
@@ -169,13 +183,13 @@ export class PodResolutions {
     return [...this.#pools.open.entries.values(), ...this.#pools.closed.entries.values()];
   }
 
-  #outcomeOf({ address, lists, names, refusal }: Entry): readonly Element[] | ClosedReason {
+  #outcomeOf({ address, lists, names, refusal }: Entry): Outcome {
     const matching = lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
     return (matching.length > 0 && refusal) || this.#scope.elementsOf(this.pod, matching, address);
   }
 
   /** Moves an entry to the end of its pool, and deletes the elements that nothing needs any longer. */
-  #place(entry: Entry, outcome: readonly Element[] | ClosedReason | undefined): void {
+  #place(entry: Entry, outcome: Outcome | undefined): void {
     const previous = entry.elements;
     const from = this.#poolOf(entry);
     if (from.entries.delete(entry.key)) from.weight -= weightOf(entry);
