@@ -6,7 +6,7 @@ import type { Answer } from "./dns-message.ts";
 import type { DomainSet, Element } from "./domain-set.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { Lookups } from "./lookups.ts";
-import { Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
+import { elementsOf, Scope, type ScopedPod, type ScopeUpdate, sourcesFor } from "./scope.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 const MAX_TTL_SECONDS = 86_400;
@@ -20,8 +20,15 @@ const BACKLOG_BYTES = 2 * 1024 * 1024;
 const PACKET_OVERHEAD_BYTES = 1024;
 /** How long to inspect packets before reading new ones, which may belong to a pod without a backlog. */
 const TURN_MS = 1;
-/** Limits on the elements that one pod may write, and on the closed addresses that it may report. */
-const LIMITS = { open: { burst: 5000, intervalMs: 2 }, closed: { burst: 200, intervalMs: 20 } } as const;
+/**
+ * Limits on the elements that one pod may write, and on the closed addresses that it may report. Early renewals have
+ * their own limit, so that a client without a cache does not use up the one for new addresses.
+ */
+const LIMITS = {
+  open: { burst: 5000, intervalMs: 2 },
+  renewed: { burst: 500, intervalMs: 2 },
+  closed: { burst: 200, intervalMs: 20 },
+} as const;
 /** A repeated answer that extends an address by less than this is skipped. It must be below {@link MARGIN_MS}. */
 const REPEAT_MS = 1000;
 const MAX_REPEATS = 256;
@@ -49,8 +56,8 @@ interface PodState {
   pod: ScopedPod;
   readonly lookups: Lookups;
   readonly throttles: Readonly<Record<keyof typeof LIMITS, Throttle>>;
-  /** The latest observations that were reported, by address and names. */
-  readonly recent: Map<string, { readonly atMs: number; readonly expiresAtMs: number; readonly result: ReplyResult }>;
+  /** The latest observations that opened an address, by address and names. */
+  readonly recent: Map<string, { readonly atMs: number; readonly expiresAtMs: number }>;
   /** The number of elements and observations in the next report. */
   unreported: number;
 }
@@ -72,6 +79,7 @@ export class Inspector {
   #byAddress = new Map<string, PodState>();
   #report: Report = { observations: [], replies: {} };
   #nextTurn: NodeJS.Immediate | undefined;
+  #updatedAtMs = -Infinity;
 
   /** @param onResult Called whenever {@link takeReport} has something new. */
   constructor(config: InspectorConfig, clock: Clock, set: Pick<DomainSet, "write">, onResult: () => void) {
@@ -84,9 +92,9 @@ export class Inspector {
 
   update(update: ScopeUpdate): void {
     this.#scope.update(update);
-    const states = new Map(this.#byAddress.values().map((state) => [state.pod.key, state]));
-    for (const { recent } of states.values()) recent.clear();
+    this.#updatedAtMs = this.#clock.monotonicMs();
     if (update.pods === undefined) return;
+    const states = new Map(this.#byAddress.values().map((state) => [state.pod.key, state]));
     this.#byAddress = new Map();
     for (const pod of update.pods) {
       const state = states.get(pod.key) ?? this.#newState(pod);
@@ -129,7 +137,11 @@ export class Inspector {
   #newState(pod: ScopedPod): PodState {
     const throttle = ({ burst, intervalMs }: (typeof LIMITS)[keyof typeof LIMITS]): Throttle =>
       new Throttle(this.#clock.monotonicMs(), burst, intervalMs, burst);
-    const throttles = { open: throttle(LIMITS.open), closed: throttle(LIMITS.closed) };
+    const throttles = {
+      open: throttle(LIMITS.open),
+      renewed: throttle(LIMITS.renewed),
+      closed: throttle(LIMITS.closed),
+    };
     return { pod, lookups: new Lookups(), throttles, recent: new Map(), unreported: 0 };
   }
 
@@ -156,37 +168,41 @@ export class Inspector {
     for (const { address, ttlSeconds } of addresses) {
       if (sourcesFor(state.pod, address).length === 0) continue;
       const expiresAtMs = nowMs + 1000 * Math.min(Math.max(ttlSeconds, this.#config.DNSMinimumTTL), MAX_TTL_SECONDS);
-      const key = `${isTrusted} ${address} ${names.join()}`;
-      let seen = state.recent.get(key);
-      if (seen === undefined || nowMs - seen.atMs > REPEAT_MS || expiresAtMs - seen.expiresAtMs > REPEAT_MS) {
-        const refusal = isTrusted ? undefined : "untrusted-resolver";
-        const result = this.#observe(state, lists, { names, address, expiresAtMs, refusal }, nowMs);
-        seen = { atMs: nowMs, expiresAtMs, result };
-        if (result === "opened") putRecent(state.recent, key, seen, MAX_REPEATS);
-      }
-      if (outcome !== "opened") outcome = seen.result;
+      const refusal = isTrusted ? undefined : "untrusted-resolver";
+      const result = this.#observe(state, lists, { names, address, expiresAtMs, refusal }, nowMs);
+      if (outcome !== "opened") outcome = result;
     }
     return outcome;
   }
 
   #observe(state: PodState, lists: readonly string[], observation: Observation, nowMs: number): ReplyResult {
-    const { address, expiresAtMs, refusal } = observation;
+    const { address, expiresAtMs, names, refusal } = observation;
+    const key = `${refusal} ${address} ${names.join()}`;
+    const seen = state.recent.get(key) ?? { atMs: -Infinity, expiresAtMs: -Infinity };
+    const isFresh = seen.atMs > Math.max(this.#updatedAtMs, nowMs - REPEAT_MS);
+    if (isFresh && expiresAtMs - seen.expiresAtMs <= REPEAT_MS) return "opened";
+    const isEarly = seen.expiresAtMs - nowMs > (expiresAtMs - nowMs) / 2;
     // The report must stay bounded while the dataplane's thread is too busy to take it.
-    const admit = (kind: keyof typeof LIMITS, cost: number): boolean => {
-      if (state.unreported >= LIMITS.open.burst || state.throttles[kind].reserve(nowMs, 0) > 0) return false;
-      state.throttles[kind].reserve(nowMs, cost);
-      state.unreported += cost;
-      return true;
+    const mayUse = (kind: keyof typeof LIMITS): boolean =>
+      state.unreported < LIMITS.open.burst && state.throttles[kind].reserve(nowMs, 0) === 0;
+    const report = (kind: keyof typeof LIMITS, reported: Observation, written: readonly Element[]): void => {
+      state.throttles[kind].reserve(nowMs, written.length || 1);
+      state.unreported += written.length || 1;
+      this.#report.observations.push({ ...reported, pod: state.pod.key, written });
     };
-    const elements = (lists.length > 0 && refusal) || this.#scope.elementsOf(state.pod, lists, address);
-    const pod = state.pod.key;
-    if (typeof elements !== "string" && admit("open", elements.length)) {
-      this.#report.observations.push({ ...observation, pod, written: elements });
+    const destinations = (lists.length > 0 && refusal) || this.#scope.destinationsIn(lists, address);
+    const kind = isEarly ? "renewed" : "open";
+    if (typeof destinations !== "string" && mayUse(kind)) {
+      const elements = elementsOf(state.pod, lists, address, destinations);
+      report(kind, observation, elements);
       const failed = elements.filter((element) => this.#set.write(element, expiresAtMs - nowMs + MARGIN_MS));
-      return failed.length === 0 ? "opened" : "write-failed";
+      if (failed.length > 0) return "write-failed";
+      putRecent(state.recent, key, { atMs: nowMs, expiresAtMs }, MAX_REPEATS);
+      return "opened";
     }
-    const closed = typeof elements === "string" ? observation : { ...observation, refusal: "over-limit" as const };
-    if (admit("closed", 1)) this.#report.observations.push({ ...closed, pod, written: [] });
-    return typeof elements === "string" ? (elements as ReplyResult) : "over-limit";
+    if (typeof destinations !== "string" && isEarly) return "opened";
+    const closed = typeof destinations === "string" ? observation : { ...observation, refusal: "over-limit" as const };
+    if (mayUse("closed")) report("closed", closed, []);
+    return typeof destinations === "string" ? (destinations as ReplyResult) : "over-limit";
   }
 }

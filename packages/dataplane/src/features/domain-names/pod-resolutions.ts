@@ -2,7 +2,7 @@ import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
 import type { DomainSet, Element } from "./domain-set.ts";
 import { MARGIN_MS, type Observation } from "./inspector.ts";
-import { type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
+import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
 
 /**
  * Limits on one pod's open and closed entries. Beyond them, the least recently resolved are evicted. An entry weighs 1
@@ -185,7 +185,8 @@ export class PodResolutions {
 
   #outcomeOf({ address, lists, names, refusal }: Entry): Outcome {
     const matching = lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
-    return (matching.length > 0 && refusal) || this.#scope.elementsOf(this.pod, matching, address);
+    const destinations = (matching.length > 0 && refusal) || this.#scope.destinationsIn(matching, address);
+    return typeof destinations === "string" ? destinations : elementsOf(this.pod, matching, address, destinations);
   }
 
   /** Moves an entry to the end of its pool, and deletes the elements that nothing needs any longer. */

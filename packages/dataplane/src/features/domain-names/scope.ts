@@ -101,16 +101,25 @@ export class Scope {
     return isInternal && !this.#allowed.has(address) ? "internal-address" : [text];
   }
 
-  /** Returns the elements that open an address in the given lists of a pod, or why it stays closed. */
-  elementsOf(pod: ScopedPod, lists: readonly string[], address: string): readonly Element[] | ClosedReason {
+  /** Returns the destinations toward which an address opens in the given lists, or why it stays closed. */
+  destinationsIn(lists: readonly string[], address: string): readonly string[] | ClosedReason {
     if (lists.length === 0) return "name-not-allowed";
     const destinations = this.destinationsOf(address);
     if (typeof destinations === "string") return destinations;
-    if (lists.length * destinations.length > MAX_ELEMENTS) return "over-limit";
-    return sourcesFor(pod, address).flatMap((source) =>
-      lists.flatMap((list) => destinations.map((destination) => elementOf(list, source, address, destination))),
-    );
+    return lists.length * destinations.length > MAX_ELEMENTS ? "over-limit" : destinations;
   }
+}
+
+/** Returns the elements that open an address toward its destinations, in the given lists of a pod. */
+export function elementsOf(
+  pod: ScopedPod,
+  lists: readonly string[],
+  address: string,
+  destinations: readonly string[],
+): Element[] {
+  return sourcesFor(pod, address).flatMap((source) =>
+    lists.flatMap((list) => destinations.map((destination) => elementOf(list, source, address, destination))),
+  );
 }
 
 /** Returns the pod's addresses that can reach an address. */
