@@ -131,6 +131,9 @@ export const TARGETS: LabChecks = {
       await divertTo(own);
       await dns.expect(CLIENT, [mixed], true);
       await dns.expect(CLIENT, [trap, publicAddress], false);
+      // Only the port is translated.
+      await divertTo(publicAddress);
+      await dns.expect(CLIENT, [publicAddress], false);
       dns.translate();
       await dns.expect(CLIENT, [publicAddress], true);
     },

@@ -197,6 +197,8 @@ export class PacketEvaluator {
   #matches({ left, op, right }: Extract<Statement, { kind: "match" }>, walk: Walk): Match {
     const value = this.#value(left, walk);
     if (value === undefined) return "unknown";
+    // A translated packet is assumed to go to a Service, whose address is never open toward itself.
+    if (op === "!=" && right.kind === "set" && this.#table.sets.get(right.name)?.timeout) return true;
     const isMatch = this.#compare(value, right, walk.packet);
     if (isMatch === "unknown") return "unknown";
     return op === "==" ? isMatch : !isMatch;

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import type { Family } from "@bulrush/ip";
-import type { Statement } from "@bulrush/nftables";
+import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DesiredTable } from "../../../../kernel/nftables/desired-table.ts";
-import { address, addressKey, match } from "../statements.ts";
+import { address, addressKey, destinationNotTranslated, match } from "../statements.ts";
 
 /**
  * The set of the addresses that pods have resolved. Its elements are `list ID . pod . address before DNAT . address
@@ -26,14 +26,30 @@ export function listId(patterns: readonly string[]): string {
 
 /** Matches if the packet's source has resolved a name that matches one of the patterns to the packet's destination. */
 export function matchDomainNames(patterns: readonly string[], family: Family): Statement {
+  return lookUp(patterns, family, "==", address("dst", family));
+}
+
+/**
+ * Returns the alternatives under which the port before DNAT may stand for the real one: there is no DNAT, or the address
+ * belongs to a Service. Otherwise a tenant's `externalIPs` could translate an allowed port to any port of that address.
+ */
+export function matchOwnPort(patterns: readonly string[], family: Family): Statement[][] {
+  return [[destinationNotTranslated()], [lookUp(patterns, family, "!=", originalDestination(family))]];
+}
+
+function originalDestination(family: Family): Operand {
+  return { kind: "ct", key: family === 4 ? "original ip daddr" : "original ip6 daddr" };
+}
+
+function lookUp(patterns: readonly string[], family: Family, op: "==" | "!=", translated: Operand): Statement {
   const id = listId(patterns);
   const parts = [
     ...[id.slice(0, 8), id.slice(8)].map((half) => ({ kind: "constant", value: Number.parseInt(half, 16) }) as const),
     address("src", family),
-    { kind: "ct", key: family === 4 ? "original ip daddr" : "original ip6 daddr" } as const,
-    address("dst", family),
+    originalDestination(family),
+    translated,
   ];
-  return match({ kind: "concat", parts }, "==", { kind: "set", name: DOMAIN_SET });
+  return match({ kind: "concat", parts }, op, { kind: "set", name: DOMAIN_SET });
 }
 
 /** Makes destination port matches use the port that the client asked for, and not a Service's target port. */

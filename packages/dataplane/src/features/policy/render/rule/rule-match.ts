@@ -4,7 +4,7 @@ import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
 import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
-import { matchDomainNames, withOriginalPort } from "./domain-match.ts";
+import { matchDomainNames, matchOwnPort, withOriginalPort } from "./domain-match.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
 import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
 import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
@@ -45,6 +45,7 @@ export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup):
   splitLong(draft);
   if (rule.dst_domains === undefined) return draft;
   const groups = draft.groups.map((alternatives) => alternatives.map(withOriginalPort));
+  if (isNonEmpty(rule.dst_ports) || isNonEmpty(rule.not_dst_ports)) groups.push(matchOwnPort(rule.dst_domains, family));
   return { statements: withOriginalPort(draft.statements), groups };
 }
 
