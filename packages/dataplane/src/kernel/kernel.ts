@@ -31,7 +31,7 @@ export type RouteAccess = Pick<
 >;
 
 /** The conntrack operations that the dataplane uses. */
-export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "flowsWithMark" | "deleteFlowsWhere">;
+export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "forEachFlow" | "deleteFlowsWhere">;
 
 /** The WireGuard operations that the dataplane uses. */
 export interface WireguardAccess {

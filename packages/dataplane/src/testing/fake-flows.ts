@@ -32,8 +32,8 @@ export class FakeFlows implements FlowAccess {
       }));
   }
 
-  flowsWithMark(mask: number): Flow[] {
-    return this.tracked.filter(({ mark }) => (~mark & mask) === 0);
+  forEachFlow(visit: (flow: Flow) => void, markMask = 0): void {
+    for (const flow of this.tracked) if ((~flow.mark & markMask) === 0) visit(flow);
   }
 
   deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {

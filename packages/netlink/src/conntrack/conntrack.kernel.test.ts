@@ -149,16 +149,16 @@ kernelTests(import.meta.filename, () => {
       );
     });
 
-  test("flowsWithMark() lists the flows of both families whose mark has every bit of the mask", () => {
+  test("forEachFlow() visits the flows of both families whose mark has every bit of the mask", () => {
     const { socket } = seedFlows();
     addFlow(socket, "10.0.0.1", "10.0.0.2", 1, undefined, 0x8010_0000);
     addFlow(socket, "10.0.0.1", "10.0.0.2", 2, undefined, 0x0010_0000);
     addFlow(socket, "fd00::1", "fd00::2", 3, undefined, 0x8010_0001);
-    const portsOf = (mask: number): unknown[] =>
-      openConntrack()
-        .flowsWithMark(mask)
-        .map(({ original }) => original.destinationPort ?? 0)
-        .sort((a, b) => a - b);
+    const portsOf = (mask: number): unknown[] => {
+      const ports: number[] = [];
+      openConntrack().forEachFlow(({ original }) => ports.push(original.destinationPort ?? 0), mask);
+      return ports.sort((a, b) => a - b);
+    };
     assert.deepEqual(portsOf(0x0010_0000), [1, 2, 3]);
     assert.deepEqual(portsOf(0x8010_0000), [1, 3]);
     assert.deepEqual(portsOf(2), []);

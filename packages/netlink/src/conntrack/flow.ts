@@ -40,10 +40,11 @@ export interface FlowEntry {
 export interface ConntrackConnection {
   /** Returns the flows that were opened to a canonical address, or all IPv4 and IPv6 flows. */
   flows(filter?: { readonly originalDestination: string }): Flow[];
-  /** Returns the IPv4 and IPv6 flows whose mark has all bits of `mask`. The kernel skips the others. */
-  flowsWithMark(mask: number): Flow[];
-  /** Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. */
-  forEachFlow(visit: (flow: Flow) => void): void;
+  /**
+   * Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. The kernel skips the flows whose
+   * mark lacks a bit of `markMask`.
+   */
+  forEachFlow(visit: (flow: Flow) => void, markMask?: number): void;
   /**
    * Lists the flows that have one of the canonical `addresses` at either end: as the original source or the reply
    * source, which are the addresses before source NAT and after destination NAT. A flow can be listed twice.

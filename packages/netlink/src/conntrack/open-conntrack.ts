@@ -62,13 +62,21 @@ export function createConntrack(
     return dump(kernelFamily(family), (flow) => (flow.original.destination === address ? flow : undefined), filter);
   }
 
-  function flowsWithMark(mask: number): Flow[] {
+  function forEachFlow(visit: (flow: Flow) => void, markMask?: number): void {
     const request = (writer: MessageWriter): void => {
       writeNfgen(writer, AF_UNSPEC);
-      writer.attrU32be(CTA.MARK, mask);
-      writer.attrU32be(CTA.MARK_MASK, mask);
+      if (markMask === undefined) return;
+      writer.attrU32be(CTA.MARK, markMask);
+      writer.attrU32be(CTA.MARK_MASK, markMask);
     };
-    return socket.dump("List flows", CT_GET, request, decodeFlow);
+    socket.dump(
+      "List flows",
+      CT_GET,
+      request,
+      withFlow((flow): undefined => {
+        visit(flow);
+      }),
+    );
   }
 
   function* flowsOf(addresses: Iterable<string>): Generator<readonly FlowEntry[]> {
@@ -155,11 +163,7 @@ export function createConntrack(
 
   return {
     flows,
-    flowsWithMark,
-    forEachFlow: (visit) =>
-      void dump(AF_UNSPEC, (flow): undefined => {
-        visit(flow);
-      }),
+    forEachFlow,
     flowsOf,
     deleteFlowsWhere,
     close: () => socket.close(),

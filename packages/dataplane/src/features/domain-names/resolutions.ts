@@ -12,6 +12,8 @@ import type { Scope, ScopedPod } from "./scope.ts";
 const EXPIRY_INTERVAL_MS = 1000;
 /** The shortest time by which an address in use is extended. */
 const MIN_EXTENSION_MS = 5000;
+/** The pause after listing connections, for each of them. Listing one takes about a twentieth of this. */
+const PAUSE_PER_FLOW_MS = 0.1;
 /** A change is saved after this delay, or later if saving would take more than 1% of the time. */
 const SAVE_DELAY_MS = 1000;
 const SAVE_PACING = 100;
@@ -25,6 +27,7 @@ export class Resolutions {
   #byAddress = new Map<string, PodResolutions>();
   #expiry: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
   #expiredAtMs = -Infinity;
+  #nextListingMs = -Infinity;
   #cancelSave: CancelTimer | undefined;
   #saveDelayMs = SAVE_DELAY_MS;
 
@@ -119,25 +122,31 @@ export class Resolutions {
     const nowMs = (this.#expiredAtMs = clock.monotonicMs());
     this.#expiry = undefined;
     let used: ReadonlySet<string> | undefined;
+    // During the pause, a due address may be in use, so it stays open until the next listing.
+    const pauseMs = this.#nextListingMs - nowMs;
     const isInUse = (source: string, address: string): boolean =>
-      (used ??= this.#readUsed()).has(`${source} ${address}`);
-    for (const store of this.all())
-      store.expire(nowMs, Math.max(1000 * config.DNSMinimumTTL, MIN_EXTENSION_MS), isInUse);
+      pauseMs > 0 || (used ??= this.#readUsed(nowMs)).has(`${source} ${address}`);
+    const extensionMs = pauseMs > 0 ? pauseMs : Math.max(1000 * config.DNSMinimumTTL, MIN_EXTENSION_MS);
+    for (const store of this.all()) store.expire(nowMs, extensionMs, isInUse);
     if (used?.size) this.#scheduleSave();
     this.#scheduleExpiry(minOf(this.all().map(({ nextExpiryMs }) => nextExpiryMs)));
   }
 
   /** Returns `POD ADDRESS` for each live connection that a domain name rule admitted. */
-  #readUsed(): Set<string> {
+  #readUsed(nowMs: number): Set<string> {
     const { config, kernel, log } = this.#host;
+    const used = new Set<string>();
+    this.#nextListingMs = nowMs;
     try {
-      const flows = kernel.conntrack.flowsWithMark(config.marks.resolved).filter(({ tcp }) => !tcp?.isClosed);
-      return new Set(flows.map(({ original }) => `${original.source} ${original.destination}`));
+      kernel.conntrack.forEachFlow(({ original, tcp }) => {
+        this.#nextListingMs += PAUSE_PER_FLOW_MS;
+        if (!tcp?.isClosed) used.add(`${original.source} ${original.destination}`);
+      }, config.marks.resolved);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       log("warn", "Failed to list the connections that keep resolved addresses open", { error: error.message });
-      return new Set();
     }
+    return used;
   }
 
   #scheduleSave(): void {
