@@ -129,7 +129,8 @@ export class DomainNames implements Reconciler {
 
   /**
    * Returns whether a tracked flow's source has resolved its destination for any of the patterns. If the names were
-   * forgotten, at a restart or an eviction, it is enough that a domain name rule admitted the flow.
+   * forgotten, at a restart or an eviction, it is enough that a domain name rule admitted the flow, unless the pod has
+   * lost a list since an eviction.
    */
   isResolved({ mark, original, reply }: Flow, patterns: readonly string[]): boolean {
     const store = this.#resolutions.at(original.source);
@@ -196,6 +197,8 @@ export class DomainNames implements Reconciler {
       const key = [interfaceName, name, ...addresses].join(" ");
       const both = [...own, ...(this.#programmed.get(key) ?? [])];
       desired.set(key, own);
+      const ids = new Set(own.map(({ id }) => id));
+      if (both.some(({ id }) => !ids.has(id))) this.#resolutions.at(addresses[0] ?? "")?.onListRemoved();
       for (const list of both) lists.set(list.id, list);
       pods.push({ key, name, addresses, lists: new Set(both.map(({ id }) => id)) });
     }

@@ -138,3 +138,14 @@ test("rules that multiply a pod's elements cost no more writes than its limit al
   assert.ok(writes.mock.callCount() <= 4200, `${writes.mock.callCount()} writes`);
   assert.deepEqual([kernel.size, store.list(0).at(-1)?.address], [4000, "192.0.3.231"]);
 });
+
+test("a pod cannot keep the connections of a removed rule by having their names evicted", () => {
+  const { store } = start();
+  const isResolved = (): unknown => store.isResolved("192.0.0.0", "192.0.0.0", ["b.test"]);
+  store.onListRemoved();
+  for (let n = 0; n <= MAX_ENTRIES; n++)
+    store.learn({ names: ["a.test"], address: `192.0.${n >> 8}.${n & 255}`, expiresAtMs: 60_000 }, 0);
+  assert.equal(isResolved(), undefined);
+  store.onListRemoved();
+  assert.equal(isResolved(), false);
+});

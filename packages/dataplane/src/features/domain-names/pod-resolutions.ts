@@ -44,6 +44,9 @@ export class PodResolutions {
   readonly #byAddress = new Map<string, Set<Entry>>();
   /** The entries that need each element. */
   readonly #holders = new Map<Element, Set<Entry>>();
+  #hasEvicted = false;
+  /** True if a connection without a known name may be one of a removed rule. */
+  #distrustsUnknown = false;
 
   constructor(pod: ScopedPod, scope: Scope, set: Pick<DomainSet, "write">) {
     this.pod = pod;
@@ -92,7 +95,7 @@ export class PodResolutions {
     );
     for (const entry of byPriority.reverse()) {
       const outcome = weight > MAX_WEIGHT.open ? undefined : this.#outcomeOf(entry);
-      if (outcome === undefined) this.#remove(entry);
+      if (outcome === undefined) this.#displace(entry);
       else outcomes.push([entry, outcome]);
       if (typeof outcome === "object") weight += outcome.length;
     }
@@ -105,6 +108,11 @@ export class PodResolutions {
       if (!entry.isExpired) for (const element of entry.elements) if (!before.has(element)) this.#write(element, nowMs);
     }
     this.#evict(nowMs);
+  }
+
+  /** Records that the pod has lost a list. A pod must not keep that list's connections by having their names evicted. */
+  onListRemoved(): void {
+    this.#distrustsUnknown ||= this.#hasEvicted;
   }
 
   /** Forgets the entries of an address, or all entries. */
@@ -146,6 +154,7 @@ export class PodResolutions {
     const destinations = this.#scope.destinationsOf(address);
     if (typeof destinations === "string" || !destinations.includes(translated)) return false;
     if (entries.some(({ names }) => names.some((name) => matchesDomain(patterns, name)))) return true;
+    if (this.#distrustsUnknown) return false;
     return entries.length > 0 && entries.every(({ lists }) => lists === undefined) ? false : undefined;
   }
 
@@ -229,9 +238,14 @@ export class PodResolutions {
       }
       for (const entry of pool.entries.values()) {
         if (!isFull()) break;
-        this.#remove(entry);
+        this.#displace(entry);
       }
     }
+  }
+
+  #displace(entry: Entry): void {
+    this.#hasEvicted ||= entry.wasOpen && !entry.isExpired;
+    this.#remove(entry);
   }
 
   /** Gives an element the lifetime of the entry that needs it longest. */
