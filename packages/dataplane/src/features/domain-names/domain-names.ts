@@ -57,7 +57,8 @@ export class DomainNames implements Reconciler {
   /** The inputs of the queue table, as text. */
   #tableInputs = "";
   #hasAdopted = false;
-  #restoredCreations = 0;
+  /** The number of set creations at the last refill, or `undefined` if a refill is due anyway. */
+  #restoredCreations: number | undefined;
   #statement: Statement | undefined;
   #thread: DnsThread | undefined;
   #threadFailure: string | undefined;
@@ -237,6 +238,8 @@ export class DomainNames implements Reconciler {
     for (const [family, table] of this.#policy.managers.tables)
       if (inputs === "") table.unregisterBaseChain(DOMAIN_UPDATE_HOOK);
       else if (this.#tableInputs === "") addUpdateChains(table, family, this.#host.config.marks);
+    // Writes are lost until the chains are programmed, and the set may outlive them, as for a host endpoint's rule.
+    if (this.#tableInputs === "") this.#restoredCreations = undefined;
     this.#tableInputs = inputs;
     if (resolvers === undefined) this.#table.clear();
     else if (this.#statement !== undefined) this.#table.update(this.#statement, addresses, resolvers);
