@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NAMESPACE_LABEL, type ServiceResource, type StringMap } from "@bulrush/model";
+import {
+  NAMESPACE_LABEL,
+  type ServiceResource,
+  type StringMap,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+} from "@bulrush/model";
 import { labelMap, policy, profileRules, slice, workload } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV } from "../testing/harness.ts";
 
@@ -78,6 +83,21 @@ test("a tenant's externalIPs and loadBalancerIP claim no address and add no reso
     assert.deepEqual([backends("10.96.0.10"), backends("10.96.6.6")], [["10.65.1.1"], ["10.65.6.6"]]);
     assert.deepEqual([state.domainTargets.has("203.0.113.1"), state.domainTargets.has("203.0.113.2")], [false, false]);
     assert.deepEqual(state.resolvers, RESOLVERS);
+  }
+});
+
+test("an address from a pod's annotation is neither a pod's address nor a backend until the status confirms it", () => {
+  const address = "203.0.113.1";
+  const value = { ipv4_nets: [`${address}/32`], labels: labelMap({ app: "x", [NAMESPACE_LABEL]: "guest" }) };
+  const annotations = new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]);
+  const others = [BY_NAME, service("guest/x", { clusterIP: "10.96.6.6", selector: { app: "x" } })];
+  const { apply, backends, state } = start([]);
+  for (const isConfirmed of [false, true, false]) {
+    apply([...others, workload("x", isConfirmed ? value : { ...value, annotations }, "remote")]);
+    assert.deepEqual(
+      [state.domainTargets.has(address), backends("10.96.6.6")],
+      [isConfirmed, isConfirmed ? [address] : []],
+    );
   }
 });
 

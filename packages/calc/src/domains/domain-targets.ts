@@ -1,12 +1,12 @@
 import { setOrDelete } from "@bulrush/base";
 import { familyOf } from "@bulrush/ip";
-import { parseKey, sameValue } from "@bulrush/model";
+import { hasUnconfirmedAddresses, parseKey, sameValue, type WorkloadEndpoint } from "@bulrush/model";
 import type { DataplaneProfile, DomainTarget, ResolversUpdate } from "@bulrush/proto";
 import type { AddressReleases } from "../graph/address-releases.ts";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
-import { addressOf } from "../sets/nets.ts";
+import { addressOf, workloadNets } from "../sets/nets.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import { canonicalAddresses, type Claims, PRECEDENCE } from "./claims.ts";
@@ -24,6 +24,12 @@ interface Inputs {
   readonly servers: readonly string[];
 }
 
+/** The workloads whose addresses come from an annotation. */
+interface Unconfirmed {
+  readonly paths: Set<string>;
+  readonly byNet: Map<string, Bag<string>>;
+}
+
 /**
  * Sends the cluster's own addresses and the trusted resolvers while an enforced rule has domain names. Otherwise it
  * only stores the claims of Services, Nodes and IP pools.
@@ -37,6 +43,7 @@ export class DomainTargets {
   readonly #claims = new Map<string, Claims>();
   /** The policies and profiles whose rules in the dataplane have domain names. */
   readonly #users = new Set<string>();
+  readonly #unconfirmed: Unconfirmed = { paths: new Set(), byNet: new Map() };
   #index: TargetIndex | undefined;
 
   constructor(sequencer: EventSequencer, inputs: Inputs) {
@@ -52,8 +59,19 @@ export class DomainTargets {
     if (old !== undefined) this.#index?.count(id, old, -1);
   }
 
-  /** Records a change of a workload. Call it before the member index reflects the change. */
-  onWorkloadChanged(path: string): void {
+  /**
+   * Records a change of a workload. Call it before the member index reflects the change. Addresses from a pod's
+   * annotation are ignored: with them, a tenant could close any address, or make it a backend of its Service.
+   */
+  onWorkloadChanged(path: string, endpoint: WorkloadEndpoint | undefined): void {
+    const old = this.#inputs.members.items.get(path);
+    if (this.#unconfirmed.paths.delete(path))
+      for (const net of old?.nets ?? []) removeFromBag(this.#unconfirmed.byNet, net, path);
+    if (endpoint !== undefined && hasUnconfirmedAddresses(endpoint))
+      for (const net of workloadNets(endpoint)) {
+        this.#unconfirmed.paths.add(path);
+        addToBag(this.#unconfirmed.byNet, net, path);
+      }
     this.#index?.onWorkloadChanged(path);
   }
 
@@ -66,7 +84,8 @@ export class DomainTargets {
     };
     policies.forEachChange((id, update) => track(id, update && !isStaged(update.id) ? update.policy : undefined));
     profiles.forEachChange((id, update) => track(`profile/${id}`, update?.profile));
-    if (this.#users.size > 0) (this.#index ??= new TargetIndex(this.#claims, this.#inputs)).flush(this.#sequencer);
+    if (this.#users.size > 0)
+      (this.#index ??= new TargetIndex(this.#claims, this.#unconfirmed, this.#inputs)).flush(this.#sequencer);
     else {
       this.#index?.withdraw(this.#sequencer);
       this.#index = undefined;
@@ -77,6 +96,7 @@ export class DomainTargets {
 /** Computes the targets and resolvers incrementally. Invariant: `#sent` has the targets that the dataplane holds. */
 class TargetIndex {
   readonly #inputs: Inputs;
+  readonly #unconfirmed: Unconfirmed;
   readonly #backends = new ServiceBackends<Claims>();
   /** For each kind of claim, the claims to each address or network. */
   readonly #claimants = PRECEDENCE.map((kind) => ({ kind, byKey: new Map<string, Bag<Claims>>() }));
@@ -93,7 +113,8 @@ class TargetIndex {
   #resolverLists: unknown;
   #resolvers: ResolversUpdate | undefined;
 
-  constructor(claims: ReadonlyMap<string, Claims>, inputs: Inputs) {
+  constructor(claims: ReadonlyMap<string, Claims>, unconfirmed: Unconfirmed, inputs: Inputs) {
+    this.#unconfirmed = unconfirmed;
     this.#inputs = inputs;
     this.#literals = canonicalAddresses(inputs.servers);
     for (const [id, each] of claims) this.count(id, each, 1);
@@ -122,7 +143,7 @@ class TargetIndex {
   flush(sequencer: EventSequencer): void {
     for (const path of this.#dirtyWorkloads) {
       const item = this.#inputs.members.items.get(path);
-      this.#backends.setPod(path, item);
+      this.#backends.setPod(path, this.#unconfirmed.paths.has(path) ? undefined : item);
       for (const net of item?.nets ?? []) this.#dirtyKeys.add(addressOf(net));
     }
     for (const { clusterIps = [], loadBalancerIps = [] } of this.#backends.flush())
@@ -151,8 +172,12 @@ class TargetIndex {
 
   #targetOf(key: string): DomainTarget | undefined {
     const claim = this.#claimants.find(({ byKey }) => byKey.has(key));
-    if (claim === undefined)
-      return this.#inputs.releases.isHeld(`${key}/${familyOf(key) === 4 ? 32 : 128}`) ? POD : undefined;
+    if (claim === undefined) {
+      const net = `${key}/${familyOf(key) === 4 ? 32 : 128}`;
+      let holders = this.#inputs.releases.holdersOf(net);
+      forEachIn(this.#unconfirmed.byNet.get(net), () => holders--);
+      return holders > 0 ? POD : undefined;
+    }
     if (claim.kind === "podNetworks") return POD;
     if (claim.kind === "nodeAddresses") return NODE;
     const lists = new Set<readonly string[]>();

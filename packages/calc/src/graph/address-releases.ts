@@ -65,9 +65,9 @@ export class AddressReleases {
     }
   }
 
-  /** Returns whether any workload has this canonical /32 or /128 CIDR. */
-  isHeld(net: string): boolean {
-    return this.#bucketOf(net).includes(net);
+  /** Returns the number of workloads that have this canonical /32 or /128 CIDR. */
+  holdersOf(net: string): number {
+    return this.#bucketOf(net).filter((held) => held === net).length;
   }
 
   /** Records holders from before this graph existed. The next flush releases the addresses that they no longer have. */
@@ -88,7 +88,7 @@ export class AddressReleases {
     for (const [net, holder] of this.#lost) {
       if (holder !== "several" && this.#stillHas(holder, net)) continue;
       released.push(net);
-      if (this.isHeld(net)) this.#reassigned.add(net);
+      if (this.holdersOf(net) > 0) this.#reassigned.add(net);
       else {
         this.#reassigned.delete(net);
         putRecent(this.#recent, copyString(net), true, MAX_RECENT);

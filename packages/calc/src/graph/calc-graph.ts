@@ -359,7 +359,7 @@ export class CalcGraph {
       if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
       const holder = holderOf({ path, value });
       this.#releases.onChange(holder);
-      this.#domains.onWorkloadChanged(path);
+      this.#domains.onWorkloadChanged(path, value);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
         return;
