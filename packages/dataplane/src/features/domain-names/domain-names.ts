@@ -167,13 +167,9 @@ export class DomainNames implements Reconciler {
     const lists = differs(this.#lists, previousLists, ({ id }) => id) ? this.#lists : undefined;
     const pods = differs(this.#pods, previousPods, (pod) => [pod.key, ...pod.lists].join()) ? this.#pods : undefined;
     const update = { pods, lists, targets };
+    const hasReleased = this.#released.size > 0;
+    for (const store of this.#resolutions.all()) for (const address of this.#released) store.onReleased(address);
     this.#scope.update(update);
-    let hasReleased = false;
-    for (const store of this.#resolutions.all())
-      for (const address of this.#released) {
-        store.forget(store.pod.addresses.includes(address) ? undefined : address);
-        hasReleased = true;
-      }
     if (allPods !== undefined) this.#resolutions.setPods(allPods, nowMs);
     const addresses = targets.keys().some((key) => key.includes("/")) ? undefined : targets;
     if (targets.size > 0) for (const store of this.#resolutions.all()) store.rematch(nowMs, addresses);

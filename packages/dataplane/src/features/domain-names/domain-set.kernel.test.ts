@@ -62,7 +62,7 @@ kernelTests(import.meta.filename, () => {
     const set = new DomainSet(openLoopbackSender, testConfig().marks);
     for (const pod of [POD, "10.65.0.8"]) set.write(elementOf(LIST, pod, SITE, SITE), 3_600_000);
 
-    const dataplane = startKernelDataplane({ StateDir });
+    const dataplane = startKernelDataplane({ StateDir, DNSAllowedInternalNetworks: "10.65.1.0/24" });
     t.after(async () => {
       await dataplane.stop();
       rmSync(StateDir, { recursive: true });
@@ -74,7 +74,8 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send(...MESSAGES);
     assert.deepEqual(open(), [elementOf(LIST, POD, PEER, PEER), elementOf(LIST, POD, SITE, SITE)]);
     assert.equal(dataplane.status()?.counters.drift.chain, 0);
-    await dataplane.send({ msg: "AddressesReleased", addresses: [PEER], reassigned: [] });
+    // A tenant can have an external address released, which must not close it.
+    await dataplane.send({ msg: "AddressesReleased", addresses: [PEER, SITE], reassigned: [] });
     assert.deepEqual(open(), [elementOf(LIST, POD, SITE, SITE)]);
     // A pod of the same name has replaced the local pod, so its endpoint is unchanged.
     await dataplane.send({ msg: "AddressesReleased", addresses: [POD], reassigned: [POD] });

@@ -59,8 +59,8 @@ test(`the elements follow the names, rules and cluster addresses in any order of
         scope.update({ targets });
         store.rematch(0, targets);
       } else {
-        store.forget(address);
-        learned = learned.filter((entry) => entry.address !== address);
+        store.onReleased(address);
+        if (scope.targets.get(address)?.kind === "pod") learned = learned.filter((entry) => entry.address !== address);
       }
       const expected = learned.flatMap((entry) => {
         const target = scope.targets.get(entry.address);

@@ -115,10 +115,19 @@ export class PodResolutions {
     this.#distrustsUnknown ||= this.#hasEvicted;
   }
 
-  /** Forgets the entries of an address, or all entries. */
-  forget(address?: string): void {
-    for (const entry of address === undefined ? this.#entries() : [...(this.#byAddress.get(address) ?? [])])
-      this.#remove(entry);
+  /** Forgets all entries. */
+  forget(): void {
+    for (const entry of this.#entries()) this.#remove(entry);
+  }
+
+  /**
+   * Forgets an address that a workload has released. An external address stays open, because a tenant can have any
+   * address released by writing it in a pod's annotation. Call it while the scope still has the workload's address.
+   */
+  onReleased(address: string): void {
+    if (this.pod.addresses.includes(address)) return this.forget();
+    const entries = [...(this.#byAddress.get(address) ?? [])];
+    if (entries.length > 0 && this.#scope.mayBePod(address)) for (const entry of entries) this.#remove(entry);
   }
 
   /** Writes all elements again, after the set was recreated. */

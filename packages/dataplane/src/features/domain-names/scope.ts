@@ -91,6 +91,13 @@ export class Scope {
     return [...found];
   }
 
+  /** Returns whether an address belongs to a pod or a pod network, or is in `DNSAllowedInternalNetworks`. */
+  mayBePod(text: string): boolean {
+    const address = parseAddress(text);
+    if (address === undefined) return false;
+    return this.#targets.get(text)?.kind === "pod" || this.#podNetworks.has(address) || this.#allowed.has(address);
+  }
+
   /** Returns the addresses that packets to a canonical address may have after DNAT, or why they may have none. */
   destinationsOf(text: string): readonly string[] | ClosedReason {
     const target = this.#targets.get(text);
