@@ -27,7 +27,8 @@ interface Inputs {
 /** The workloads whose addresses come from an annotation. */
 interface Unconfirmed {
   readonly paths: Set<string>;
-  readonly byNet: Map<string, Bag<string>>;
+  /** The number of these workloads that have each CIDR. */
+  readonly holders: Map<string, number>;
 }
 
 /**
@@ -43,7 +44,7 @@ export class DomainTargets {
   readonly #claims = new Map<string, Claims>();
   /** The policies and profiles whose rules in the dataplane have domain names. */
   readonly #users = new Set<string>();
-  readonly #unconfirmed: Unconfirmed = { paths: new Set(), byNet: new Map() };
+  readonly #unconfirmed: Unconfirmed = { paths: new Set(), holders: new Map() };
   #index: TargetIndex | undefined;
 
   constructor(sequencer: EventSequencer, inputs: Inputs) {
@@ -64,14 +65,15 @@ export class DomainTargets {
    * annotation are ignored: with them, a tenant could close any address, or make it a backend of its Service.
    */
   onWorkloadChanged(path: string, endpoint: WorkloadEndpoint | undefined): void {
-    const old = this.#inputs.members.items.get(path);
-    if (this.#unconfirmed.paths.delete(path))
-      for (const net of old?.nets ?? []) removeFromBag(this.#unconfirmed.byNet, net, path);
-    if (endpoint !== undefined && hasUnconfirmedAddresses(endpoint))
-      for (const net of workloadNets(endpoint)) {
-        this.#unconfirmed.paths.add(path);
-        addToBag(this.#unconfirmed.byNet, net, path);
-      }
+    const { holders, paths } = this.#unconfirmed;
+    const count = (nets: readonly string[], change: 1 | -1): void => {
+      for (const net of nets) setOrDelete(holders, net, (holders.get(net) ?? 0) + change || undefined);
+    };
+    if (paths.delete(path)) count(this.#inputs.members.items.get(path)?.nets ?? [], -1);
+    if (endpoint !== undefined && hasUnconfirmedAddresses(endpoint)) {
+      paths.add(path);
+      count(workloadNets(endpoint), 1);
+    }
     this.#index?.onWorkloadChanged(path);
   }
 
@@ -174,9 +176,7 @@ class TargetIndex {
     const claim = this.#claimants.find(({ byKey }) => byKey.has(key));
     if (claim === undefined) {
       const net = `${key}/${familyOf(key) === 4 ? 32 : 128}`;
-      let holders = this.#inputs.releases.holdersOf(net);
-      forEachIn(this.#unconfirmed.byNet.get(net), () => holders--);
-      return holders > 0 ? POD : undefined;
+      return this.#inputs.releases.holdersOf(net) > (this.#unconfirmed.holders.get(net) ?? 0) ? POD : undefined;
     }
     if (claim.kind === "podNetworks") return POD;
     if (claim.kind === "nodeAddresses") return NODE;
