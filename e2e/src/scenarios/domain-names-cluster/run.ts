@@ -156,7 +156,7 @@ async function runClients(
   return { allowed, unlisted, paths, leakedPackets: (await forbiddenPackets(cluster)) - packetsBefore };
 }
 
-export async function runStage(cluster: Cluster, stage: Stage, closedPaths: Attempts): Promise<StageResult> {
+async function runStage(cluster: Cluster, stage: Stage, closedPaths: Attempts): Promise<StageResult> {
   await cluster.node(CLIENT_NODE).setProxyMode(stage.mode);
   if (stage.resolver === "kube-dns") return runClients(cluster, stage, [CLUSTER_DNS], closedPaths);
   // In IPVS mode, the Service's address is already on kube-proxy's device, so the cache does not take it over.
@@ -164,7 +164,7 @@ export async function runStage(cluster: Cluster, stage: Stage, closedPaths: Atte
   return withNodeLocalCache(cluster, addresses, () => runClients(cluster, stage, addresses, closedPaths));
 }
 
-export async function setUp(cluster: Cluster, network: Network, names: number): Promise<Attempts> {
+async function setUp(cluster: Cluster, network: Network, names: number): Promise<Attempts> {
   await configureCoreDns(cluster);
   await addNodes(cluster, network, 2);
   const extraEnv = JSON.stringify([{ name: "FELIX_DNSTRUSTEDSERVERS", value: TRUSTED_SERVERS.join() }]);

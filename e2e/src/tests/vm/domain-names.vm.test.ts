@@ -15,7 +15,6 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { Program } from "../../harness/program.ts";
 import { NODE_LOCAL_DNS, nodeLocalCorefile, nodeLocalScript } from "../../harness/real-cluster/node-local-dns.ts";
 import { corednsBinary, firstPacketPrograms } from "../../harness/real-cluster/tools.ts";
-import { calico } from "../../harness/resources.ts";
 import {
   type Attempts,
   CLIENTS,
@@ -111,14 +110,27 @@ function serviceResources(name: string, { backend, clusterIp, loadBalancerIp, po
   ];
 }
 
-const POLICY = calico("GlobalNetworkPolicy", "clients", {
-  selector: "role == 'client'",
-  types: ["Egress"],
-  egress: [
-    ...["UDP", "TCP"].map((protocol) => ({ action: "Allow", protocol, destination: { ports: [53] } })),
-    { action: "Allow", protocol: "TCP", destination: { domains: ["*.allowed.test"], ports: [443, HOST_PORT] } },
-  ],
-});
+const portOf = (protocol: string, number: number): object => ({ [protocol]: { destinationPort: { number } } });
+const EVERYWHERE = [{ networks: ["0.0.0.0/0", "::/0"] }];
+const POLICY: Resource = {
+  apiVersion: "policy.networking.k8s.io/v1alpha2",
+  kind: "ClusterNetworkPolicy",
+  metadata: { name: "clients" },
+  spec: {
+    tier: "Admin",
+    priority: 10,
+    subject: { pods: { namespaceSelector: {}, podSelector: { matchLabels: { role: "client" } } } },
+    egress: [
+      { action: "Accept", to: EVERYWHERE, protocols: [portOf("udp", 53), portOf("tcp", 53)] },
+      {
+        action: "Accept",
+        to: [{ domainNames: ["*.allowed.test"] }],
+        protocols: [portOf("tcp", 443), portOf("tcp", HOST_PORT)],
+      },
+      { action: "Deny", to: EVERYWHERE },
+    ],
+  },
+};
 
 function defineTests(): void {
   let lab: VmLab;
