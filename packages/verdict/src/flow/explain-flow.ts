@@ -21,6 +21,8 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
   readonly itemsAt?: MatchContext["itemsAt"];
+  /** Tells whether the source has resolved the destination address for a rule's domain names. Only an agent knows. */
+  readonly isResolved?: MatchContext["isResolved"];
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
   /**
@@ -90,7 +92,7 @@ function localAddressNotes(
   state: DataplaneState,
   { packet, source, destination }: ResolvedFlow,
   { egress }: FlowVerdict,
-  { whatIf }: ExplainDetails,
+  { isResolved, whatIf }: ExplainDetails,
 ): string[] {
   const { workload } = source;
   const isUnlisted = destination.workload === undefined && destination.host === undefined;
@@ -104,7 +106,7 @@ function localAddressNotes(
       : (addressOfHost(state, node, undefined, 4) ?? addressOfHost(state, node, undefined, 6));
   if (destinationAsNode === undefined) return [];
   const { verdict } = evaluateWorkload(
-    { state, packet, describeIpSet: undefined, destinationAsNode },
+    { state, packet, describeIpSet: undefined, destinationAsNode, isResolved },
     workload,
     "egress",
     {},
@@ -122,8 +124,10 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
   const contextOf = (hop?: Hop): MatchContext => ({
     state,
     packet: hop?.packet ?? packet,
+    originalPort: original?.port,
     describeIpSet,
     itemsAt,
+    isResolved: details.isResolved,
   });
   const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };
   const hops = hopsOf(state, resolved, lookup);
@@ -247,6 +251,6 @@ function serviceNotes(state: DataplaneState, packet: Packet): string[] {
 function domainNotes({ domain }: Packet): string[] {
   if (domain === undefined) return [];
   return [
-    `${domain} is not resolved: the verdict assumes that the source looked it up at a trusted resolver, and that its address is in no selector and in no network other than /0`,
+    `${domain} is not resolved: the verdict assumes that the source looks it up at a trusted resolver, and that its address is not internal (link-local, node or pod) and is in no selector or network other than /0`,
   ];
 }
