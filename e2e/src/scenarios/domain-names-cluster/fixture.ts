@@ -227,7 +227,8 @@ export async function configureCoreDns(cluster: Cluster): Promise<void> {
   }`;
   await cluster.apply(core("ConfigMap", "kube-system/coredns", { data: { Corefile } }));
   const spec = { dnsPolicy: "None", dnsConfig: { nameservers: [CONTROL_PLANE[0]] } };
-  const patch = JSON.stringify({ spec: { template: { spec } } });
+  // A rolling update would keep old replicas, whose anti-affinity leaves no node for the new ones.
+  const patch = JSON.stringify({ spec: { strategy: { type: "Recreate", rollingUpdate: null }, template: { spec } } });
   await cluster.kubectl("patch", "--namespace=kube-system", "deployment/coredns", "--patch", patch);
 }
 

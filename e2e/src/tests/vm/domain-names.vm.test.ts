@@ -135,6 +135,7 @@ const POLICY: Resource = {
 function defineTests(): void {
   let lab: VmLab;
   let programs: string;
+  const daemons: Program[] = [];
 
   function write(name: string, contents: string): string {
     writeFileSync(join(WORK_DIR, name), contents);
@@ -183,8 +184,10 @@ function defineTests(): void {
       ...Object.entries(RECORDS),
     ];
     const hosts = write("hosts", records.map(([name, address]) => `${address} ${name}\n`).join(""));
-    const start = (peer: Peer, program: string, ...args: string[]): Program =>
-      new Program(program, { args, namespace: lab.namespaceOf(peer), logFile: join(WORK_DIR, `${peer.name}.log`) });
+    const start = (peer: Peer, program: string, ...args: string[]): void => {
+      const logFile = join(WORK_DIR, `${peer.name}.log`);
+      daemons.push(new Program(program, { args, namespace: lab.namespaceOf(peer), logFile }));
+    };
     const corefile = write("Corefile", `test:53 {\n hosts ${hosts}\n}\n`);
     for (const peer of [COREDNS, REMOTE]) start(peer, coredns, "-conf", corefile);
     const upstream = REMOTE.addresses[4];
@@ -201,7 +204,10 @@ function defineTests(): void {
     ]);
     await lab.startAgents(NODE);
   });
-  after(() => lab.stop());
+  after(async () => {
+    await Promise.all(daemons.map((daemon) => daemon.stop("SIGKILL")));
+    await lab.stop();
+  });
 
   for (const [index, [title, resolver]] of Object.entries(RESOLVERS).entries())
     test(`with ${title}, only allowed names connect, at the first SYN`, async () => {
