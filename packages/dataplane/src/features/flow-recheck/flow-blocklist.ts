@@ -65,6 +65,8 @@ export class FlowBlocklist {
   readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
   readonly #flows = new Map<string, Flow>();
   readonly #changed = new Set<Family>();
+  /** The families whose table this process has written with elements, and can therefore change in place. */
+  readonly #written = new Set<Family>();
   readonly #extended: Readonly<Record<Family, Set<string>>> = { 4: new Set(), 6: new Set() };
   readonly #coversIdle: boolean;
   #isRecheckDue = false;
@@ -208,7 +210,10 @@ export class FlowBlocklist {
       for (const untilMs of elements.values()) lastMs = Math.max(lastMs, untilMs);
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
-      nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), expiresAtMs, this.#isRecheckDue && family === 4));
+      const isDue = this.#isRecheckDue && family === 4;
+      const isInPlace = this.#written.delete(family) && all.length > 0;
+      nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }));
+      if (all.length > 0) this.#written.add(family);
       for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
         nft.run(new Transaction().addElements(tableOf(family), shapeOf(family), all.slice(i, i + BATCH_ELEMENTS)));
       this.#changed.delete(family);
@@ -231,16 +236,25 @@ function shapeOf(family: Family): SetShape {
   return { name: "blocked-flows", key, interval: false };
 }
 
-/** Returns a transaction that recreates the blocklist table with `elements`, or deletes it if it would be empty. */
-function replaceTable(family: Family, elements: readonly string[], expiresAtMs: number, isDue: boolean): Transaction {
+/**
+ * Returns a transaction that fills the blocklist table with `elements`, or deletes it if it would be empty. `isInPlace`
+ * keeps the base chains, because deleting one makes the kernel drop all queued packets, such as DNS replies.
+ */
+function replaceTable(
+  family: Family,
+  elements: readonly string[],
+  { expiresAtMs, isDue, isInPlace }: { expiresAtMs: number; isDue: boolean; isInPlace: boolean },
+): Transaction {
   const table = tableOf(family);
-  const transaction = new Transaction().addTable(table).deleteTable(table);
+  const transaction = new Transaction().addTable(table);
+  if (isInPlace) transaction.addChain(table, RECHECK_MARKER_CHAIN).deleteChain(table, RECHECK_MARKER_CHAIN);
+  else transaction.deleteTable(table);
   if (elements.length === 0 && !isDue) return transaction;
   transaction.addTable(table);
   if (isDue) transaction.addChain(table, RECHECK_MARKER_CHAIN);
   if (elements.length === 0) return transaction;
   const set = shapeOf(family);
-  transaction.addSet(table, set).addElements(table, set, elements);
+  transaction.addSet(table, set).flushSet(table, set.name).addElements(table, set, elements);
   const isBlocked = inSet(
     {
       kind: "concat",
@@ -253,11 +267,13 @@ function replaceTable(family: Family, elements: readonly string[], expiresAtMs: 
   for (const hook of HOOKS)
     transaction
       .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
+      .flushChain(table, hook)
       .addRule(table, hook, { statements: reset, comment })
       .addRule(table, hook, { statements: [isBlocked, COUNTER, verdict(DROP)], comment });
   // The resets of the rules above also pass the output hook, but conntrack does not regard them as new.
   transaction
     .addChain(table, "output", { type: "filter", hook: "output", priority: PRIORITY, policy: "accept" })
+    .flushChain(table, "output")
     .addRule(table, "output", { statements: [newFlow(), isBlocked, COUNTER, verdict(DROP)], comment });
   return transaction;
 }
