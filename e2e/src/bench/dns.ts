@@ -1,6 +1,7 @@
+import type { Socket } from "node:dgram";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
@@ -41,8 +42,8 @@ const TRACKED_FLOWS = 100_000;
 const PAUSE_MS = 5000;
 const SERVICES = 5000;
 const SELECTED_PODS: readonly PodName[] = [SELECTED, "shop/neighbor", "tenant/attacker", ...FLOODING_PODS];
-/** The documented number of DNS packets per second that the agent inspects for one pod. */
-const POD_LIMIT = 2000;
+/** The documented limits of one pod, per second: the addresses that it may open, and the queries that are inspected. */
+const POD_LIMITS = [500, 2000];
 
 type Print = (row: Omit<BenchRow, "bench">) => void;
 
@@ -51,7 +52,8 @@ export const dnsBench: Bench = {
   summary: "latency that a domain name rule adds to a lookup, and the effect of lookups on iptables-nft-restore",
   async run({ quick }, printRow) {
     if (!isInsideLab()) {
-      if (process.getuid?.() !== 0) throw new Error("This benchmark needs root, because iptables sends a large ruleset");
+      if (process.getuid?.() !== 0)
+        throw new Error("This benchmark needs root, because iptables sends a large ruleset");
       await corednsBinary();
       process.env[BUNDLE_VARIABLE] = await buildBundle();
       process.exitCode = await runInsideLab({ keepRoot: true });
@@ -181,7 +183,8 @@ class Lookups {
     const send = async (): Promise<void> => {
       const startMs = performance.now();
       for (let turn = 0; !state.isDone; turn++) {
-        await setTimeout(Math.max(0, startMs + (turn * 500) / LOOKUPS_PER_SECOND - performance.now()));
+        const waitMs = startMs + (turn * 500) / LOOKUPS_PER_SECOND - performance.now();
+        await (waitMs > 0 ? setTimeout(waitMs) : setImmediate());
         if (turn % 2 === 0) this.#sent++;
         clients[turn % 2]?.(numbered("allowed", this.#sent % NUMBERED_NAMES).name);
       }
@@ -212,12 +215,15 @@ async function measureRestore(dns: DnsLab, rounds: number, print: Print): Promis
   // The first run creates the chains, and later ones replace their rules.
   await dns.node.run(() => execa`iptables-nft-restore --noflush ${file}`);
   const floor = await restore();
-  const flood = startFlood(dns);
-  const value = await setTimeout(2000).then(restore).finally(flood.stop);
-  const parameters = { services: SERVICES, pods: SELECTED_PODS.length, lookupsPerSecondAndPod: POD_LIMIT };
-  const result = { value: digits(value), unit: "ms", floor: digits(floor), ratio: digits(value / floor), limit: 2 };
-  print({ case: parameters, metric: "iptables_restore", ...result });
-  print({ case: parameters, metric: "answered_lookups", value: digits(flood.rate()), unit: "1/s" });
+  const resolver = dns.udpSocket(dns.internet, EXTERNAL_RESOLVER, 53);
+  for (const perSecond of POD_LIMITS) {
+    const flood = startFlood(dns, resolver, perSecond);
+    const value = await setTimeout(2000).then(restore).finally(flood.stop);
+    const parameters = { services: SERVICES, pods: SELECTED_PODS.length, lookupsPerSecondAndPod: perSecond };
+    const result = { value: digits(value), unit: "ms", floor: digits(floor), ratio: digits(value / floor), limit: 2 };
+    print({ case: parameters, metric: "iptables_restore", ...result });
+    print({ case: parameters, metric: "answered_lookups", value: digits(flood.rate()), unit: "1/s" });
+  }
 }
 
 function serviceRules(): string {
@@ -236,15 +242,18 @@ function serviceRules(): string {
 }
 
 /**
- * Makes every selected pod look up new names at its limit. CoreDNS would need more than a core for that, so this
+ * Makes every selected pod look up new names at a rate. CoreDNS would need more than a core for that, so this
  * process answers by appending a record with a new address to the query.
  */
-function startFlood(dns: DnsLab): { readonly stop: () => void; readonly rate: () => number } {
+function startFlood(
+  dns: DnsLab,
+  resolver: Socket,
+  perSecond: number,
+): { readonly stop: () => void; readonly rate: () => number } {
   const template = dnsQuery("00000000.allowed.test", 0);
   const record = Buffer.from("c00c000100010000003c000400000000", "hex");
   let answered = 0;
-  const resolver = dns.udpSocket(dns.internet, EXTERNAL_RESOLVER, 53);
-  resolver.on("message", (query, { address, port }) => {
+  resolver.removeAllListeners("message").on("message", (query, { address, port }) => {
     record.writeUInt32BE((11 << 24) + ++answered, 12);
     const reply = Buffer.concat([query, record]);
     // Sets the flags of a response, one question and one answer.
@@ -255,7 +264,7 @@ function startFlood(dns: DnsLab): { readonly stop: () => void; readonly rate: ()
   const startMs = performance.now();
   let sent = 0;
   const timer = setInterval(() => {
-    const due = Math.floor(((performance.now() - startMs) * POD_LIMIT) / 1000);
+    const due = Math.floor(((performance.now() - startMs) * perSecond) / 1000);
     // After a delay, a burst would only overflow the resolver's socket.
     for (sent = Math.max(sent, due - 10); sent < due; sent++) {
       const query = Buffer.from(template);

@@ -58,8 +58,18 @@ function controlPipeOf(child: ChildProcess): Writable {
  * With `onOutput`, the program's standard output goes there instead of to this process's. `keepRoot` omits the user
  * namespace, and requires root.
  */
-export async function runInsideLab({ onOutput, keepRoot = false }: { readonly onOutput?: (text: string) => void; readonly keepRoot?: boolean } = {}): Promise<number> {
-  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)], onOutput ? "pipe" : "inherit", keepRoot);
+export async function runInsideLab({
+  onOutput,
+  keepRoot = false,
+}: {
+  readonly onOutput?: (text: string) => void;
+  readonly keepRoot?: boolean;
+} = {}): Promise<number> {
+  const child = spawnInsideLab(
+    [...process.execArgv, ...process.argv.slice(1)],
+    onOutput ? "pipe" : "inherit",
+    keepRoot,
+  );
   if (onOutput) child.stdout?.setEncoding("utf8").on("data", onOutput);
   const stop = (): void => stopLab(child);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) {

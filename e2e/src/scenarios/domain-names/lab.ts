@@ -24,8 +24,8 @@ export function checkInLab({ quick, progress }: ScenarioOptions): Promise<Scenar
       await check(dns);
       progress(`${title}: passed`);
     }
-    const restarts = RESTARTS.slice(0, quick ? 2 : undefined);
-    const perRound = quick ? 25 : 250;
+    const restarts = RESTARTS.slice(0, quick ? 1 : undefined);
+    const perRound = quick ? 50 : 250;
     let total = 0;
     for (const signal of [...restarts, undefined]) {
       const numbers = Array.from({ length: perRound }, (_, i) => 100 + total + i);

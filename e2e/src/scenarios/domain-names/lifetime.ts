@@ -122,10 +122,12 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     dns.write(names);
     dns.lab.start();
     await expect(neverResolved, [expired, removed, widened]);
+    const blocklist = chainHandles(dns, "ip calico-blocklist");
     await dns.resolve(CLIENT, "a.narrowed.test");
     const sharedAddress = await lookUp("b.narrowed.test");
     dns.write(["*.allowed.test", "*.widened.test", "b.narrowed.test"]);
     await expect(removed, [expired, widened, sharedAddress]);
+    assert.deepEqual(chainHandles(dns, "ip calico-blocklist"), blocklist, "the revocation recreated chains");
   } finally {
     for (const connection of connections) connection.close();
   }
@@ -171,8 +173,11 @@ export async function checkRemoval(dns: DnsLab): Promise<void> {
   await dns.expect("shop/neighbor", await dns.resolve("shop/neighbor", "saved.allowed.test"), false);
 }
 
-/** Returns the chains of the queue table with their handles, which change if a chain is recreated. */
-function chainHandles(dns: DnsLab): string[] {
-  const { stdout } = dns.node.run(() => execaSync`nft --handle list table inet calico-dns`);
-  return stdout.split("\n").filter((line) => line.includes("chain "));
+/**
+ * Returns a table and its chains with their handles, which change if they are recreated. The kernel then drops the
+ * lookups that wait for the agent.
+ */
+function chainHandles(dns: DnsLab, table = "inet calico-dns"): string[] {
+  const { stdout } = dns.node.run(() => execaSync`nft --handle list table ${table}`);
+  return stdout.split("\n").filter((line) => /^\s*(?:table|chain) /.test(line));
 }

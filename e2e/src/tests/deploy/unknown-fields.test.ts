@@ -17,7 +17,8 @@ const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const ACCEPTED = "accepted";
 
 /** Fields that the CRDs define but always reject. */
-const NEVER_VALID = /^spec\.(?:egress\[0\]\.(?:http|source\.(?:services|domains))|ingress\[0\]\.(?:destination\.services|\w+\.domains))/;
+const NEVER_VALID =
+  /^spec\.(?:egress\[0\]\.(?:http|source\.(?:services|domains))|ingress\[0\]\.(?:destination\.services|\w+\.domains))/;
 
 function calico(kind: string, spec: unknown, name = "sample"): KubeObject {
   const namespace = lookupKind(CALICO_V3, kind)?.namespaced ? { namespace: "default" } : {};
