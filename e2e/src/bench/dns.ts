@@ -265,13 +265,13 @@ function startFlood(
   let sent = 0;
   const timer = setInterval(() => {
     const due = Math.floor(((performance.now() - startMs) * perSecond) / 1000);
-    // After a delay, a burst would only overflow the resolver's socket.
-    for (sent = Math.max(sent, due - 10); sent < due; sent++) {
+    // Node reads 32 datagrams in one turn of the event loop. A larger burst would overflow the resolver's socket.
+    for (sent = Math.max(sent, due - 2); sent < due; sent++) {
       const query = Buffer.from(template);
       query.writeUInt16BE(sent & 0xffff);
       query.write(String(sent).padStart(8, "0"), 13);
       for (const socket of sockets) socket.send(query, 53, EXTERNAL_RESOLVER);
     }
-  }, 2);
+  }, 1);
   return { stop: () => clearInterval(timer), rate: () => (answered * 1000) / (performance.now() - startMs) };
 }
