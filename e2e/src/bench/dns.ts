@@ -222,7 +222,8 @@ async function measureRestore(dns: DnsLab, rounds: number, print: Print): Promis
     const parameters = { services: SERVICES, pods: SELECTED_PODS.length, lookupsPerSecondAndPod: perSecond };
     const result = { value: digits(value), unit: "ms", floor: digits(floor), ratio: digits(value / floor), limit: 2 };
     print({ case: parameters, metric: "iptables_restore", ...result });
-    print({ case: parameters, metric: "answered_lookups", value: digits(flood.rate()), unit: "1/s" });
+    for (const [metric, rate] of Object.entries(flood.rates()))
+      print({ case: parameters, metric, value: rate, unit: "1/s" });
   }
 }
 
@@ -249,7 +250,7 @@ function startFlood(
   dns: DnsLab,
   resolver: Socket,
   perSecond: number,
-): { readonly stop: () => void; readonly rate: () => number } {
+): { readonly stop: () => void; readonly rates: () => Record<string, number> } {
   const template = dnsQuery("00000000.allowed.test", 0);
   const record = Buffer.from("c00c000100010000003c000400000000", "hex");
   let answered = 0;
@@ -262,16 +263,20 @@ function startFlood(
   });
   const sockets = SELECTED_PODS.map((pod) => dns.udpSocket(dns.pod(pod)));
   const startMs = performance.now();
-  let sent = 0;
+  let [serial, sent] = [0, 0];
   const timer = setInterval(() => {
     const due = Math.floor(((performance.now() - startMs) * perSecond) / 1000);
     // Node reads 32 datagrams in one turn of the event loop. A larger burst would overflow the resolver's socket.
-    for (sent = Math.max(sent, due - 2); sent < due; sent++) {
+    for (serial = Math.max(serial, due - 2); serial < due; serial++, sent += sockets.length) {
       const query = Buffer.from(template);
-      query.writeUInt16BE(sent & 0xffff);
-      query.write(String(sent).padStart(8, "0"), 13);
+      query.writeUInt16BE(serial & 0xffff);
+      query.write(String(serial).padStart(8, "0"), 13);
       for (const socket of sockets) socket.send(query, 53, EXTERNAL_RESOLVER);
     }
   }, 1);
-  return { stop: () => clearInterval(timer), rate: () => (answered * 1000) / (performance.now() - startMs) };
+  const rateOf = (count: number): number => digits((count * 1000) / (performance.now() - startMs));
+  return {
+    stop: () => clearInterval(timer),
+    rates: () => ({ sent_lookups: rateOf(sent), answered_lookups: rateOf(answered) }),
+  };
 }
