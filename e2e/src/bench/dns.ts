@@ -1,6 +1,7 @@
+import type { Socket } from "node:dgram";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
@@ -41,8 +42,8 @@ const TRACKED_FLOWS = 100_000;
 const PAUSE_MS = 5000;
 const SERVICES = 5000;
 const SELECTED_PODS: readonly PodName[] = [SELECTED, "shop/neighbor", "tenant/attacker", ...FLOODING_PODS];
-/** The documented number of DNS packets per second that the agent inspects for one pod. */
-const POD_LIMIT = 2000;
+/** The documented limits of one pod, per second: the addresses that it may open, and the queries that are inspected. */
+const POD_LIMITS = [500, 2000];
 
 type Print = (row: Omit<BenchRow, "bench">) => void;
 
@@ -182,7 +183,8 @@ class Lookups {
     const send = async (): Promise<void> => {
       const startMs = performance.now();
       for (let turn = 0; !state.isDone; turn++) {
-        await setTimeout(Math.max(0, startMs + (turn * 500) / LOOKUPS_PER_SECOND - performance.now()));
+        const waitMs = startMs + (turn * 500) / LOOKUPS_PER_SECOND - performance.now();
+        await (waitMs > 0 ? setTimeout(waitMs) : setImmediate());
         if (turn % 2 === 0) this.#sent++;
         clients[turn % 2]?.(numbered("allowed", this.#sent % NUMBERED_NAMES).name);
       }
@@ -213,12 +215,16 @@ async function measureRestore(dns: DnsLab, rounds: number, print: Print): Promis
   // The first run creates the chains, and later ones replace their rules.
   await dns.node.run(() => execa`iptables-nft-restore --noflush ${file}`);
   const floor = await restore();
-  const flood = startFlood(dns);
-  const value = await setTimeout(2000).then(restore).finally(flood.stop);
-  const parameters = { services: SERVICES, pods: SELECTED_PODS.length, lookupsPerSecondAndPod: POD_LIMIT };
-  const result = { value: digits(value), unit: "ms", floor: digits(floor), ratio: digits(value / floor), limit: 2 };
-  print({ case: parameters, metric: "iptables_restore", ...result });
-  print({ case: parameters, metric: "answered_lookups", value: digits(flood.rate()), unit: "1/s" });
+  const resolver = dns.udpSocket(dns.internet, EXTERNAL_RESOLVER, 53);
+  for (const perSecond of POD_LIMITS) {
+    const flood = startFlood(dns, resolver, perSecond);
+    const value = await setTimeout(2000).then(restore).finally(flood.stop);
+    const parameters = { services: SERVICES, pods: SELECTED_PODS.length, lookupsPerSecondAndPod: perSecond };
+    const result = { value: digits(value), unit: "ms", floor: digits(floor), ratio: digits(value / floor), limit: 2 };
+    print({ case: parameters, metric: "iptables_restore", ...result });
+    for (const [metric, rate] of Object.entries(flood.rates()))
+      print({ case: parameters, metric, value: rate, unit: "1/s" });
+  }
 }
 
 function serviceRules(): string {
@@ -237,15 +243,18 @@ function serviceRules(): string {
 }
 
 /**
- * Makes every selected pod look up new names at its limit. CoreDNS would need more than a core for that, so this
+ * Makes every selected pod look up new names at a rate. CoreDNS would need more than a core for that, so this
  * process answers by appending a record with a new address to the query.
  */
-function startFlood(dns: DnsLab): { readonly stop: () => void; readonly rate: () => number } {
+function startFlood(
+  dns: DnsLab,
+  resolver: Socket,
+  perSecond: number,
+): { readonly stop: () => void; readonly rates: () => Record<string, number> } {
   const template = dnsQuery("00000000.allowed.test", 0);
   const record = Buffer.from("c00c000100010000003c000400000000", "hex");
   let answered = 0;
-  const resolver = dns.udpSocket(dns.internet, EXTERNAL_RESOLVER, 53);
-  resolver.on("message", (query, { address, port }) => {
+  resolver.removeAllListeners("message").on("message", (query, { address, port }) => {
     record.writeUInt32BE((11 << 24) + ++answered, 12);
     const reply = Buffer.concat([query, record]);
     // Sets the flags of a response, one question and one answer.
@@ -254,16 +263,20 @@ function startFlood(dns: DnsLab): { readonly stop: () => void; readonly rate: ()
   });
   const sockets = SELECTED_PODS.map((pod) => dns.udpSocket(dns.pod(pod)));
   const startMs = performance.now();
-  let sent = 0;
+  let [serial, sent] = [0, 0];
   const timer = setInterval(() => {
-    const due = Math.floor(((performance.now() - startMs) * POD_LIMIT) / 1000);
-    // After a delay, a burst would only overflow the resolver's socket.
-    for (sent = Math.max(sent, due - 10); sent < due; sent++) {
+    const due = Math.floor(((performance.now() - startMs) * perSecond) / 1000);
+    // Node reads 32 datagrams in one turn of the event loop. A larger burst would overflow the resolver's socket.
+    for (serial = Math.max(serial, due - 2); serial < due; serial++, sent += sockets.length) {
       const query = Buffer.from(template);
-      query.writeUInt16BE(sent & 0xffff);
-      query.write(String(sent).padStart(8, "0"), 13);
+      query.writeUInt16BE(serial & 0xffff);
+      query.write(String(serial).padStart(8, "0"), 13);
       for (const socket of sockets) socket.send(query, 53, EXTERNAL_RESOLVER);
     }
-  }, 2);
-  return { stop: () => clearInterval(timer), rate: () => (answered * 1000) / (performance.now() - startMs) };
+  }, 1);
+  const rateOf = (count: number): number => digits((count * 1000) / (performance.now() - startMs));
+  return {
+    stop: () => clearInterval(timer),
+    rates: () => ({ sent_lookups: rateOf(sent), answered_lookups: rateOf(answered) }),
+  };
 }
