@@ -58,6 +58,18 @@ it("FlowBlocklist blocks both directions of a flow, by post-DNAT address, for on
   assert.equal(blocklist.nextExpiryMs, undefined);
 });
 
+it("FlowBlocklist keeps its base chains while packets are queued, and the next run deletes the empty table", () => {
+  const nft = new FakeNft();
+  const blocklist = new FlowBlocklist({ isQueueing: () => true });
+  blocklist.add([TCP], 0);
+  for (const ms of [0, MINUTE_MS]) blocklist.write(nft, clocksAt(ms));
+  assert.deepEqual([elements(nft), nft.readTable("ip", "calico-blocklist")?.chains.size], [[], 3]);
+  const next = new FlowBlocklist();
+  next.adopt(nft, clocksAt(MINUTE_MS));
+  next.write(nft, clocksAt(MINUTE_MS));
+  assert.equal(elements(nft), undefined);
+});
+
 it("FlowBlocklist keeps its entries and their expiry time across several restarts", () => {
   const nft = new FakeNft();
   const first = new FlowBlocklist();

@@ -65,15 +65,20 @@ export class FlowBlocklist {
   readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
   readonly #flows = new Map<string, Flow>();
   readonly #changed = new Set<Family>();
-  /** The families whose table this process has written with elements, and can therefore change in place. */
+  /** The families whose table this process has written with its base chains, and can therefore change in place. */
   readonly #written = new Set<Family>();
   readonly #extended: Readonly<Record<Family, Set<string>>> = { 4: new Set(), 6: new Set() };
   readonly #coversIdle: boolean;
+  readonly #isQueueing: () => boolean;
   #isRecheckDue = false;
 
-  /** With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. */
-  constructor({ coversIdle = false } = {}) {
+  /**
+   * With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. While `isQueueing`
+   * returns true, a table that becomes empty is kept, because deleting it would drop the queued packets.
+   */
+  constructor({ coversIdle = false, isQueueing = (): boolean => false } = {}) {
     this.#coversIdle = coversIdle;
+    this.#isQueueing = isQueueing;
   }
 
   /** Monotonic time in milliseconds at which the next blocklist entry expires and {@link write} must be called. */
@@ -211,9 +216,9 @@ export class FlowBlocklist {
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
       const isDue = this.#isRecheckDue && family === 4;
-      const isInPlace = this.#written.delete(family) && all.length > 0;
+      const isInPlace = this.#written.delete(family) && (all.length > 0 || this.#isQueueing());
       nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), { expiresAtMs, isDue, isInPlace }));
-      if (all.length > 0) this.#written.add(family);
+      if (all.length > 0 || isInPlace) this.#written.add(family);
       for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
         nft.run(new Transaction().addElements(tableOf(family), shapeOf(family), all.slice(i, i + BATCH_ELEMENTS)));
       this.#changed.delete(family);
@@ -238,7 +243,7 @@ function shapeOf(family: Family): SetShape {
 
 /**
  * Returns a transaction that fills the blocklist table with `elements`, or deletes it if it would be empty. `isInPlace`
- * keeps the base chains, because deleting one makes the kernel drop all queued packets, such as DNS replies.
+ * always keeps the base chains, because deleting one makes the kernel drop all queued packets, such as DNS replies.
  */
 function replaceTable(
   family: Family,
@@ -249,10 +254,10 @@ function replaceTable(
   const transaction = new Transaction().addTable(table);
   if (isInPlace) transaction.addChain(table, RECHECK_MARKER_CHAIN).deleteChain(table, RECHECK_MARKER_CHAIN);
   else transaction.deleteTable(table);
-  if (elements.length === 0 && !isDue) return transaction;
+  if (elements.length === 0 && !isDue && !isInPlace) return transaction;
   transaction.addTable(table);
   if (isDue) transaction.addChain(table, RECHECK_MARKER_CHAIN);
-  if (elements.length === 0) return transaction;
+  if (elements.length === 0 && !isInPlace) return transaction;
   const set = shapeOf(family);
   transaction.addSet(table, set).flushSet(table, set.name).addElements(table, set, elements);
   const isBlocked = inSet(

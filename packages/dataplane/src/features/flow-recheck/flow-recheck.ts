@@ -54,7 +54,8 @@ export class FlowRecheck implements Reconciler {
     this.#host = host;
     this.#policy = new EnforcedPolicy(host, ruleset, isResolved);
     this.#isInputStale = isInputStale;
-    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections });
+    const isQueueing = (): boolean => ruleset.dnsTable.shouldExist;
+    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections, isQueueing });
     this.#scope = host.config.TerminateDeniedConnections ? new RevocationScope() : undefined;
   }
 
