@@ -74,6 +74,18 @@ const cases: readonly [title: string, to: string, resolutions: Resolution[], exp
     [resolved(PUBLIC, "expired"), resolved(METADATA, "internal-address")],
     /^deny /,
   ],
+  [
+    "a name that shares its address with an allowed name that has expired",
+    "other.test",
+    [resolved(PUBLIC, "expired"), resolved(PUBLIC, "name-not-allowed", { names: ["other.test"], expiresInMs: 0 })],
+    /^deny /,
+  ],
+  [
+    "the expired CNAME target of an allowed name",
+    "cdn.test",
+    [resolved(PUBLIC, "expired", { names: [NAME, "cdn.test"] })],
+    /^deny /,
+  ],
   ["an alias of an allowed name", "Alias.test.", [resolved(PUBLIC, undefined, chain)], /^allow .*alias.test -> api/],
   ["a name of a Service", NAME, [resolved(GOOD_SERVICE)], /^allow /],
   ["the open address of a Service", GOOD_SERVICE, [resolved(GOOD_SERVICE)], /^allow /],

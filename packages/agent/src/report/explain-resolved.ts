@@ -35,10 +35,17 @@ export function explainResolved(
   const listed = (current.length > 0 ? current : found)
     .sort((a, b) => Number(a.closed !== undefined) - Number(b.closed !== undefined))
     .slice(0, MAX_ADDRESSES);
-  if (listed.length === 0) return explain(flow, canLearn ? undefined : () => false);
+  if (listed.length === 0) return explain(flow, canLearn && domain !== undefined ? undefined : () => false);
+  // A new lookup renews neither the other names of an address nor the aliases that led to this name.
+  const renewed = isRenewed
+    ? listed.map((each) => ({ ...each, names: each.names.slice(each.names.indexOf(domain)) }))
+    : [];
   const verdicts = [...new Set(listed.map(({ address }) => address))].map((address) =>
-    explain(flowTo(state, flow, address), (patterns) =>
-      own.some((each) => each.address === address && isOpenFor(patterns, each, isRenewed)),
+    explain(
+      flowTo(state, flow, address),
+      (patterns) =>
+        own.some((each) => each.address === address && isOpenFor(patterns, each)) ||
+        renewed.some((each) => each.address === address && isOpenFor(patterns, each, true)),
     ),
   );
   const verdict = verdicts.find((each) => each.verdict === "allow") ?? must(verdicts[0], "a verdict");
