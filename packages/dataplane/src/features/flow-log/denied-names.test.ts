@@ -42,10 +42,13 @@ function describe(flow: Partial<FlowRecord>, ...resolutions: Resolution[]): stri
 }
 
 test("a denial of an open address blames the port unless an enforced rule of the pod has the name and the port", () => {
-  assert.equal(describe({}, OPEN), "alias.test: the name is allowed, but only after this denial");
+  assert.match(describe({}, OPEN) ?? "", /^alias\.test: the name is allowed, but by a later rule or .* conditions/);
   for (const flow of [{ destinationPort: 80 }, { protocol: "udp" }])
     assert.equal(describe(flow, OPEN), "alias.test: the name is allowed, but not on this port");
-  assert.match(describe({ destination: "10.65.1.1", destinationPort: 8443 }, OPEN) ?? "", /this port or only after/);
+  assert.match(
+    describe({ destination: "10.65.1.1", destinationPort: 8443 }, OPEN) ?? "",
+    /later rule or .* conditions/,
+  );
 });
 
 test("a denial of a closed address has the reason, unless another name has opened the address", () => {
