@@ -57,6 +57,8 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
   const result = from(address);
   const services = "address" in flow.destination && !destination.workload ? serviceNotes(state, packet) : [];
   const notes = [...services, ...(result.notes ?? []), ...localAddressNotes(state, resolved, result, details)];
+  if (dependsOnLookup(state, resolved, result, details))
+    notes.push("egress is allowed if the source has resolved this address for a name that its rules allow");
   const other = alternative && from(alternative.address).verdict;
   if (alternative !== undefined && other !== result.verdict)
     notes.push(`the source address is not known for certain: the verdict is ${other} if ${alternative.condition}`);
@@ -115,6 +117,20 @@ function localAddressNotes(
   return [
     `the egress verdict is ${verdict} if ${formatAddress(destination.address)} is on an interface of the pod's own node, because nodes peers also match local addresses that no Node lists`,
   ];
+}
+
+/** Returns whether a pod's egress to an external address is denied only because its lookups are not known. */
+function dependsOnLookup(
+  state: DataplaneState,
+  flow: ResolvedFlow,
+  { egress }: FlowVerdict,
+  { isResolved, whatIf }: ExplainDetails,
+): boolean {
+  const { packet, source, destination } = flow;
+  if (!whatIf || isResolved || egress?.verdict !== "deny" || !source.workload) return false;
+  if (packet.domain !== undefined || destination.workload || destination.host) return false;
+  const context = { state, packet, describeIpSet: undefined, isResolved: () => true };
+  return evaluateWorkload(context, source.workload, "egress", {}).verdict === "allow";
 }
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {

@@ -162,6 +162,16 @@ test("a domain name rule matches the DNS name and the port of a Service, but not
   assert.equal(resolve("shop/queue", "db.example.com", 80), "db.example.com 80 deny");
 });
 
+test("a denial of an external address has a note if a lookup would allow it", () => {
+  const hasNote = (from: string, address: string): boolean => {
+    const flow = { source: { workload: from }, destination: { address }, protocol: "tcp", port: 80 };
+    return /has resolved this address/.test(String(explainer.explain(flow, true).notes));
+  };
+  assert.ok(hasNote("shop/queue", "203.0.113.1"));
+  assert.ok(!hasNote("shop/queue", "10.0.0.1"), "a name opens no pod");
+  assert.ok(!hasNote("shop/web", "203.0.113.1"));
+});
+
 test("other names, addresses and ports of nodes are left alone", () => {
   for (const to of ["example.com", "db.shop.", "api.eu.svc.example.com", "192.168.0.2", "node:one", "shop/queue"])
     assert.equal(resolve("shop/web", to, 22), `${to} 22 allow`);
