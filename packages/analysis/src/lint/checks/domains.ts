@@ -1,10 +1,30 @@
+import { parseAddress } from "@bulrush/ip";
+import { isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
-import { actionOf, activeRules } from "../policy-view.ts";
+import { actionOf, activeRules, listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
+/** Warns about domain names that have no effect. */
+export function* domainWarnings(context: LintContext): Iterable<Warning> {
+  const code = "ignored-domains";
+  for (const { entry, spec } of context.policies)
+    for (const [i, rule] of listOf(spec, "egress").entries()) {
+      const to = isObject(rule) && rule["destination"];
+      if (!isObject(to)) continue;
+      const path = ["spec", "egress", i, "destination", "domains"];
+      // A template that ranges over an empty list writes this, and the API server drops the field.
+      if (to["domains"] === null)
+        yield { code, entry, path, message: "domains has no value, so it does not limit the rule's destination" };
+      for (const [j, name] of listOf(to, "domains").entries())
+        if (parseAddress(String(name)))
+          yield { code, entry, path: [...path, j], message: `"${name}" is an address and matches nothing; use nets` };
+    }
+  yield* setWarnings(context);
+}
+
 /** Warns about a rule that selects a network set with domain names, if no rule gives those names an effect. */
-export function* domainWarnings({ policies, knownPolicies, inventory }: LintContext): Iterable<Warning> {
+function* setWarnings({ policies, knownPolicies, inventory }: LintContext): Iterable<Warning> {
   const unused = new Map(inventory.members.flatMap(({ domainSet }, i) => (domainSet ? [[i, domainSet]] : [])));
   if (unused.size === 0) return;
   const selected = (selector: string): number[] => [...unused.keys()].filter((i) => inventory.select(selector)?.has(i));

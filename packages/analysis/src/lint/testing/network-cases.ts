@@ -24,6 +24,18 @@ export const NETWORK_CASES: readonly LintCase[] = [
     [NAMES, gnp("p", { egress: [toNames("Deny")] }), gnp("q", { egress: [toNames("Allow")] })],
     undefined,
   ],
+  [
+    "domains has no value",
+    "ignored-domains",
+    [gnp("p", { egress: [{ action: "Allow", destination: { domains: null } }] })],
+    "spec.egress[0].destination.domains",
+  ],
+  [
+    "domains lists an address",
+    "ignored-domains",
+    [gnp("p", { egress: [{ action: "Allow", destination: { domains: ["example.com", "192.0.2.1"] } }] })],
+    "spec.egress[0].destination.domains[1]",
+  ],
   ["a set has a network with host bits", "unmasked-network", [set(["10.0.0.0/8", "10.1.2.3/16"])], "spec.nets[1]"],
   [
     "a Kubernetes ipBlock has host bits",
