@@ -48,7 +48,7 @@ const STARTUP = settings(
     DNSTrustedServers: {
       type: listOf(felix.dnsServer),
       default: "k8s-service:kube-system/kube-dns",
-      doc: "Resolvers whose replies on port 53 open addresses for `domainNames` rules, as the pods address them. See [Allow egress by domain name](../../docs/how-to/domain-names.md).",
+      doc: "Resolvers whose replies on port 53 open addresses for domain name rules, as the pods address them. See [Allow egress by domain name](../../docs/how-to/domain-names.md).",
     },
     DNSAllowedInternalNetworks: {
       type: felix.cidrs(),
