@@ -9,16 +9,16 @@ import type { CheckResult } from "./finding.ts";
 const EXAMPLE = join(import.meta.dirname, "../../../../deploy/examples/egress-by-name.yaml");
 const v1 = (kind: string, id: string, spec: object, rest: object = {}) => {
   const [namespace, name] = id.split("/");
-  return { apiVersion: "v1", kind, metadata: { namespace, name, labels: { app: name } }, spec, ...rest };
+  return { apiVersion: "v1", kind, metadata: { namespace, name, labels: { "k8s-app": name } }, spec, ...rest };
 };
 const pod = (id: string, podIP: string, dns: object = {}) =>
   v1("Pod", id, { nodeName: "n", containers: [{ name: "c" }], ...dns }, { status: { phase: "Running", podIP } });
 const SERVICE = v1("Service", "kube-system/kube-dns", {
   clusterIP: "10.96.0.10",
-  selector: { app: "coredns" },
+  selector: { "k8s-app": "kube-dns" },
   ports: [{ port: 53, protocol: "UDP" }],
 });
-const RESOLVER = [SERVICE, pod("kube-system/coredns", "10.0.0.2")];
+const RESOLVER = [SERVICE, pod("kube-system/kube-dns", "10.0.0.2")];
 const asks = (server: string) => ({ dnsPolicy: "None", dnsConfig: { nameservers: [server] } });
 
 /** Returns the findings for a datastore with the example policy, which selects the namespace shop. */
@@ -56,4 +56,13 @@ test("preflight names the pods with domain name rules that ask an untrusted reso
     pod("kube-system/unselected", "10.0.1.5", asks("192.0.2.53")),
   ];
   assert.match(await check([...RESOLVER, ...pods]), /^fail .* untrusted resolver: shop\/inherited, shop\/public$/);
+});
+
+test("preflight names the pods with domain name rules whose policy denies their queries", async () => {
+  const client = pod("shop/web", "10.0.1.1");
+  assert.match(await check([...RESOLVER, client]), /^pass /);
+  // The example allows only the label k8s-app=kube-dns.
+  const service = { ...SERVICE, spec: { ...SERVICE.spec, selector: { "k8s-app": "coredns" } } };
+  const resolver = [service, pod("kube-system/coredns", "10.0.0.2")];
+  assert.match(await check([...resolver, client]), /^fail .* may not query the cluster's resolver: shop\/web$/);
 });

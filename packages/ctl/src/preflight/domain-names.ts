@@ -58,10 +58,14 @@ export function checkDomainNames(
   });
   const message = `Pods with domain name rules have a dnsPolicy that selects an untrusted resolver: ${formatList(untrusted)}`;
   const clients = pods.filter((pod) => !nameservers.has(pod));
+  // Manifests lack the EndpointSlices that a `services` rule matches.
+  const endpoints = isComplete && literals.length === 0 ? services.flatMap((service) => service.endpoints) : [];
   const findings = [
     ...services.flatMap((service) => checkService(service, isComplete)),
     ...(untrusted.length > 0 ? [fail(message, TRUST)] : []),
-    ...(cacheAddress === undefined ? [] : checkCache(cacheAddress, clients, explainer, settings)),
+    ...(cacheAddress === undefined
+      ? checkQueries(endpoints, clients, explainer)
+      : checkCache(cacheAddress, clients, explainer, settings)),
   ];
   return orPass(findings, "The resolvers support rules with domain names. `preflight --node` checks a node's kernel");
 }
@@ -82,8 +86,8 @@ function ownNameservers({ resources }: PolicyInput): Map<string, string> {
   return servers;
 }
 
-function checkService({ name, addresses, hasEndpoints }: ReturnType<typeof readService>, isComplete: boolean) {
-  if (addresses.length > 0 && hasEndpoints) return [];
+function checkService({ name, addresses, endpoints }: ReturnType<typeof readService>, isComplete: boolean) {
+  if (addresses.length > 0 && endpoints.length > 0) return [];
   const problem = `Service ${name} ${addresses.length === 0 ? "is missing or has no cluster IP" : "has no endpoints"}`;
   if (!isComplete) return notChecked(`${problem} in the manifests`, "Run the command without -f");
   const remedy = addresses.length === 0 ? TRUST : "Start the pods of the cluster's resolver";
@@ -111,7 +115,35 @@ function readService(updates: readonly Update[], name: string) {
       : selectedSlices(service, selectablePods(updates).get(service.metadata.namespace ?? "") ?? []);
   const { clusterIP = "", clusterIPs = [] } = service?.spec ?? {};
   const addresses = addressesIn([clusterIP, ...clusterIPs]);
-  return { name, addresses, hasEndpoints: slices.some(({ endpoints = [] }) => endpoints.length > 0) };
+  const endpoints = slices.flatMap((slice) => {
+    const port = slice.ports?.find(({ protocol }) => protocol === "UDP")?.port ?? 53;
+    return addressesIn((slice.endpoints ?? []).flatMap((each) => each.addresses)).map((address) => ({ address, port }));
+  });
+  return { name, addresses, endpoints };
+}
+
+interface Resolver {
+  readonly address: string;
+  readonly port: number;
+}
+
+/** Returns the pods whose egress policy denies a query to each of the resolvers. */
+function deniedPods(resolvers: readonly Resolver[], pods: readonly string[], explainer: Explainer): string[] {
+  return pods.filter((workload) =>
+    resolvers.every(({ address, port }) => {
+      const query = { source: { workload }, destination: { address }, protocol: "udp", port };
+      return explainer.explain(query).egress?.verdict === "deny";
+    }),
+  );
+}
+
+function* checkQueries(endpoints: readonly Resolver[], pods: readonly string[], explainer: Explainer) {
+  const denied = endpoints.length === 0 ? [] : deniedPods(endpoints, pods, explainer);
+  if (denied.length > 0)
+    yield fail(
+      `Pods with domain name rules may not query the cluster's resolver: ${formatList(denied)}`,
+      "Allow UDP and TCP port 53 to the resolver, as in deploy/examples/egress-by-name.yaml",
+    );
 }
 
 /** NodeLocal DNSCache answers on the pod's own node, so a rule that selects the resolver's pods does not allow it. */
@@ -121,10 +153,7 @@ function* checkCache(address: string, pods: readonly string[], explainer: Explai
       "DefaultEndpointToHostAction drops the queries of all pods to NodeLocal DNSCache",
       "Set FELIX_DEFAULTENDPOINTTOHOSTACTION=ACCEPT, as the chart does",
     );
-  const query = { destination: { address }, protocol: "udp", port: 53 };
-  const denied = pods.filter(
-    (workload) => explainer.explain({ ...query, source: { workload } }).egress?.verdict === "deny",
-  );
+  const denied = deniedPods([{ address, port: 53 }], pods, explainer);
   if (denied.length > 0)
     yield fail(
       `Pods with domain name rules may not query NodeLocal DNSCache: ${formatList(denied)}`,
