@@ -16,8 +16,8 @@ export function* domainWarnings(context: LintContext): Iterable<Warning> {
       // A template that ranges over an empty list writes this, and the API server drops the field.
       if (to["domains"] === null)
         yield { code, entry, path, message: "domains has no value, so it does not limit the rule's destination" };
-      for (const [j, name] of listOf(to, "domains").entries())
-        if (parseAddress(String(name)))
+      for (const [j, name] of listOf(to, "domains").map(String).entries())
+        if (parseAddress(name))
           yield { code, entry, path: [...path, j], message: `"${name}" is an address and matches nothing; use nets` };
     }
   yield* setWarnings(context);
