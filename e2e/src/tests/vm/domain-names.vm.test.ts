@@ -15,7 +15,6 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { Program } from "../../harness/program.ts";
 import { NODE_LOCAL_DNS, nodeLocalCorefile, nodeLocalScript } from "../../harness/real-cluster/node-local-dns.ts";
 import { corednsBinary, firstPacketPrograms } from "../../harness/real-cluster/tools.ts";
-import { calico } from "../../harness/resources.ts";
 import {
   type Attempts,
   CLIENTS,
@@ -111,18 +110,32 @@ function serviceResources(name: string, { backend, clusterIp, loadBalancerIp, po
   ];
 }
 
-const POLICY = calico("GlobalNetworkPolicy", "clients", {
-  selector: "role == 'client'",
-  types: ["Egress"],
-  egress: [
-    ...["UDP", "TCP"].map((protocol) => ({ action: "Allow", protocol, destination: { ports: [53] } })),
-    { action: "Allow", protocol: "TCP", destination: { domains: ["*.allowed.test"], ports: [443, HOST_PORT] } },
-  ],
-});
+const portOf = (protocol: string, number: number): object => ({ [protocol]: { destinationPort: { number } } });
+const EVERYWHERE = [{ networks: ["0.0.0.0/0", "::/0"] }];
+const POLICY: Resource = {
+  apiVersion: "policy.networking.k8s.io/v1alpha2",
+  kind: "ClusterNetworkPolicy",
+  metadata: { name: "clients" },
+  spec: {
+    tier: "Admin",
+    priority: 10,
+    subject: { pods: { namespaceSelector: {}, podSelector: { matchLabels: { role: "client" } } } },
+    egress: [
+      { action: "Accept", to: EVERYWHERE, protocols: [portOf("udp", 53), portOf("tcp", 53)] },
+      {
+        action: "Accept",
+        to: [{ domainNames: ["*.allowed.test"] }],
+        protocols: [portOf("tcp", 443), portOf("tcp", HOST_PORT)],
+      },
+      { action: "Deny", to: EVERYWHERE },
+    ],
+  },
+};
 
 function defineTests(): void {
   let lab: VmLab;
   let programs: string;
+  const daemons: Program[] = [];
 
   function write(name: string, contents: string): string {
     writeFileSync(join(WORK_DIR, name), contents);
@@ -171,8 +184,10 @@ function defineTests(): void {
       ...Object.entries(RECORDS),
     ];
     const hosts = write("hosts", records.map(([name, address]) => `${address} ${name}\n`).join(""));
-    const start = (peer: Peer, program: string, ...args: string[]): Program =>
-      new Program(program, { args, namespace: lab.namespaceOf(peer), logFile: join(WORK_DIR, `${peer.name}.log`) });
+    const start = (peer: Peer, program: string, ...args: string[]): void => {
+      const logFile = join(WORK_DIR, `${peer.name}.log`);
+      daemons.push(new Program(program, { args, namespace: lab.namespaceOf(peer), logFile }));
+    };
     const corefile = write("Corefile", `test:53 {\n hosts ${hosts}\n}\n`);
     for (const peer of [COREDNS, REMOTE]) start(peer, coredns, "-conf", corefile);
     const upstream = REMOTE.addresses[4];
@@ -189,7 +204,10 @@ function defineTests(): void {
     ]);
     await lab.startAgents(NODE);
   });
-  after(() => lab.stop());
+  after(async () => {
+    await Promise.all(daemons.map((daemon) => daemon.stop("SIGKILL")));
+    await lab.stop();
+  });
 
   for (const [index, [title, resolver]] of Object.entries(RESOLVERS).entries())
     test(`with ${title}, only allowed names connect, at the first SYN`, async () => {
