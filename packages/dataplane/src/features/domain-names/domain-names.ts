@@ -57,7 +57,8 @@ export class DomainNames implements Reconciler {
   /** The inputs of the queue table, as text. */
   #tableInputs = "";
   #hasAdopted = false;
-  #restoredCreations = 0;
+  /** The number of set creations at the last refill, or `undefined` if a refill is due anyway. */
+  #restoredCreations: number | undefined;
   #statement: Statement | undefined;
   #thread: DnsThread | undefined;
   #threadFailure: string | undefined;
@@ -129,7 +130,8 @@ export class DomainNames implements Reconciler {
 
   /**
    * Returns whether a tracked flow's source has resolved its destination for any of the patterns. If the names were
-   * forgotten, at a restart or an eviction, it is enough that a domain name rule admitted the flow.
+   * forgotten, at a restart or an eviction, it is enough that a domain name rule admitted the flow, unless the pod has
+   * lost a list since an eviction.
    */
   isResolved({ mark, original, reply }: Flow, patterns: readonly string[]): boolean {
     const store = this.#resolutions.at(original.source);
@@ -165,13 +167,9 @@ export class DomainNames implements Reconciler {
     const lists = differs(this.#lists, previousLists, ({ id }) => id) ? this.#lists : undefined;
     const pods = differs(this.#pods, previousPods, (pod) => [pod.key, ...pod.lists].join()) ? this.#pods : undefined;
     const update = { pods, lists, targets };
+    const hasReleased = this.#released.size > 0;
+    for (const store of this.#resolutions.all()) for (const address of this.#released) store.onReleased(address);
     this.#scope.update(update);
-    let hasReleased = false;
-    for (const store of this.#resolutions.all())
-      for (const address of this.#released) {
-        store.forget(store.pod.addresses.includes(address) ? undefined : address);
-        hasReleased = true;
-      }
     if (allPods !== undefined) this.#resolutions.setPods(allPods, nowMs);
     const addresses = targets.keys().some((key) => key.includes("/")) ? undefined : targets;
     if (targets.size > 0) for (const store of this.#resolutions.all()) store.rematch(nowMs, addresses);
@@ -196,6 +194,8 @@ export class DomainNames implements Reconciler {
       const key = [interfaceName, name, ...addresses].join(" ");
       const both = [...own, ...(this.#programmed.get(key) ?? [])];
       desired.set(key, own);
+      const ids = new Set(own.map(({ id }) => id));
+      if (both.some(({ id }) => !ids.has(id))) this.#resolutions.at(addresses[0] ?? "")?.onListRemoved();
       for (const list of both) lists.set(list.id, list);
       pods.push({ key, name, addresses, lists: new Set(both.map(({ id }) => id)) });
     }
@@ -234,6 +234,8 @@ export class DomainNames implements Reconciler {
     for (const [family, table] of this.#policy.managers.tables)
       if (inputs === "") table.unregisterBaseChain(DOMAIN_UPDATE_HOOK);
       else if (this.#tableInputs === "") addUpdateChains(table, family, this.#host.config.marks);
+    // Writes are lost until the chains are programmed, and the set may outlive them, as for a host endpoint's rule.
+    if (this.#tableInputs === "") this.#restoredCreations = undefined;
     this.#tableInputs = inputs;
     if (resolvers === undefined) this.#table.clear();
     else if (this.#statement !== undefined) this.#table.update(this.#statement, addresses, resolvers);

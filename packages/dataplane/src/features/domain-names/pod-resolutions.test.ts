@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { DomainTarget } from "@bulrush/proto";
 import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
@@ -59,8 +59,8 @@ test(`the elements follow the names, rules and cluster addresses in any order of
         scope.update({ targets });
         store.rematch(0, targets);
       } else {
-        store.forget(address);
-        learned = learned.filter((entry) => entry.address !== address);
+        store.onReleased(address);
+        if (scope.targets.get(address)?.kind === "pod") learned = learned.filter((entry) => entry.address !== address);
       }
       const expected = learned.flatMap((entry) => {
         const target = scope.targets.get(entry.address);
@@ -124,4 +124,28 @@ test("a full pod evicts expired addresses, then the least recently resolved, and
   const isOpen = (n: number): boolean => kernel.has(`wild ${POD} ${addressOf(n)} ${addressOf(n)}`);
   assert.deepEqual([0, 1, 2, 7, 2001].map(isOpen), [true, false, true, false, true]);
   assert.deepEqual([kernel.size, store.list(0).length], [MAX_ENTRIES, 2 * MAX_ENTRIES]);
+});
+
+test("rules that multiply a pod's elements cost no more writes than its limit allows", () => {
+  const lists = Array.from({ length: 200 }, (_, i) => ({ id: `list-${i}`, patterns: ["*.test"] }));
+  const { kernel, scope, store } = start();
+  for (let n = 0; n < MAX_ENTRIES; n++)
+    store.learn({ names: ["a.test"], address: `192.0.${n >> 8}.${n & 255}`, expiresAtMs: 60_000 }, 0);
+  const writes = mock.method(kernel, "set");
+  scope.update({ lists, targets: new Map() });
+  store.pod = { ...store.pod, lists: new Set(lists.map(({ id }) => id)) };
+  store.rematch(0);
+  assert.ok(writes.mock.callCount() <= 4200, `${writes.mock.callCount()} writes`);
+  assert.deepEqual([kernel.size, store.list(0).at(-1)?.address], [4000, "192.0.3.231"]);
+});
+
+test("a pod cannot keep the connections of a removed rule by having their names evicted", () => {
+  const { store } = start();
+  const isResolved = (): unknown => store.isResolved("192.0.0.0", "192.0.0.0", ["b.test"]);
+  store.onListRemoved();
+  for (let n = 0; n <= MAX_ENTRIES; n++)
+    store.learn({ names: ["a.test"], address: `192.0.${n >> 8}.${n & 255}`, expiresAtMs: 60_000 }, 0);
+  assert.equal(isResolved(), undefined);
+  store.onListRemoved();
+  assert.equal(isResolved(), false);
 });

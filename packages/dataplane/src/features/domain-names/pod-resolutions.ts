@@ -2,7 +2,7 @@ import { matchesDomain } from "@bulrush/model";
 import type { ClosedReason, Resolution } from "../../api/resolution.ts";
 import type { DomainSet, Element } from "./domain-set.ts";
 import { MARGIN_MS, type Observation } from "./inspector.ts";
-import { type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
+import { elementsOf, type Scope, type ScopedPod, sourcesFor } from "./scope.ts";
 
 /**
  * Limits on one pod's open and closed entries. Beyond them, the least recently resolved are evicted. An entry weighs 1
@@ -15,6 +15,9 @@ const KEEP_EXPIRED_MS = 600_000;
 
 /** An observation, or an element of the previous run whose name is unknown and which opens only the given lists. */
 export type Learned = Observation & { readonly lists?: readonly string[] };
+
+/** The elements that open an address, or why it stays closed. */
+type Outcome = readonly Element[] | ClosedReason;
 
 interface Entry extends Learned {
   readonly key: string;
@@ -41,6 +44,9 @@ export class PodResolutions {
   readonly #byAddress = new Map<string, Set<Entry>>();
   /** The entries that need each element. */
   readonly #holders = new Map<Element, Set<Entry>>();
+  #hasEvicted = false;
+  /** True if a connection without a known name may be one of a removed rule. */
+  #distrustsUnknown = false;
 
   constructor(pod: ScopedPod, scope: Scope, set: Pick<DomainSet, "write">) {
     this.pod = pod;
@@ -81,9 +87,20 @@ export class PodResolutions {
   rematch(nowMs: number, addresses?: ReadonlyMap<string, unknown>): void {
     const changed = addresses && this.#byAddress.keys().filter((address) => addresses.has(address));
     const entries = changed?.flatMap((address) => this.#byAddress.get(address) ?? []).toArray() ?? this.#entries();
-    for (const entry of entries) {
+    // A tenant's rules or Service can multiply the elements, so entries beyond the limit go before any are computed.
+    const outcomes: [Entry, Outcome][] = [];
+    let weight = 0;
+    const byPriority = entries.sort(
+      (a, b) => Number(b.isExpired) - Number(a.isExpired) || Number(a.wasOpen) - Number(b.wasOpen),
+    );
+    for (const entry of byPriority.reverse()) {
+      const outcome = weight > MAX_WEIGHT.open ? undefined : this.#outcomeOf(entry);
+      if (outcome === undefined) this.#displace(entry);
+      else outcomes.push([entry, outcome]);
+      if (typeof outcome === "object") weight += outcome.length;
+    }
+    for (const [entry, outcome] of outcomes.reverse()) {
       const before = new Set(entry.elements);
-      const outcome = this.#outcomeOf(entry);
       if (typeof outcome === "string") {
         if (outcome === entry.closed) continue;
       } else if (outcome.length === before.size && outcome.every((element) => before.has(element))) continue;
@@ -93,10 +110,24 @@ export class PodResolutions {
     this.#evict(nowMs);
   }
 
-  /** Forgets the entries of an address, or all entries. */
-  forget(address?: string): void {
-    for (const entry of address === undefined ? this.#entries() : [...(this.#byAddress.get(address) ?? [])])
-      this.#remove(entry);
+  /** Records that the pod has lost a list. A pod must not keep that list's connections by having their names evicted. */
+  onListRemoved(): void {
+    this.#distrustsUnknown ||= this.#hasEvicted;
+  }
+
+  /** Forgets all entries. */
+  forget(): void {
+    for (const entry of this.#entries()) this.#remove(entry);
+  }
+
+  /**
+   * Forgets an address that a workload has released. An external address stays open, because a tenant can have any
+   * address released by writing it in a pod's annotation. Call it while the scope still has the workload's address.
+   */
+  onReleased(address: string): void {
+    if (this.pod.addresses.includes(address)) return this.forget();
+    const entries = [...(this.#byAddress.get(address) ?? [])];
+    if (entries.length > 0 && this.#scope.mayBePod(address)) for (const entry of entries) this.#remove(entry);
   }
 
   /** Writes all elements again, after the set was recreated. */
@@ -132,6 +163,7 @@ export class PodResolutions {
     const destinations = this.#scope.destinationsOf(address);
     if (typeof destinations === "string" || !destinations.includes(translated)) return false;
     if (entries.some(({ names }) => names.some((name) => matchesDomain(patterns, name)))) return true;
+    if (this.#distrustsUnknown) return false;
     return entries.length > 0 && entries.every(({ lists }) => lists === undefined) ? false : undefined;
   }
 
@@ -169,13 +201,14 @@ export class PodResolutions {
     return [...this.#pools.open.entries.values(), ...this.#pools.closed.entries.values()];
   }
 
-  #outcomeOf({ address, lists, names, refusal }: Entry): readonly Element[] | ClosedReason {
+  #outcomeOf({ address, lists, names, refusal }: Entry): Outcome {
     const matching = lists?.filter((id) => this.pod.lists.has(id)) ?? this.#scope.listsFor(this.pod, names);
-    return (matching.length > 0 && refusal) || this.#scope.elementsOf(this.pod, matching, address);
+    const destinations = (matching.length > 0 && refusal) || this.#scope.destinationsIn(matching, address);
+    return typeof destinations === "string" ? destinations : elementsOf(this.pod, matching, address, destinations);
   }
 
   /** Moves an entry to the end of its pool, and deletes the elements that nothing needs any longer. */
-  #place(entry: Entry, outcome: readonly Element[] | ClosedReason | undefined): void {
+  #place(entry: Entry, outcome: Outcome | undefined): void {
     const previous = entry.elements;
     const from = this.#poolOf(entry);
     if (from.entries.delete(entry.key)) from.weight -= weightOf(entry);
@@ -214,9 +247,14 @@ export class PodResolutions {
       }
       for (const entry of pool.entries.values()) {
         if (!isFull()) break;
-        this.#remove(entry);
+        this.#displace(entry);
       }
     }
+  }
+
+  #displace(entry: Entry): void {
+    this.#hasEvicted ||= entry.wasOpen && !entry.isExpired;
+    this.#remove(entry);
   }
 
   /** Gives an element the lifetime of the entry that needs it longest. */
