@@ -15,7 +15,10 @@ export interface NodeReport {
   readonly omitted: number;
   /** Pods that need attention although the agent is ready. Absent if there are none. */
   readonly notices?: {
-    /** BlockedPod, AddressRefused and ConnectionsKept notices, then at most one DegradedIdentity notice for the whole node. */
+    /**
+     * BlockedPod, AddressRefused, ConnectionsKept and DomainNamesIgnored notices, then at most one DegradedIdentity
+     * notice for the whole node.
+     */
     readonly listed: readonly ReportedProblem[];
     /** Number of BlockedPod notices that did not fit in `listed`. */
     readonly omitted: number;

@@ -25,6 +25,7 @@ const SHOWN_WARNINGS: ReadonlySet<string> = new Set([
   "AgentInShadowMode",
   "ChangePending",
   "ConnectionsKept",
+  "DomainNamesIgnored",
   "PoliciesUnlisted",
 ]);
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */

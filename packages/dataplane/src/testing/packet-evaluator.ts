@@ -30,8 +30,6 @@ export interface FirstPacket {
    * Returns true if the source has resolved the destination for a list of domain names. If absent, it always has.
    */
   readonly isResolved?: (listId: string) => boolean;
-  /** The destination port before DNAT, if it differs. */
-  readonly originalPort?: number | undefined;
 }
 
 /** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
@@ -222,7 +220,7 @@ export class PacketEvaluator {
         if (operand.key === "state") return CT_STATE.new;
         if (operand.key === "status") return packet.status;
         if (operand.key === "direction") return "original";
-        if (operand.key === "original proto-dst") return packet.originalPort ?? packet.destinationPort;
+        if (operand.key === "original proto-dst") return packet.destinationPort;
         return operand.key === "mark" ? undefined : packet.destination;
       case "raw":
         return undefined;
