@@ -25,7 +25,7 @@ interface Rig {
   ready: boolean;
 }
 
-function rig(options: { slowDataplane?: boolean } = {}): Rig {
+function rig(options: { slowDataplane?: boolean; restoringFlushes?: number } = {}): Rig {
   const clock = new ManualClock(1000);
   const log: string[] = [];
   const waiting: (() => void)[] = [];
@@ -69,8 +69,12 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
       onUpdates: (updates) =>
         void log.push(`graph ${updates.map(({ key }) => ("name" in key ? key.name : "")).join(" ")}`),
       onStatusUpdated: (status) => void log.push(`graph ${status}`),
+      get isRestoring() {
+        return log.filter((line) => line === "flush").length <= (options.restoringFlushes ?? 0);
+      },
       flush() {
         log.push("flush");
+        if (options.restoringFlushes !== undefined) sink(message("restored"));
         for (const message of queue.splice(0)) sink(message);
       },
     }),
@@ -152,6 +156,13 @@ test("CalcDriver accepts updates but defers flushing while the dataplane is busy
   assert.deepEqual(setup.log, ["graph a", "graph b"]);
   await setup.completeSend();
   assert.deepEqual(setup.log.slice(2), ["flush", "send r2"]);
+});
+
+test("CalcDriver keeps flushing without new updates until the graph has restored its shed policies", async () => {
+  const setup = rig({ restoringFlushes: 2 });
+  await toInSync(setup);
+  await setup.clock.advance(1000);
+  assert.equal(setup.log.filter((line) => line === "send restored").length, 3);
 });
 
 test("onSequence() marks the sequence immediately, or after the flush if updates are pending", async () => {

@@ -20,6 +20,11 @@ import { SnapshotBuffer } from "./snapshot-buffer.ts";
 /** After a burst, the graph is flushed once per interval, so that updates coalesce under load. */
 const FLUSH_BURST = 10;
 const FLUSH_INTERVAL_MS = 10;
+/**
+ * Shed policies are restored in steps of this many IP sets. The kernel searches a list for each set's name, so
+ * thousands of new sets in one transaction would delay every other change by seconds.
+ */
+const RESTORED_SETS_PER_FLUSH = 200;
 
 /** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
 export interface GraphSetup {
@@ -39,6 +44,7 @@ export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flu
     Pick<
       CalcGraph,
       | "describeIpSet"
+      | "isRestoring"
       | "itemsAt"
       | "rejections"
       | "replacedByStaged"
@@ -370,8 +376,8 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   #flush(state: Running): void {
-    state.isDirty = false;
-    state.graph.flush();
+    state.graph.flush(RESTORED_SETS_PER_FLUSH);
+    state.isDirty = state.graph.isRestoring === true;
     const messages = this.#out.splice(0);
     this.#options.events.onFlushed?.(messages);
     if (messages.length > 0) {

@@ -42,6 +42,7 @@ import { Dispatcher } from "./dispatcher.ts";
 import { LocalSandboxes } from "./local-sandboxes.ts";
 import type { CalcMessage } from "./message.ts";
 import { OverBudgetPeers } from "./over-budget-peers.ts";
+import { SharedQuarantines } from "./shared-quarantines.ts";
 import { UnorderedTiers } from "./unordered-tiers.ts";
 
 /** Options of a calculation graph. They cannot change after construction. */
@@ -131,6 +132,7 @@ export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
+  readonly #quarantines = new SharedQuarantines((update) => this.#unorderedTiers.onUpdate(update));
   readonly #unorderedTiers = new UnorderedTiers((update) => this.#sandboxes.onUpdate(update));
   readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
@@ -207,7 +209,7 @@ export class CalcGraph {
     for (const update of updates) {
       if (this.#failures.size > 0) this.#failures.delete(update.path);
       try {
-        this.#unorderedTiers.onUpdate(update);
+        this.#quarantines.onUpdate(update);
       } catch (error) {
         // A failed assertion means that shared state is inconsistent, which only a restart repairs.
         if (error instanceof AssertionError) throw error;
@@ -230,12 +232,21 @@ export class CalcGraph {
     if (status === "in-sync") this.#inSync = true;
   }
 
-  /** Emits the dataplane messages for all changes since the last flush. */
-  flush(): void {
+  /** Whether the last flush left policies shed that fit again. The next flush restores more of them. */
+  get isRestoring(): boolean {
+    return this.#rules.isRestoring;
+  }
+
+  /**
+   * Emits the dataplane messages for all changes since the last flush.
+   *
+   * @param restoredSets The number of IP sets after which a namespace's other shed policies wait for the next flush.
+   */
+  flush(restoredSets = Infinity): void {
     const sandboxes = this.#sandboxes.flush();
     if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();
-    this.#rules.flush();
+    this.#rules.flush(restoredSets);
     this.#sets.flush();
     this.#rules.flushDomains();
     this.#routes?.flush();
@@ -327,7 +338,7 @@ export class CalcGraph {
    */
   #limitPending(): void {
     if (!this.#members.isFull && !this.#nodes.isFull) return;
-    this.#rules.flush();
+    this.#rules.flush(0);
     this.#sets.flush();
   }
 

@@ -293,3 +293,26 @@ test("reports an update that throws and applies the others", () => {
   assert.match(rejected.join(), /broken$/);
   assert.equal(rules("later").length, 1);
 });
+
+test("restores shed policies in steps of a given number of IP sets", () => {
+  const policies = times(5, (i) => namespaced("guest", `p${i}`, distinctRules(10, `!has(p${i})`)));
+  const { harness, rejected } = run([[...policies, guestNets(100)]], limits({ members: 100 }));
+  assert.equal(rejected.length, 5);
+  harness.setState([...BASE, ...policies]);
+  const steps = times(3, () => {
+    harness.graph.flush(20);
+    return `${harness.graph.rejections().length} shed, ${harness.graph.isRestoring ? "restoring" : "done"}`;
+  });
+  assert.deepEqual(steps, ["3 shed, restoring", "1 shed, restoring", "0 shed, done"]);
+  assert.deepEqual(harness.normalized, run([policies], limits({ members: 100 })).harness.normalized);
+});
+
+test("a pod has one quarantine policy of each group, for as long as any object of that group is oversized", () => {
+  const quarantine = (name: string): KV => namespaced("guest", `_oversized.${name}`, [{ action: "deny" }]);
+  const [a, b, account] = [quarantine("pods.a"), quarantine("pods.b.c"), quarantine("service-accounts.a")];
+  const namesAfter = (...states: State[]): string[] =>
+    [...run(states).harness.state.policies.values()].map(({ id }) => id.name).sort();
+  assert.deepEqual(namesAfter([a, b, account]), ["_oversized.pods", "_oversized.service-accounts", "victim"]);
+  assert.deepEqual(namesAfter([a, b, account], [b]), ["_oversized.pods", "victim"]);
+  assert.deepEqual(namesAfter([a, b], [b], []), ["victim"]);
+});

@@ -188,10 +188,14 @@ export class ActiveRules {
     this.#matcher.onProfileChanged(name);
   }
 
+  get isRestoring(): boolean {
+    return this.#guards.values().some((guard) => guard.isRestoring);
+  }
+
   /**
    * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
    */
-  flush(): void {
+  flush(restoredSets = Infinity): void {
     this.#matcher.flush();
     this.#invalidateServices(this.#services.review());
     const changed = new Map<PolicyState, CompiledRules | undefined>();
@@ -203,7 +207,7 @@ export class ActiveRules {
       }
       this.#guardOf(policy.id.namespace)?.onPolicyChanged(policy);
     }
-    this.#reviewGuards((policy) => changed.set(policy, changed.get(policy)));
+    this.#reviewGuards(restoredSets, (policy) => changed.set(policy, changed.get(policy)));
     for (const [policy, compiled] of changed) this.#sendPolicy(policy, compiled);
     for (const profile of this.#dirtyProfiles) if (profile.refCount > 0) this.#activateProfile(profile);
     for (const policy of this.#dirtyPolicies) if (!policy.isNeeded) this.#deactivatePolicy(policy);
@@ -231,7 +235,7 @@ export class ActiveRules {
     return guard;
   }
 
-  #reviewGuards(onChanged: (policy: PolicyState) => void): void {
+  #reviewGuards(restoredSets: number, onChanged: (policy: PolicyState) => void): void {
     const reviewer: Reviewer = {
       setsWithout: (policy, omitted) => this.#compilePolicy(policy, { omitted }).sets,
       decide: (policy, overload, omitted) => {
@@ -243,7 +247,7 @@ export class ActiveRules {
       },
     };
     for (const [namespace, guard] of this.#guards) {
-      guard.review(this.#matcher.bindingChurn, reviewer);
+      guard.review(this.#matcher.bindingChurn, restoredSets, reviewer);
       if (guard.isEmpty) this.#guards.delete(namespace);
     }
   }

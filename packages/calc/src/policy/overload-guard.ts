@@ -28,6 +28,8 @@ export interface Reviewer {
  * namespace's IP sets therefore blocks only its own traffic.
  */
 export class OverloadGuard {
+  /** Whether the last review left policies shed that fit again. */
+  isRestoring = false;
   readonly #namespace: string;
   readonly #limits: GuardLimits;
   readonly #members: MemberIndex;
@@ -62,8 +64,9 @@ export class OverloadGuard {
    * Decides which policies to shed. Does nothing if the previous decisions still hold.
    *
    * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
+   * @param restoredSets The number of IP sets after which the other shed policies wait for the next review.
    */
-  review(bindingChurn: number, reviewer: Reviewer): void {
+  review(bindingChurn: number, restoredSets: number, reviewer: Reviewer): void {
     const churn = (): number => bindingChurn + this.#members.matchChurn * FREE_COPIES.otherNamespace;
     if (churn() < this.#reviewAt) return;
     const previous = this.#selectors;
@@ -76,9 +79,16 @@ export class OverloadGuard {
     const culprit = full.shed.values().every(isIdle) ? undefined : full.culprit;
     const retried = culprit && this.#admitMembers(policies, (policy) => this.#setsWithout(policy, culprit, reviewer));
     const [{ shed }, omitted] = retried && retried.shed.values().every(isIdle) ? [retried, culprit] : [full];
-    for (const policy of policies) reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
+    let allowance = restoredSets;
+    this.isRestoring = false;
+    for (const policy of policies) {
+      const isRestored = policy.overload !== undefined && !shed.has(policy);
+      if (isRestored && allowance <= 0) this.isRestoring = true;
+      else reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
+      if (isRestored) allowance -= policy.sets.length;
+    }
     for (const selector of previous.values()) this.#members.release(selector);
-    this.#reviewAt = churn() + this.#slack;
+    this.#reviewAt = this.isRestoring ? 0 : churn() + this.#slack;
   }
 
   /** Returns the policies whose bindings fit, starting with those that select the fewest pods. */

@@ -10,6 +10,7 @@ import {
   SERVICE_ACCOUNT_LABEL_PREFIX,
   UNKNOWN_TIER,
   ORCHESTRATOR_LABEL,
+  QUARANTINE_PREFIX,
   type Resource,
   type StringMap,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
@@ -117,11 +118,11 @@ export function quarantineOf({ kind, name, subject, issues }: ConvertedItem): Ke
   if (!isOversized || (kind !== "WorkloadEndpoint" && kind !== "Profile")) return [];
   const { namespace } = subject;
   const label = (kind === "Profile" ? SERVICE_ACCOUNT_LABEL_PREFIX : "") + OVER_BUDGET_LABEL;
+  const group = kind === "Profile" ? "service-accounts" : "pods";
   const rules = [{ action: "deny" as const }];
   return [
     {
-      // No stored policy can have this name.
-      key: { type: "Policy", kind: "NetworkPolicy", namespace, name: `_oversized.${name}` },
+      key: { type: "Policy", kind: "NetworkPolicy", namespace, name: `${QUARANTINE_PREFIX}${group}.${name}` },
       value: {
         namespace,
         tier: UNKNOWN_TIER,
