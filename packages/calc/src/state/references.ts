@@ -1,4 +1,4 @@
-import { assert, pushAll } from "@bulrush/base";
+import { assert, memoize, pushAll } from "@bulrush/base";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
@@ -31,13 +31,16 @@ export function ipSetsOfRules(owner: {
   return out;
 }
 
+/** All endpoints that a policy selects share its ID object. */
+const textOf = memoize(4096, policyIdText);
+
 /** Returns the IDs of all policies in the tier lists. */
 export function policiesOfTiers(...lists: readonly (readonly TierInfo[])[]): Set<string> {
   const out = new Set<string>();
   for (const tiers of lists)
     for (const tier of tiers) {
-      for (const id of tier.ingress_policies) out.add(policyIdText(id));
-      for (const id of tier.egress_policies) out.add(policyIdText(id));
+      for (const id of tier.ingress_policies) out.add(textOf(id));
+      for (const id of tier.egress_policies) out.add(textOf(id));
     }
   return out;
 }

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import type { PolicyKind } from "@bulrush/model";
+import { memoize } from "@bulrush/base";
 import type { PolicyID } from "@bulrush/proto";
 
 /**
@@ -40,9 +41,13 @@ export function boundedName(prefix: string, suffix: string, limit: number = MAX_
 
 /** Formats a policy ID as a unique string, such as "np/default/allow-dns" or "gnp/base". */
 export function shortPolicyId(id: PolicyID): string {
-  const kind = SHORT_KINDS[id.kind];
-  return id.namespace === "" ? `${kind}/${id.name}` : `${kind}/${id.namespace}/${id.name}`;
+  return shortIdOf(id);
 }
+
+/** The endpoints of a batch share their ID objects, so each is formatted once instead of once per endpoint. */
+const shortIdOf = memoize(4096, ({ kind, namespace, name }: PolicyID) =>
+  (namespace === "" ? [SHORT_KINDS[kind], name] : [SHORT_KINDS[kind], namespace, name]).join("/"),
+);
 
 export type Direction = "ingress" | "egress";
 export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];

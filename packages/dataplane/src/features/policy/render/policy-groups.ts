@@ -1,5 +1,6 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { memoize } from "@bulrush/base";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -73,9 +74,11 @@ function mergeSingles(groups: readonly PolicyGroup[]): PolicyGroup[] {
 export function groupChain(direction: Direction, group: PolicyGroup): string {
   const [only, second] = group;
   if (only !== undefined && second === undefined) return policyChain(direction, only);
-  const hash = createHash("sha3-224").update(group.map((id) => `${shortPolicyId(id)}\n`).join(""));
-  return `${direction === "ingress" ? "cali-gi-" : "cali-go-"}${hash.digest("base64url")}`;
+  return `${direction === "ingress" ? "cali-gi-" : "cali-go-"}${digestOf(group.map(shortPolicyId).join("\n"))}`;
 }
+
+/** Many endpoints share a group, and each of them needs its name in every direction and IP family. */
+const digestOf = memoize(4096, (ids: string) => hash("sha3-224", `${ids}\n`, "base64url"));
 
 /**
  * Renders the chain that jumps to each policy of a policy group in order. Most policies leave a packet undecided, so
