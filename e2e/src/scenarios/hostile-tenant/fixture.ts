@@ -134,8 +134,8 @@ export class Fixture {
     if (this.#mode === "directory")
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (rewriting !== undefined) await this.#rewrite(objects, rewriting);
-    // The objects would otherwise be deleted before the agents have received them.
-    const endMs = performance.now() + this.maxReleaseMs;
+    // The objects would otherwise be deleted before the agents have received them. Rewriting has given them that time.
+    const endMs = performance.now() + Math.max(0, this.maxReleaseMs - (rewriting?.durationMs ?? 0));
     while ((await monitor.heldUpdates()) > 0 && performance.now() < endMs)
       await Promise.all([this.#probe(), setTimeout(CANARY_INTERVAL_MS)]);
     await this.#probe();
