@@ -25,7 +25,8 @@ interface Rig {
   ready: boolean;
 }
 
-function rig(options: { slowDataplane?: boolean; restoringFlushes?: number } = {}): Rig {
+function rig(options: { slowDataplane?: boolean; shedSteps?: number } = {}): Rig {
+  let { shedSteps = 0 } = options;
   const clock = new ManualClock(1000);
   const log: string[] = [];
   const waiting: (() => void)[] = [];
@@ -70,11 +71,14 @@ function rig(options: { slowDataplane?: boolean; restoringFlushes?: number } = {
         void log.push(`graph ${updates.map(({ key }) => ("name" in key ? key.name : "")).join(" ")}`),
       onStatusUpdated: (status) => void log.push(`graph ${status}`),
       get isRestoring() {
-        return log.filter((line) => line === "flush").length <= (options.restoringFlushes ?? 0);
+        return shedSteps > 0;
       },
-      flush() {
+      flush(maxRestoredSets = Infinity) {
         log.push("flush");
-        if (options.restoringFlushes !== undefined) sink(message("restored"));
+        if (shedSteps > 0 && maxRestoredSets > 0) {
+          shedSteps--;
+          sink(message("restored"));
+        }
         for (const message of queue.splice(0)) sink(message);
       },
     }),
@@ -158,11 +162,17 @@ test("CalcDriver accepts updates but defers flushing while the dataplane is busy
   assert.deepEqual(setup.log.slice(2), ["flush", "send r2"]);
 });
 
-test("CalcDriver keeps flushing without new updates until the graph has restored its shed policies", async () => {
-  const setup = rig({ restoringFlushes: 2 });
+test("CalcDriver restores shed policies at a fixed pace, with or without other updates", async () => {
+  const setup = rig({ shedSteps: 3 });
+  const steps = (): number => setup.log.filter((line) => line === "send restored").length;
   await toInSync(setup);
-  await setup.clock.advance(1000);
-  assert.equal(setup.log.filter((line) => line === "send restored").length, 3);
+  await setup.clock.advance(100);
+  await setup.driver.onUpdates([kv("a")]);
+  assert.deepEqual([setup.log.at(-1), steps()], ["flush", 1]);
+  await setup.clock.advance(150);
+  assert.equal(steps(), 2);
+  await setup.clock.advance(250);
+  assert.deepEqual([steps(), setup.clock.pending], [3, 0]);
 });
 
 test("onSequence() marks the sequence immediately, or after the flush if updates are pending", async () => {

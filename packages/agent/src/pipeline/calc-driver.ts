@@ -21,10 +21,12 @@ import { SnapshotBuffer } from "./snapshot-buffer.ts";
 const FLUSH_BURST = 10;
 const FLUSH_INTERVAL_MS = 10;
 /**
- * Shed policies are restored in steps of this many IP sets. The kernel searches a list for each set's name, so
- * thousands of new sets in one transaction would delay every other change by seconds.
+ * A namespace's shed policies are restored in steps of about this many IP sets. The kernel searches a list for each
+ * set's name, so thousands of new sets in one transaction would delay every other change by seconds.
  */
-const RESTORED_SETS_PER_FLUSH = 200;
+const RESTORED_SETS_PER_STEP = 200;
+/** Longer than the interval at which a busy dataplane applies changes, so that it does not merge the steps. */
+const RESTORE_INTERVAL_MS = 250;
 
 /** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
 export interface GraphSetup {
@@ -147,6 +149,7 @@ export class CalcDriver implements SourceCallbacks {
   #superseded: Map<string, AddressHolder> | undefined;
   #sending = false;
   #cancelTick: CancelTimer | undefined;
+  #cancelRestore: CancelTimer | undefined;
 
   constructor(options: CalcDriverOptions) {
     this.#options = options;
@@ -302,6 +305,7 @@ export class CalcDriver implements SourceCallbacks {
   stop(): void {
     this.#state = { phase: "stopped" };
     this.#cancelTick?.();
+    this.#cancelRestore?.();
     this.#rollbacks.clear();
   }
 
@@ -376,8 +380,14 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   #flush(state: Running): void {
-    state.graph.flush(RESTORED_SETS_PER_FLUSH);
-    state.isDirty = state.graph.isRestoring === true;
+    state.isDirty = false;
+    state.graph.flush(this.#cancelRestore === undefined ? RESTORED_SETS_PER_STEP : 0);
+    if (state.graph.isRestoring === true)
+      this.#cancelRestore ??= this.#options.clock.after(RESTORE_INTERVAL_MS, () => {
+        this.#cancelRestore = undefined;
+        if (this.#state.phase === "running") this.#state.isDirty = true;
+        this.#maybeFlush();
+      });
     const messages = this.#out.splice(0);
     this.#options.events.onFlushed?.(messages);
     if (messages.length > 0) {

@@ -42,7 +42,6 @@ import { Dispatcher } from "./dispatcher.ts";
 import { LocalSandboxes } from "./local-sandboxes.ts";
 import type { CalcMessage } from "./message.ts";
 import { OverBudgetPeers } from "./over-budget-peers.ts";
-import { SharedQuarantines } from "./shared-quarantines.ts";
 import { UnorderedTiers } from "./unordered-tiers.ts";
 
 /** Options of a calculation graph. They cannot change after construction. */
@@ -88,7 +87,7 @@ const EMPTY_MAP: LabelMap = new Map();
 /**
  * Turns datastore updates into dataplane messages for one host, without using a clock, I/O or randomness. The dataplane
  * state after a flush depends only on the datastore's current contents and the host's current sandboxes, not on the
- * order of earlier updates.
+ * order of earlier updates, unless `isRestoring` is true.
  *
  * ```
  *   onUpdates                                                           onStatusUpdated
@@ -132,7 +131,6 @@ export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
-  readonly #quarantines = new SharedQuarantines((update) => this.#unorderedTiers.onUpdate(update));
   readonly #unorderedTiers = new UnorderedTiers((update) => this.#sandboxes.onUpdate(update));
   readonly #sandboxes: LocalSandboxes;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
@@ -209,7 +207,7 @@ export class CalcGraph {
     for (const update of updates) {
       if (this.#failures.size > 0) this.#failures.delete(update.path);
       try {
-        this.#quarantines.onUpdate(update);
+        this.#unorderedTiers.onUpdate(update);
       } catch (error) {
         // A failed assertion means that shared state is inconsistent, which only a restart repairs.
         if (error instanceof AssertionError) throw error;
@@ -240,13 +238,14 @@ export class CalcGraph {
   /**
    * Emits the dataplane messages for all changes since the last flush.
    *
-   * @param restoredSets The number of IP sets after which a namespace's other shed policies wait for the next flush.
+   * @param maxRestoredSets The number of IP sets after which a namespace's other shed policies wait for the next flush.
    */
-  flush(restoredSets = Infinity): void {
+  flush(maxRestoredSets = Infinity): void {
     const sandboxes = this.#sandboxes.flush();
     if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();
-    this.#rules.flush(restoredSets);
+    this.#rules.flush(maxRestoredSets);
+    this.#rules.markSent();
     this.#sets.flush();
     this.#rules.flushDomains();
     this.#routes?.flush();

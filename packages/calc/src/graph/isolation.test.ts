@@ -307,12 +307,12 @@ test("restores shed policies in steps of a given number of IP sets", () => {
   assert.deepEqual(harness.normalized, run([policies], limits({ members: 100 })).harness.normalized);
 });
 
-test("a pod has one quarantine policy of each group, for as long as any object of that group is oversized", () => {
-  const quarantine = (name: string): KV => namespaced("guest", `_oversized.${name}`, [{ action: "deny" }]);
-  const [a, b, account] = [quarantine("pods.a"), quarantine("pods.b.c"), quarantine("service-accounts.a")];
-  const namesAfter = (...states: State[]): string[] =>
-    [...run(states).harness.state.policies.values()].map(({ id }) => id.name).sort();
-  assert.deepEqual(namesAfter([a, b, account]), ["_oversized.pods", "_oversized.service-accounts", "victim"]);
-  assert.deepEqual(namesAfter([a, b, account], [b]), ["_oversized.pods", "victim"]);
-  assert.deepEqual(namesAfter([a, b], [b], []), ["victim"]);
+test("sheds nothing for an overload that starts and ends between two flushes", () => {
+  const policies = times(60, (i) => namespaced("guest", `p${i}`, distinctRules(10, `!has(p${i})`)));
+  const { harness } = run([policies]);
+  harness.setState([...BASE, ...policies, ...times(200, (i) => pod("guest", i + 10, "remote"))]);
+  assert.notDeepEqual(harness.graph.rejections(), []);
+  harness.setState([...BASE, ...policies]);
+  harness.graph.flush(0);
+  assert.deepEqual(harness.graph.rejections(), []);
 });

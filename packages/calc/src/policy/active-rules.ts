@@ -188,6 +188,11 @@ export class ActiveRules {
     this.#matcher.onProfileChanged(name);
   }
 
+  /** Records that the queued updates reach the dataplane. A `flush` in the middle of a batch only queues them. */
+  markSent(): void {
+    for (const guard of this.#guards.values()) guard.markSent();
+  }
+
   get isRestoring(): boolean {
     return this.#guards.values().some((guard) => guard.isRestoring);
   }
@@ -195,7 +200,7 @@ export class ActiveRules {
   /**
    * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
    */
-  flush(restoredSets = Infinity): void {
+  flush(maxRestoredSets: number): void {
     this.#matcher.flush();
     this.#invalidateServices(this.#services.review());
     const changed = new Map<PolicyState, CompiledRules | undefined>();
@@ -207,7 +212,7 @@ export class ActiveRules {
       }
       this.#guardOf(policy.id.namespace)?.onPolicyChanged(policy);
     }
-    this.#reviewGuards(restoredSets, (policy) => changed.set(policy, changed.get(policy)));
+    this.#reviewGuards(maxRestoredSets, (policy) => changed.set(policy, changed.get(policy)));
     for (const [policy, compiled] of changed) this.#sendPolicy(policy, compiled);
     for (const profile of this.#dirtyProfiles) if (profile.refCount > 0) this.#activateProfile(profile);
     for (const policy of this.#dirtyPolicies) if (!policy.isNeeded) this.#deactivatePolicy(policy);
@@ -235,7 +240,7 @@ export class ActiveRules {
     return guard;
   }
 
-  #reviewGuards(restoredSets: number, onChanged: (policy: PolicyState) => void): void {
+  #reviewGuards(maxRestoredSets: number, onChanged: (policy: PolicyState) => void): void {
     const reviewer: Reviewer = {
       setsWithout: (policy, omitted) => this.#compilePolicy(policy, { omitted }).sets,
       decide: (policy, overload, omitted) => {
@@ -247,7 +252,7 @@ export class ActiveRules {
       },
     };
     for (const [namespace, guard] of this.#guards) {
-      guard.review(this.#matcher.bindingChurn, restoredSets, reviewer);
+      guard.review(this.#matcher.bindingChurn, maxRestoredSets, reviewer);
       if (guard.isEmpty) this.#guards.delete(namespace);
     }
   }

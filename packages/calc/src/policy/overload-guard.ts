@@ -28,12 +28,15 @@ export interface Reviewer {
  * namespace's IP sets therefore blocks only its own traffic.
  */
 export class OverloadGuard {
-  /** Whether the last review left policies shed that fit again. */
+  /** Whether the last review left policies shed or narrowed that fit again. */
   isRestoring = false;
   readonly #namespace: string;
   readonly #limits: GuardLimits;
   readonly #members: MemberIndex;
   readonly #policies = new Set<PolicyState>();
+  /** The policies that are shed or narrowed in the dataplane. Only they may wait to be restored. */
+  #restricted = new Set<PolicyState>();
+  #hasUnsentReview = false;
   /** The selectors that the last review measured, by text. They stay indexed, so that their costs stay current. */
   #selectors = new Map<string, MemberSelector>();
   /** No cost can cross a limit before the running total of cost changes reaches this value. */
@@ -55,7 +58,7 @@ export class OverloadGuard {
 
   onPolicyChanged(policy: PolicyState): void {
     if (policy.isNeeded) this.#policies.add(policy);
-    else this.#policies.delete(policy);
+    else for (const policies of [this.#policies, this.#restricted]) policies.delete(policy);
     this.#narrowed.delete(policy);
     this.#reviewAt = 0;
   }
@@ -64,9 +67,9 @@ export class OverloadGuard {
    * Decides which policies to shed. Does nothing if the previous decisions still hold.
    *
    * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
-   * @param restoredSets The number of IP sets after which the other shed policies wait for the next review.
+   * @param maxRestoredSets The number of IP sets after which the other shed policies wait for the next review.
    */
-  review(bindingChurn: number, restoredSets: number, reviewer: Reviewer): void {
+  review(bindingChurn: number, maxRestoredSets: number, reviewer: Reviewer): void {
     const churn = (): number => bindingChurn + this.#members.matchChurn * FREE_COPIES.otherNamespace;
     if (churn() < this.#reviewAt) return;
     const previous = this.#selectors;
@@ -79,16 +82,25 @@ export class OverloadGuard {
     const culprit = full.shed.values().every(isIdle) ? undefined : full.culprit;
     const retried = culprit && this.#admitMembers(policies, (policy) => this.#setsWithout(policy, culprit, reviewer));
     const [{ shed }, omitted] = retried && retried.shed.values().every(isIdle) ? [retried, culprit] : [full];
-    let allowance = restoredSets;
+    let allowance = maxRestoredSets;
     this.isRestoring = false;
     for (const policy of policies) {
-      const isRestored = policy.overload !== undefined && !shed.has(policy);
+      const isWidened = policy.overload !== undefined || (policy.omitted !== undefined && omitted === undefined);
+      const isRestored = isWidened && !shed.has(policy) && this.#restricted.has(policy);
       if (isRestored && allowance <= 0) this.isRestoring = true;
       else reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
       if (isRestored) allowance -= policy.sets.length;
     }
     for (const selector of previous.values()) this.#members.release(selector);
     this.#reviewAt = this.isRestoring ? 0 : churn() + this.#slack;
+    this.#hasUnsentReview = true;
+  }
+
+  /** Records that the dataplane receives the current decisions. */
+  markSent(): void {
+    if (!this.#hasUnsentReview) return;
+    this.#hasUnsentReview = false;
+    this.#restricted = new Set(this.#policies.values().filter(({ overload, omitted }) => overload ?? omitted));
   }
 
   /** Returns the policies whose bindings fit, starting with those that select the fewest pods. */

@@ -122,18 +122,22 @@ void test("rejects service account names that would make the joined selector too
 void test("denies the traffic of oversized pods and service accounts", () => {
   const annotations = { "cni.projectcalico.org/podIPs": times(200, address).join() };
   const containers = times(2000, (i) => ({ ports: [{ name: "dns", containerPort: i + 1 }] }));
-  const account = (count: number) => ({
+  const account = (count: number): Resource => ({
     apiVersion: "v1",
     kind: "ServiceAccount",
     metadata: { ...metadata, labels: labels(count) },
   });
   for (const resource of [pod({ annotations }, {}, containers), pod({ labels: labels(30_000) }), account(30_000)]) {
     const { policy, codes, text } = convert([resource]);
-    const label = (resource.kind === "Pod" ? "" : "pcsa.") + OVER_BUDGET_LABEL;
+    const [, label] = /^has\((.+)\) && projectcalico.org\/namespace == 'guest'$/.exec(policy?.selector ?? "") ?? [];
     assert.deepEqual(
-      [codes, policy?.tier, policy?.selector, policy?.outbound_rules],
-      [["over-budget"], UNKNOWN_TIER, `has(${label}) && projectcalico.org/namespace == 'guest'`, [{ action: "deny" }]],
+      [codes, policy?.tier, policy?.outbound_rules],
+      [["over-budget"], UNKNOWN_TIER, [{ action: "deny" }]],
     );
+    // Another object's policy does not select this one's pods, even if it copies the label.
+    const copied = { ...resource.metadata.labels, [label?.replace("pcsa.", "") ?? ""]: "" };
+    const other = convert([{ ...resource, metadata: { ...resource.metadata, name: "other", labels: copied } }]);
+    assert.ok(other.policy !== undefined && !other.text.includes(`${label}`), other.text);
     assert.ok(text.includes(`"${label}":`) && text.length < 4000, text);
     assert.equal(text.includes(UNCONFIRMED_ADDRESSES_ANNOTATION), "annotations" in resource.metadata);
   }

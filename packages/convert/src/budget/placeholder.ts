@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import {
   applyDefaults,
   CALICO_V3,
@@ -10,7 +11,7 @@ import {
   SERVICE_ACCOUNT_LABEL_PREFIX,
   UNKNOWN_TIER,
   ORCHESTRATOR_LABEL,
-  QUARANTINE_PREFIX,
+  type ProfileResource,
   type Resource,
   type StringMap,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
@@ -40,6 +41,11 @@ const ENDPOINT_FIELDS = [
 ];
 const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, "kubernetes.io/service-name"];
 const MAX_LABELS = 32;
+/**
+ * Starts a label that only one placeholder has, for its quarantine policy to select. With a shared label, each such
+ * policy would apply to the pods of all others, and the kernel rules would grow with the square of their number.
+ */
+const QUARANTINE_LABEL_PREFIX = `${OVER_BUDGET_LABEL}-`;
 
 /**
  * Returns a small fail-closed placeholder for a resource that exceeds a budget or limit. The placeholder has the
@@ -48,11 +54,15 @@ const MAX_LABELS = 32;
  */
 export function placeholderOf(kind: DatastoreKind, resource: Resource): Resource | undefined {
   const { name, namespace = "", labels: written } = resource.metadata;
-  const names = Object.keys(written ?? {}).filter((key) => key !== OVER_BUDGET_LABEL);
+  const names = Object.keys(written ?? {}).filter((key) => !key.startsWith(OVER_BUDGET_LABEL));
   const kept = pick(written, [...IDENTITY_LABELS, ...names.slice(0, MAX_LABELS).filter((key) => fits(key))]);
   // The placeholder of a placeholder is the same.
   const lacksLabels = Object.keys(kept).length < names.length || written?.[OVER_BUDGET_LABEL] === "labels";
-  const labels = { ...kept, [OVER_BUDGET_LABEL]: lacksLabels ? "labels" : "contents" };
+  const labels = {
+    ...kept,
+    [OVER_BUDGET_LABEL]: lacksLabels ? "labels" : "contents",
+    ...(isQuarantined(kind) && { [QUARANTINE_LABEL_PREFIX + hash("sha256", name).slice(0, 16)]: "" }),
+  };
   const metadata = { ...pick(resource.metadata, ["creationTimestamp", "deletionTimestamp"]), name, namespace, labels };
   const empty = { apiVersion: resource.apiVersion, kind: resource.kind, metadata };
 
@@ -113,16 +123,21 @@ function closedRules(kind: DatastoreKind, policy: Resource): JsonObject {
  * Returns a policy that denies all traffic of the pods of an oversized Pod or ServiceAccount, and nothing for any other
  * item. Their placeholders can lack the labels, ports or addresses that a deny rule depends on.
  */
-export function quarantineOf({ kind, name, subject, issues }: ConvertedItem): KeyValue[] {
+export function quarantineOf({ kind, name, subject, issues, value }: ConvertedItem): KeyValue[] {
   const isOversized = subject !== undefined && issues?.some(isOverBudget);
-  if (!isOversized || (kind !== "WorkloadEndpoint" && kind !== "Profile")) return [];
+  if (!isOversized || !isQuarantined(kind)) return [];
   const { namespace } = subject;
-  const label = (kind === "Profile" ? SERVICE_ACCOUNT_LABEL_PREFIX : "") + OVER_BUDGET_LABEL;
-  const group = kind === "Profile" ? "service-accounts" : "pods";
+  const [prefix, labels] =
+    kind === "Profile"
+      ? [SERVICE_ACCOUNT_LABEL_PREFIX, (value as ProfileResource | undefined)?.spec?.labelsToApply]
+      : ["", value?.metadata.labels];
+  const own = Object.keys(labels ?? {}).find((key) => key.startsWith(prefix + QUARANTINE_LABEL_PREFIX));
+  const label = own ?? prefix + OVER_BUDGET_LABEL;
   const rules = [{ action: "deny" as const }];
   return [
     {
-      key: { type: "Policy", kind: "NetworkPolicy", namespace, name: `${QUARANTINE_PREFIX}${group}.${name}` },
+      // No stored policy can have this name.
+      key: { type: "Policy", kind: "NetworkPolicy", namespace, name: `_oversized.${name}` },
       value: {
         namespace,
         tier: UNKNOWN_TIER,
@@ -133,6 +148,10 @@ export function quarantineOf({ kind, name, subject, issues }: ConvertedItem): Ke
       },
     },
   ];
+}
+
+function isQuarantined(kind: DatastoreKind): boolean {
+  return kind === "WorkloadEndpoint" || kind === "Profile";
 }
 
 function fits(value: unknown, maxLength = MAX_FIELD_LENGTH): boolean {

@@ -92,12 +92,6 @@ export function uidHash(uid: string): number {
  */
 export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";
 
-/**
- * Starts the name `_oversized.GROUP.NAME` of a generated policy that cuts off the pods of an oversized object. The
- * policies of one group and namespace are equal. No stored policy can have such a name.
- */
-export const QUARANTINE_PREFIX = "_oversized.";
-
 /** The label that names the Service of an EndpointSlice. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
