@@ -240,7 +240,7 @@ export class CalcGraph {
    *
    * @param maxRestoredSets The number of IP sets after which a namespace's other shed policies wait for the next flush.
    */
-  flush(maxRestoredSets = Infinity): void {
+  flush(maxRestoredSets: number = Infinity): void {
     const sandboxes = this.#sandboxes.flush();
     if (sandboxes !== undefined) this.#sequencer.onSandboxes({ msg: "SandboxesUpdate", sandboxes });
     this.#overBudgetPeers.flush();
