@@ -9,6 +9,7 @@ const TIER: Key = { type: "Tier", name: "t" };
 const SET: Key = { type: "NetworkSet", name: "s" };
 const WORKLOAD: Key = { type: "WorkloadEndpoint", hostname: "h", orchestrator: "k8s", workload: "w", endpoint: "e" };
 const HOST: Key = { type: "HostEndpoint", hostname: "h", endpoint: "e" };
+const GROUP: Key = { type: "PeerGroup", name: "g" };
 const NODE: Key = { type: "Resource", kind: "Node", namespace: "", name: "h" };
 
 const GOOD = { tier: "default", selector: "has(a)", inbound_rules: [{ action: "allow" }], outbound_rules: [] };
@@ -115,6 +116,21 @@ const INVALID_VALUES: readonly (readonly [key: Key, value: unknown, forwarded: u
   [{ type: "ProfileRules", name: "p" }, BAD, FAIL_CLOSED],
   [SET, { nets: ["10.0.0.1/99", "x", "10.1.0.0/16"] }, { nets: ["10.0.0.1", "10.1.0.0/16"] }],
   [HOST, { name: 5 }, { name: "*" }],
+  [
+    GROUP,
+    {
+      nets: ["10.0.0.0/8", "10.0.0.2/32", "fd00:0::1/128", "10.0.0.4/32", "fd00::/32", "fd00::6/128"],
+      hosts: ["a", "b", "c", 4, "e", "f"],
+    },
+    { nets: ["10.0.0.2/32", "fd00::6/128"], hosts: ["b", "f"] },
+  ],
+  [GROUP, { nets: ["10.0.0.1/32", "x"], hosts: ["a"] }, undefined],
+  [GROUP, { nets: ["10.0.0.1/32"], hosts: [] }, undefined],
+  [GROUP, { nets: ["10.0.0.1/32"], hosts: ["a"], profile_ids: [""] }, undefined],
+  [GROUP, null, undefined],
+  [{ type: "Scope" }, { namespaces: ["a", 1] }, { namespaces: [] }],
+  [{ type: "Regrouping" }, "yes", true],
+  [{ type: "ClusterCounts" }, { hosts: -1 }, undefined],
   [{ type: "ReadyFlag" }, "perhaps", true],
   [{ type: "GlobalConfig", name: "InterfacePrefix" }, ["eni"], '["eni"]'],
 ];

@@ -13,6 +13,7 @@ import {
   type JsonObject,
   type Key,
   namespaceTerm,
+  type PeerGroup,
   type Policy,
   type PolicyKey,
   type ProfileRules,
@@ -88,6 +89,11 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   if (key.type === "Resource" && key.kind === "FelixConfiguration") return failClosedConfiguration(key.name, value);
   if (key.type === "ProfileRules") return failClosedPolicy(V1_PROFILE_SYNTAX, value, findInvalid) as ProfileRules;
   if (key.type === "ReadyFlag") return repairClusterInformation({ datastoreReady: value })["datastoreReady"] as boolean;
+  if (key.type === "PeerGroup") return peerGroupFallback(value, findInvalid);
+  // The presence of these keys has a meaning. Without Scope, the agent would assume that it has every policy.
+  if (key.type === "Scope") return { namespaces: [] };
+  if (key.type === "Regrouping") return true;
+  if (key.type === "ClusterCounts") return undefined;
   // Leave a setting to the configuration loader. Without the key, the agent would silently use the default.
   if (kindOf(key) === "FelixConfiguration" && typeof value !== "string") return JSON.stringify(value);
   const repaired = key.type === "NetworkSet" && isObject(value) ? repairNetworkSet(value) : value;
@@ -96,6 +102,16 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   // A host endpoint that identifies no interface could have protected any of them.
   const { name, expected_ipv4_addrs: ipv4, expected_ipv6_addrs: ipv6 } = (usable ?? {}) as Partial<HostEndpoint>;
   return name || ipv4?.length || ipv6?.length ? usable : ({ ...(usable as object), name: "*" } as HostEndpoint);
+}
+
+/** Drops each invalid address together with its host. Any other fault concerns all workloads, so it removes the group. */
+function peerGroupFallback(value: Value, findInvalid: FindInvalid): Value | undefined {
+  const { hosts, nets } = (value ?? {}) as JsonObject;
+  if (!Array.isArray(hosts) || !Array.isArray(nets) || hosts.length !== nets.length) return undefined;
+  const invalid = new Set(findInvalid(value).map(([, index]) => index));
+  const isValid = (_entry: unknown, index: number): boolean => !invalid.has(index);
+  const group = { ...(value as PeerGroup), hosts: hosts.filter(isValid), nets: nets.filter(isValid) };
+  return findInvalid(group).length === 0 ? group : undefined;
 }
 
 /** Each version of an unconfirmed change fails closed on its own, so that the change still ends at its deadline. */
@@ -123,7 +139,7 @@ function scopeOf({ kind, namespace }: PolicyKey): string {
 }
 
 /** Returns the resource kind from which a v1 key is derived. */
-function kindOf(key: Key): DatastoreKind {
+function kindOf(key: Exclude<Key, { type: "PeerGroup" | "Regrouping" | "Scope" | "ClusterCounts" }>): DatastoreKind {
   switch (key.type) {
     case "Policy":
     case "Resource":

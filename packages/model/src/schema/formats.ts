@@ -1,5 +1,5 @@
 /** Formats that several schemas share: names, addresses, ports and selectors. */
-import { type Cidr, containsCidr, type Family, isMasked, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalCidr, type Cidr, containsCidr, type Family, isMasked, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   AUTHORED_BOUNDS,
   MAX_LABEL_LENGTH,
@@ -127,6 +127,11 @@ export const net = expect<string>(
 export function netOf(family: Family): Format {
   return expect(`an IPv${family} network or address`, (text) => parseCidr(text)?.family === family);
 }
+
+export const canonicalHostNet = expect<string>(
+  "a /32 or /128 CIDR in canonical form",
+  (text) => text.endsWith(text.includes(":") ? "/128" : "/32") && canonicalCidr(text) === text,
+);
 
 /** A network with an explicit prefix length. */
 export const cidr = expect<string>(

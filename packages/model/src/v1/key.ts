@@ -17,7 +17,11 @@ export type Key =
   | GlobalConfigKey
   | ReadyFlagKey
   | WireguardKey
-  | ResourceKey;
+  | ResourceKey
+  | PeerGroupKey
+  | RegroupingKey
+  | ScopeKey
+  | ClusterCountsKey;
 
 export type KeyType = Key["type"];
 
@@ -160,4 +164,26 @@ export interface ResourceKey {
   /** The resource's namespace. Empty for cluster-scoped kinds. */
   readonly namespace: string;
   readonly name: string;
+}
+
+/** Identifies a group of equivalent workloads. A scoped stream has these instead of other hosts' workload endpoints. */
+export interface PeerGroupKey {
+  readonly type: "PeerGroup";
+  /** Base64url characters and dots. */
+  readonly name: string;
+}
+
+/** Exists while a scoped stream moves a workload between peer groups. Their updates take effect at its deletion. */
+export interface RegroupingKey {
+  readonly type: "Regrouping";
+}
+
+/** Exists only in a scoped stream, which has what one node needs instead of the whole cluster. */
+export interface ScopeKey {
+  readonly type: "Scope";
+}
+
+/** Identifies the cluster's object counts, which the client of a scoped stream cannot compute. */
+export interface ClusterCountsKey {
+  readonly type: "ClusterCounts";
 }

@@ -33,6 +33,10 @@ const KEYS: readonly (readonly [path: string, key: Key])[] = [
   ],
   ["/calico/v1/host/h/config/LogSeverity", { type: "HostConfig", hostname: "h", name: "LogSeverity" }],
   ["/calico/v1/config/LogSeverity", { type: "GlobalConfig", name: "LogSeverity" }],
+  ["/bulrush/v1/peers/aZ_-9.0", { type: "PeerGroup", name: "aZ_-9.0" }],
+  ["/bulrush/v1/regrouping", { type: "Regrouping" }],
+  ["/bulrush/v1/scope", { type: "Scope" }],
+  ["/bulrush/v1/counts", { type: "ClusterCounts" }],
   ["/calico/v1/Ready", { type: "ReadyFlag" }],
   ["/calico/v1/host/h/wireguard", { type: "Wireguard", hostname: "h" }],
   ["/calico/resources/v3/projectcalico.org/nodes/n", { type: "Resource", kind: "Node", namespace: "", name: "n" }],
@@ -67,6 +71,10 @@ describe("formatKey() and parseKey()", () => {
       ReadyFlag: true,
       Wireguard: true,
       Resource: true,
+      PeerGroup: true,
+      Regrouping: true,
+      Scope: true,
+      ClusterCounts: true,
     };
     assert.deepEqual([...new Set(KEYS.map(([, key]) => key.type))].sort(), Object.keys(types).sort());
   });

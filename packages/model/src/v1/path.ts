@@ -83,6 +83,14 @@ export function formatKey(key: Key): string {
       const name = key.namespace === "" ? key.name : `${key.namespace}/${key.name}`;
       return `/calico/resources/v3/projectcalico.org/${plural}/${name}`;
     }
+    case "PeerGroup":
+      return `/bulrush/v1/peers/${key.name}`;
+    case "Regrouping":
+      return "/bulrush/v1/regrouping";
+    case "Scope":
+      return "/bulrush/v1/scope";
+    case "ClusterCounts":
+      return "/bulrush/v1/counts";
     default:
       return unreachable(key);
   }
@@ -168,11 +176,20 @@ function parseResource(parts: readonly string[]): Key | undefined {
   return undefined;
 }
 
+const SCOPED_SINGLETONS: readonly Key[] = [{ type: "Regrouping" }, { type: "Scope" }, { type: "ClusterCounts" }];
+
+/** Parses the path of a key that only scoped streams have. */
+function parseScoped(path: string): Key | undefined {
+  const name = /^\/bulrush\/v1\/peers\/([\w.-]+)$/.exec(path)?.[1];
+  return name === undefined ? SCOPED_SINGLETONS.find((key) => formatKey(key) === path) : { type: "PeerGroup", name };
+}
+
 /**
  * Parses a key path. Returns undefined for an unknown or malformed path. Only the namespace segment of a global policy
  * may be empty. As in Calico, the leading slash is optional except in v3 resource paths and the ready flag.
  */
 export function parseKey(path: string): Key | undefined {
+  if (path.startsWith("/bulrush/")) return parseScoped(path);
   // The only key path segment that may be empty is the namespace of a global policy.
   if (path.endsWith("/") || (path.indexOf("//") >= 0 && !/^\/?calico\/v1\/policy\/[A-Z][A-Za-z]+\/\/[^/]+$/.test(path)))
     return undefined;

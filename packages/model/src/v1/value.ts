@@ -25,6 +25,7 @@ import {
 } from "../schema/builders.ts";
 import {
   addressOf,
+  canonicalHostNet,
   hostInterface,
   macAddress,
   masked,
@@ -246,6 +247,47 @@ const wireguard = object({
 });
 export type Wireguard = Infer<typeof wireguard>;
 
+const peerGroup = object(
+  {
+    labels: expected(labelMap),
+    profile_ids: expected(list(string(nonEmpty))),
+    ports: list(endpointPort),
+    /** An address is listed once for each workload that has it. */
+    nets: required(list(string(canonicalHostNet))),
+    /** The node of each entry of `nets`. */
+    hosts: required(list(string(nonEmpty))),
+    /** Whether the addresses come from an annotation; see `hasUnconfirmedAddresses`. */
+    unconfirmed: boolean,
+    /** Whether the workloads have `allow_spoofed_source_ips`. */
+    spoofs: boolean,
+  },
+  constraint({
+    message: "Expected one host for each entry of nets",
+    field: "hosts",
+    violated: ({ hosts, nets }) => hosts.length !== nets.length,
+  }),
+);
+/** The addresses of workloads with equal labels, profiles and ports. */
+export type PeerGroup = Infer<typeof peerGroup>;
+
+const scope = object({
+  /** The namespaces for which the stream has every policy and profile that could apply to a static pod. */
+  namespaces: required(list(string())),
+});
+export type Scope = Infer<typeof scope>;
+
+const count = required(integer(0));
+const clusterCounts = object({
+  hosts: count,
+  workloadEndpoints: count,
+  hostEndpoints: count,
+  policies: count,
+  profiles: count,
+  tiers: count,
+});
+/** Cluster-wide object counts. */
+export type ClusterCounts = Infer<typeof clusterCounts>;
+
 /**
  * Schemas for the HostConfig values that describe a node's VXLAN tunnels. The agent parses other HostConfig values as
  * settings.
@@ -274,6 +316,10 @@ export const V1_VALUE_SCHEMAS = {
   ReadyFlag: boolean,
   Wireguard: wireguard,
   Resource: anyResource,
+  PeerGroup: peerGroup,
+  Regrouping: boolean,
+  Scope: scope,
+  ClusterCounts: clusterCounts,
 } satisfies Record<KeyType, Schema>;
 
 /** Maps each v1 key type to the type of its value. */
