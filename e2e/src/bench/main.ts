@@ -30,7 +30,7 @@ const BENCHES: readonly Bench[] = [
 const HELP = `Usage: npm run bench -- NAME [--quick] [--size SIZE] [--mix MIX]
 
   --quick       Run the short form
-  --size SIZE   Run only one cluster size. scale: tenth, third or full. processes: small or large.
+  --size SIZE   Run only one cluster size. scale: tenth or full. processes: small or large.
   --mix MIX     Run only one mix of namespaces and policies. scale: uniform or tenant.
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.

@@ -11,12 +11,12 @@ import type { MixName } from "./mixes.ts";
 import type { SizeName } from "./workload.ts";
 
 /** Returns a run's first row. Its `case` records when, where and on which commits the run took place. */
-async function machineRow(bench: string, { quick, size, mix }: BenchOptions): Promise<BenchRow> {
+async function machineRow(bench: string, { quick }: BenchOptions): Promise<BenchRow> {
   const commit = await execa({ cwd: REPOSITORY, reject: false })`git rev-parse --short HEAD`;
   const hasCalico = bench === "processes" && Boolean(process.env["BULRUSH_CALICO_BIN"]);
   const conditions = {
     date: new Date().toISOString().slice(0, 10),
-    form: (size ?? mix) !== undefined ? "partial" : quick ? "quick" : "full",
+    form: quick ? "quick" : "full",
     cpu: cpus()[0]?.model ?? "unknown",
     memoryGiB: Math.round(totalmem() / 2 ** 30),
     kernel: release(),
@@ -64,7 +64,7 @@ export const processesBench: Bench = onTestbed(
 
 export const scaleBench: Bench = onTestbed(
   "scale",
-  ["tenth", "third", "full"],
+  ["tenth", "full"],
   ["uniform", "tenant"],
   "memory, CPU and latency of the shipped Typha and agent with up to 5,000 nodes and 150,000 pods",
 );

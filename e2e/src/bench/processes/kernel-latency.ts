@@ -31,6 +31,7 @@ export class KernelLatency {
   /** The latencies so far, in milliseconds. */
   readonly samples: number[] = [];
   readonly #pending = new Map<string, { readonly type: number; readonly startMs: number }>();
+  readonly #seen = new Set<string>();
   readonly #monitor: { close(): Promise<void> };
 
   constructor(host: NetNamespace) {
@@ -62,6 +63,11 @@ export class KernelLatency {
     });
   }
 
+  /** Returns the percentage of the pods whose address has entered or left a set. */
+  percentSeen(pods: readonly { readonly address: string }[]): number {
+    return (100 * pods.filter(({ address }) => this.#seen.has(address)).length) / pods.length;
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.#monitor.close();
   }
@@ -72,6 +78,7 @@ export class KernelLatency {
       for (const key of payloadsAt(messages.attributes(NFGEN_BYTES), KEY_PATH)) {
         if (key.length !== 4) continue;
         const address = formatAddress(addressFromBytes(key));
+        this.#seen.add(address);
         const expected = this.#pending.get(address);
         if (expected?.type !== messages.type) continue;
         this.#pending.delete(address);

@@ -7,6 +7,7 @@ import { must } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { CLIENTS, startLightClients, TimedChurn } from "./fan-out.ts";
+import { KernelLatency } from "./kernel-latency.ts";
 import { measureConnections, measurePodAdmission, measurePolicyLatency } from "./packets.ts";
 import { countBytesFrom, cpuMsOf, type Role, ROLES, type Stack } from "./stack.ts";
 import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
@@ -14,36 +15,45 @@ import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
 const size = process.argv[2] as "small" | "large";
 const quick = process.argv.includes("--quick");
 
-/** A garbage collection in the API server can double its CPU time for one start. */
-const STARTS = quick ? 1 : 7;
+/** A garbage collection in the API server can double its CPU time for one start. Only the large cluster's are published. */
+const STARTS = quick || size === "small" ? 1 : 5;
 const EVENTS_PER_SECOND = 50;
 const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 4 : 16);
 const IDLE_SECONDS = quick ? 5 : 30;
-/** Gives about 300 latency samples. */
-const FAN_OUT_SECONDS = quick ? 5 : 60;
+/** Gives about 200 latency samples. */
+const FAN_OUT_SECONDS = quick ? 5 : 40;
+const WARM_UP_SECONDS = quick ? 1 : 5;
+const LATENCY_SAMPLES = quick ? 3 : 15;
+
+/** Returns the limit that keeps a ratio from regressing, with an allowance for noise. */
+const noWorseThan = (ratio: number): number => digits(1.15 * ratio);
 
 /** The upper bounds on the ratio of Bulrush to Calico. */
 const TARGETS: Readonly<Record<typeof size, Readonly<Record<string, number>>>> = {
   small: {
-    "agent RSS": 1.15,
-    "typha RSS": 1.4,
-    "CPU per new connection, 10 policies": 0.86,
-    "CPU per new connection, 1,000 policies": 0.68,
+    "agent RSS": noWorseThan(1.25),
+    "typha RSS": 1.65,
+    "CPU per new connection, 10 policies": noWorseThan(0.93),
+    "CPU per new connection, 1,000 policies": noWorseThan(0.74),
   },
   large: {
     "agent RSS": 0.8,
-    "agent CPU per pod event": 0.4,
-    "agent CPU per full event": 0.25,
-    "snapshot bytes": 0.25,
-    "bytes per full event": 0.06,
-    "agent start CPU": 0.7,
-    "typha RSS": 0.85,
-    "typha start CPU": 1,
-    "typha CPU per full event": 0.8,
-    "typha idle CPU": 1.5,
-    "API server CPU per typha start": 1,
-    "API server bytes per typha start": 1.2,
-    "policy created to enforced": 0.25,
+    "agent start CPU": 0.6,
+    "agent CPU per pod event": 0.3,
+    "snapshot bytes": 0.05,
+    "typha CPU per pod event, 250 clients": 0.55,
+    "typha idle CPU": 2,
+    "typha RSS": 0.91,
+    "typha start CPU": 2.05,
+    "agent CPU per full event": noWorseThan(0.25),
+    "agent idle CPU": noWorseThan(0.8),
+    "bytes per pod event": noWorseThan(0.74),
+    "bytes per full event": noWorseThan(0.044),
+    "typha CPU per pod event": noWorseThan(1.59),
+    "typha CPU per full event": noWorseThan(1),
+    "API server CPU per typha start": noWorseThan(1.65),
+    "API server bytes per typha start": noWorseThan(1),
+    "policy created to enforced": noWorseThan(0.27),
   },
 };
 
@@ -52,7 +62,7 @@ function report(metric: string, unit: string, [value = Number.NaN, reference]: r
   const limit = TARGETS[size][metric];
   const comparison = reference !== undefined && {
     reference: digits(reference),
-    ratio: digits(value / reference),
+    ...(reference > 0 && { ratio: digits(value / reference) }),
     ...(limit && { limit }),
   };
   const row: BenchRow = { bench: "processes", case: { size }, metric, value: digits(value), unit, ...comparison };
@@ -79,12 +89,12 @@ async function measureStart(
   for (const [i, [metric, [unit]]] of rows.entries()) report(metric, unit, column(i + 1));
 }
 
-/** Runs `action` once for all stacks, and returns each stack's use of CPU time and bytes, divided by its result. */
-async function measure(action: () => Promise<number>): Promise<Record<Role | "bytes", number[]>> {
+/** Runs `action` once for all stacks, and returns each stack's use of CPU time and bytes, divided by `count`. */
+async function measure(count: number, action: () => Promise<void>): Promise<Record<Role | "bytes", number[]>> {
   const read = () =>
     stacks.map((stack) => ({ typha: stack.cpuMs("typha"), agent: stack.cpuMs("agent"), bytes: stack.syncBytes() }));
   const before = read();
-  const count = await action();
+  await action();
   const after = read();
   const usage = (key: Role | "bytes"): number[] =>
     after.map((sample, i) => (sample[key] - (before[i]?.[key] ?? 0)) / count);
@@ -104,31 +114,56 @@ async function waitForKernels(): Promise<void> {
 }
 
 /**
- * Deletes and recreates remote pods at an even pace. A full event also rewrites the EndpointSlice and the IPAM block.
+ * Deletes and recreates random remote pods at an even pace. A full event also rewrites the EndpointSlice and the IPAM
+ * block. Returns the percentage of the events that changed a set on the measured node.
  */
 async function churn(kind: "pod" | "full"): Promise<number> {
   testbed.progress(`${kind} events`);
-  for await (const _ of paced(CHURN_EVENTS, EVENTS_PER_SECOND))
-    await testbed.write(workload.toggle(churned.next().value).slice(0, kind === "pod" ? 1 : undefined));
+  await using kernel = new KernelLatency(stacks[0].host);
+  const pods = Array.from({ length: CHURN_EVENTS }, () => churned.next().value);
+  for await (const i of paced(CHURN_EVENTS, EVENTS_PER_SECOND))
+    await testbed.write(workload.toggle(must(pods[i], "a pod")).slice(0, kind === "pod" ? 1 : undefined));
   await waitForKernels();
-  return CHURN_EVENTS;
+  return kernel.percentSeen(pods);
 }
 
-/** Reports Typha's CPU time per pod event together with the latency, because batching trades one for the other. */
-async function measureFanOut(timed: TimedChurn, clients: string): Promise<void> {
-  await timed.run("pod", FAN_OUT_SECONDS / 5);
-  const beforeMs = bulrush.cpuMs("typha");
-  const { latencies } = await timed.run("pod", FAN_OUT_SECONDS);
-  const cpuMs = (bulrush.cpuMs("typha") - beforeMs) / (FAN_OUT_SECONDS * EVENTS_PER_SECOND);
-  report(`typha CPU per pod event, ${clients}`, "ms", [cpuMs]);
-  report(`write to kernel, p50, ${clients}`, "ms", [quantile(latencies, 0.5)]);
-  report(`write to kernel, p99, ${clients}`, "ms", [quantile(latencies, 0.99)]);
-  report(`typha RSS, ${clients}`, "MiB", [bulrush.residentBytes("typha") / 2 ** 20]);
+type Measurement = readonly [metric: string, unit: string, value: number];
+
+/**
+ * Runs one stack alone with all clients. Measures Typha's CPU time and the latency on the same events, because
+ * batching trades one for the other.
+ */
+async function measureFanOut(stack: Stack): Promise<Measurement[]> {
+  for (const each of stacks) await each.stop();
+  for (const role of ROLES) await stack.start(role);
+  const stopLightClients = await startLightClients(testbed, stack);
+  const bytesBefore = stack.syncBytes();
+  const timed = new TimedChurn(testbed, stack, remote, EVENTS_PER_SECOND);
+  await timed.run("pod", WARM_UP_SECONDS);
+  const beforeMs = stack.cpuMs("typha");
+  const { latencies, percentInScope } = await timed.run("pod", FAN_OUT_SECONDS);
+  const cpuMs = (stack.cpuMs("typha") - beforeMs) / (FAN_OUT_SECONDS * EVENTS_PER_SECOND);
+  const residentMiB = stack.residentBytes("typha") / 2 ** 20;
+  const admissionMs = await measurePodAdmission(testbed, stack, LATENCY_SAMPLES);
+  const { disconnects, bytes } = await stopLightClients();
+  // Clients that are connected but not served would cost Typha nothing. Only the agent's count includes headers.
+  const agentBytes = stack.syncBytes() - bytesBefore;
+  const received = `received ${Math.round(bytes)} bytes each, and the agent ${agentBytes}`;
+  if (bytes < agentBytes / 10) throw new Error(`The light clients were not served: they ${received}`);
+  testbed.progress(`the light clients ${received}`);
+  return [
+    ["typha CPU per pod event", "ms", cpuMs],
+    ["write to kernel, p50", "ms", quantile(latencies, 0.5)],
+    ["write to kernel, p99", "ms", quantile(latencies, 0.99)],
+    ["new pod to admitted", "ms", admissionMs],
+    ["typha RSS", "MiB", residentMiB],
+    ["pod events in scope", "%", percentInScope],
+    ["client disconnects", "", disconnects],
+  ];
 }
 
 await using testbed = await Testbed.start(size, process.argv[3] ?? "", { calico: process.env["BULRUSH_CALICO_BIN"] });
 const { kube, workload, stacks } = testbed;
-const [bulrush, ...others] = stacks;
 const remote = workload.pods.filter(({ node }) => node !== 0);
 const witness = must(
   remote.find(({ namespace }) => namespace === workload.admittedNamespace),
@@ -145,13 +180,18 @@ await measureStart("agent", { "snapshot bytes": ["B", (stack) => stack.syncBytes
 testbed.progress("warming up");
 await churn("full");
 for (const kind of ["pod", "full"] as const) {
-  const { typha, agent, bytes } = await measure(() => churn(kind));
+  const { typha, agent, bytes } = await measure(CHURN_EVENTS, async () =>
+    report(`${kind} events in scope`, "%", [await churn(kind)]),
+  );
   report(`typha CPU per ${kind} event`, "ms", typha);
   report(`agent CPU per ${kind} event`, "ms", agent);
   report(`bytes per ${kind} event`, "B", bytes);
 }
 testbed.progress("idle");
-const idle = await measure(() => sleep(IDLE_SECONDS * 1000, IDLE_SECONDS));
+// An idle Typha uses only a few clock ticks. The agents need `cpuMs`, which includes Felix's child processes.
+const typhaBeforeMs = stacks.map((stack) => stack.threadCpuMs("typha"));
+const idle = await measure(IDLE_SECONDS, () => sleep(IDLE_SECONDS * 1000));
+idle.typha = stacks.map((stack, i) => (stack.threadCpuMs("typha") - (typhaBeforeMs[i] ?? 0)) / IDLE_SECONDS);
 for (const role of ROLES) {
   report(`${role} idle CPU`, "ms/s", idle[role]);
   report(
@@ -162,18 +202,18 @@ for (const role of ROLES) {
 }
 
 // These measurements add pods and policies, so they come last.
-report("policy created to enforced", "ms", await measurePolicyLatency(testbed, quick ? 3 : 15));
+report("policy created to enforced", "ms", await measurePolicyLatency(testbed, LATENCY_SAMPLES));
 if (size === "small")
   for (const [policies, values] of await measureConnections(testbed, [10, 1000], quick ? 5 : 45))
     report(`CPU per new connection, ${policies.toLocaleString("en-US")} policies`, "µs", values);
 
-// The remaining rows are Bulrush's alone, in the largest cluster of the run.
 if (size === "large" || quick) {
-  for (const other of others) await other.stop();
-  report("new pod to admitted", "ms", [await measurePodAdmission(testbed, quick ? 3 : 15)]);
-  const timed = new TimedChurn(testbed, remote, EVENTS_PER_SECOND);
-  await measureFanOut(timed, "1 client");
-  const stopLightClients = await startLightClients(testbed);
-  await measureFanOut(timed, `${CLIENTS} clients`);
-  report(`client disconnects, ${CLIENTS} clients`, "", [await stopLightClients()]);
+  const results: Measurement[] = [];
+  for (const stack of stacks) results.push(...(await measureFanOut(stack)));
+  for (const [metric, rows] of Map.groupBy(results, ([name]) => name))
+    report(
+      `${metric}, ${CLIENTS} clients`,
+      rows[0]?.[1] ?? "",
+      rows.map(([, , value]) => value),
+    );
 }

@@ -19,8 +19,18 @@ import {
   startConnect,
 } from "../../harness/lab/posix.ts";
 import { runningPod } from "../../harness/resources.ts";
+import type { Stack } from "./stack.ts";
 import type { Testbed } from "./testbed.ts";
-import { admit, ingressPolicy, isolatedNamespace, NODE_ADDRESSES, nodeName, stored, type Write } from "./workload.ts";
+import {
+  admit,
+  deletionOf,
+  ingressPolicy,
+  isolatedNamespace,
+  NODE_ADDRESSES,
+  nodeName,
+  stored,
+  type Write,
+} from "./workload.ts";
 
 const PORT = 8080;
 /** The time between two changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
@@ -96,11 +106,10 @@ export async function measurePolicyLatency(testbed: Testbed, samples: number): P
 
 /**
  * Returns the median time in milliseconds from the write that gives a pod on another node its address to the first
- * datagram from that pod that Bulrush's node admits.
+ * datagram from that pod that the stack's node admits.
  */
-export async function measurePodAdmission(testbed: Testbed, samples: number): Promise<number> {
+export async function measurePodAdmission(testbed: Testbed, stack: Stack, samples: number): Promise<number> {
   testbed.progress("admission of new pods");
-  const [stack] = testbed.stacks;
   const namespace = "admission";
   const server = localPod(namespace, "admitter");
   const to = stack.addPod(server);
@@ -119,12 +128,14 @@ export async function measurePodAdmission(testbed: Testbed, samples: number): Pr
   for (const [sample, { pod, from }] of clients.entries()) {
     await sleep(PAUSE_MS);
     const probe = new FirstArrival(from, to, addressOf(server), PORT);
-    if (await probe.isOpen(10)) throw new Error(`${stack.name} admits ${pod.address} before a pod has that address`);
+    if (sample > 0 && (await probe.isOpen(10)))
+      throw new Error(`${stack.name} admits ${pod.address} before a pod has that address`);
     const latencyMs = await timeToArrival(probe, () => testbed.write([podWrite(pod, 1)]));
     // The first sample includes the setup of the server.
     if (sample > 0) latencies.push(latencyMs);
     probe.close();
   }
+  await testbed.write([server, ...clients.map(({ pod }) => pod)].map((pod) => deletionOf(podWrite(pod))));
   return median(latencies);
 }
 
@@ -133,6 +144,7 @@ interface WidePod {
   create(): Promise<number>;
   /** Throws unless the pod admits the peer and denies an address that no pod has. */
   verify(): Promise<void>;
+  delete(): Promise<void>;
 }
 
 /**
@@ -156,6 +168,7 @@ export async function prepareWidePod(testbed: Testbed, peer: TestPod): Promise<W
   };
   return {
     create: () => withProbe(fromPeer, (probe) => timeToArrival(probe, () => testbed.write([podWrite(pod)]))),
+    delete: () => testbed.write([deletionOf(podWrite(pod))]),
     async verify() {
       if (!(await withProbe(fromPeer, (probe) => probe.isOpen(100))))
         throw new Error(`The wide pod denies the pod ${peer.namespace}/${peer.name}`);

@@ -1,7 +1,7 @@
 /** A Typha and one node agent, of Bulrush or of Calico. Each agent has a network namespace of its own. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
@@ -175,6 +175,14 @@ export class Stack {
     return cpuMsOf(this.#pid(role));
   }
 
+  /** Returns the CPU time of the living threads in milliseconds. Unlike `cpuMs`, it is not rounded to clock ticks. */
+  threadCpuMs(role: Role): number {
+    const tasks = `/proc/${this.#pid(role)}/task`;
+    const nanoseconds = (task: string): number =>
+      Number.parseInt(readFileSync(join(tasks, task, "schedstat"), "utf8"), 10);
+    return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1e6;
+  }
+
   /** Returns the current (`VmRSS`) or peak (`VmHWM`) resident memory of a process. */
   residentBytes(role: Role, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
     const status = readFileSync(`/proc/${this.#pid(role)}/status`, "utf8");
@@ -205,6 +213,11 @@ export class Stack {
     return new RegExp(`\\b${address.replaceAll(".", String.raw`\.`)}\\b`).test(this.#nft("list sets ip"));
   }
 
+  /** True if an nftables rule on the agent's host has the destination port. */
+  hasRuleFor(port: number): boolean {
+    return this.#nft("--terse", "list ruleset").includes(`dport ${port}`);
+  }
+
   async stop(): Promise<void> {
     await Promise.all([...this.#running.values()].map((program) => program.stop("SIGKILL")));
   }
@@ -232,7 +245,7 @@ export class Stack {
     return program?.pid ?? 0;
   }
 
-  #nft(command: string): string {
-    return this.host.run(() => execFileSync("nft", [command], { encoding: "utf8", maxBuffer: 1 << 26 }));
+  #nft(...args: string[]): string {
+    return this.host.run(() => execFileSync("nft", args, { encoding: "utf8", maxBuffer: 1 << 26 }));
   }
 }

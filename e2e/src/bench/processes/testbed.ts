@@ -6,6 +6,7 @@ import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -24,10 +25,12 @@ const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 /** The churn deletes this many pods, recreates them, and continues with the next ones. */
 export const CHURN_GROUP = 25;
 
-/** Yields the pods to toggle, without end. */
+/** Yields the pods to toggle, without end. The order is random, so that each kind of pod has its share of any period. */
 export function* churnOrder(pods: readonly Pod[]): Generator<Pod, never> {
+  const random = seededRandom(3);
+  const shuffled = pods.map((pod) => ({ pod, rank: random() })).sort((a, b) => a.rank - b.rank);
   for (let first = 0; ; first = (first + CHURN_GROUP) % (pods.length - CHURN_GROUP)) {
-    const group = pods.slice(first, first + CHURN_GROUP);
+    const group = shuffled.slice(first, first + CHURN_GROUP).map(({ pod }) => pod);
     yield* [...group, ...group];
   }
 }
@@ -121,6 +124,16 @@ export class Testbed {
     }
   }
 
+  async waitForApiServer(): Promise<void> {
+    // A consistent list waits until the API server's watch cache is current.
+    for (const path of ["/api/v1/pods", "/apis/crd.projectcalico.org/v1/ipamblocks"])
+      await waitFor(
+        `the API server has all of ${path}`,
+        async () => (await this.kube.admin.request("GET", `${path}?labelSelector=none`)).status === 200,
+        { timeoutMs: 300_000 },
+      );
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.stacks.map((stack) => stack.stop()));
     await this.kube.stop();
@@ -134,13 +147,7 @@ export class Testbed {
       const step = Array.from({ length: LOAD_STEP }, () => objects.next().value).filter((write) => write !== undefined);
       if (step.length === 0) return;
       await this.write(step);
-      // A consistent list waits until the API server's watch cache is current.
-      for (const path of ["/api/v1/pods", "/apis/crd.projectcalico.org/v1/ipamblocks"])
-        await waitFor(
-          `the API server has all of ${path}`,
-          async () => (await this.kube.admin.request("GET", `${path}?labelSelector=none`)).status === 200,
-          { timeoutMs: 300_000 },
-        );
+      await this.waitForApiServer();
       count += step.length;
       this.progress(`wrote ${count} objects of a cluster with ${this.workload.pods.length} pods`);
     }

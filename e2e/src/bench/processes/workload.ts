@@ -13,14 +13,13 @@ export interface ClusterSize {
   readonly localPods: number;
 }
 
-export type SizeName = "small" | "large" | "tenth" | "third" | "full";
+export type SizeName = "small" | "large" | "tenth" | "full";
 
 /** `full` is the largest cluster that Kubernetes supports: 5,000 nodes and 150,000 pods. */
 export const SIZES: Readonly<Record<SizeName, ClusterSize>> = {
   small: { namespaces: 2, nodes: 5, localPods: 30 },
   large: { namespaces: 200, nodes: 250, localPods: 100 },
   tenth: { namespaces: 200, nodes: 500, localPods: 100 },
-  third: { namespaces: 667, nodes: 1667, localPods: 100 },
   full: { namespaces: 2000, nodes: 5000, localPods: 100 },
 };
 
@@ -31,7 +30,7 @@ export const POLICIES_PER_NAMESPACE = 5;
 const BLOCK_ADDRESSES = 64;
 /** Each node has room for two IPAM blocks. The first address is its tunnel address. */
 export const NODE_ADDRESSES: number = 2 * BLOCK_ADDRESSES;
-const CALICO = "crd.projectcalico.org/v1";
+export const CALICO = "crd.projectcalico.org/v1";
 
 /** The measured node is node number 0. */
 export const nodeName = (node: number): string => `node-${node}`;
@@ -44,6 +43,8 @@ export function countsOf({ nodes, namespaces }: ClusterSize): Readonly<Record<"n
 
 /** An etcd key with its object, or with undefined to delete it. */
 export type Write = readonly [key: string, object: object | undefined];
+
+export const deletionOf = ([key]: Write): Write => [key, undefined];
 
 export interface Pod {
   /** The offset of the pod's address in the IP pool. */
@@ -111,8 +112,7 @@ export class Workload {
 
   /** Returns every object of the cluster. */
   *all(): Generator<Write, undefined> {
-    const spec = { cidr: "10.64.0.0/12", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" };
-    yield stored("crd.projectcalico.org/ippools", CALICO, "IPPool", { name: "default" }, { spec });
+    yield poolObject();
     for (let node = 0; node < this.#size.nodes; node++) yield nodeObject(node);
     yield* this.#mix.objects;
     for (const app of this.#mix.apps) if (app.hasService) yield serviceObject(app);
@@ -129,6 +129,11 @@ export class Workload {
     if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
     const slices = this.#byService.has(pod.appNumber) ? [this.#slice(pod)] : [];
     return [this.#pod(pod), ...slices, this.#block(blockOf(pod))];
+  }
+
+  /** Returns the deletions of the IP pool and its blocks, which a cluster with another network plugin lacks. */
+  withoutIpam(): readonly Write[] {
+    return [...this.#byBlock.keys().map((block) => this.#block(block)), poolObject()].map(deletionOf);
   }
 
   #running(pods: readonly Pod[] = []): Pod[] {
@@ -251,6 +256,11 @@ export function stored(
     key,
     { apiVersion, kind, metadata: { ...metadata, uid, creationTimestamp: "2026-10-01T00:00:00Z" }, ...fields },
   ];
+}
+
+function poolObject(): Write {
+  const spec = { cidr: "10.64.0.0/12", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" };
+  return stored("crd.projectcalico.org/ippools", CALICO, "IPPool", { name: "default" }, { spec });
 }
 
 function nodeObject(node: number): Write {

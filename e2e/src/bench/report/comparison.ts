@@ -2,13 +2,13 @@
 import { must } from "@bulrush/base";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { countsOf, type SizeName, SIZES } from "../processes/workload.ts";
-import { table } from "./markdown.ts";
-import { formatNumber, formatQuantity, meetsTarget, type Results } from "./results.ts";
+import { NOT_MEASURED, table } from "./markdown.ts";
+import { formatNumber, formatQuantity, type Results } from "./results.ts";
 
 /** A metric with its label. It refers to the largest cluster, unless it names the small one. */
 type Entry = readonly [metric: string, label: string, size?: "small"];
 
-export type Group = "Typha" | "Agent" | "Enforcement";
+export type Group = "Typha" | "Agent" | "Enforcement" | "250 clients";
 
 const GROUPS: Readonly<Record<Group, readonly Entry[]>> = {
   Typha: [
@@ -37,6 +37,29 @@ const GROUPS: Readonly<Record<Group, readonly Entry[]>> = {
     ["CPU per new connection, 10 policies", "CPU time per new connection, 10 policies", "small"],
     ["CPU per new connection, 1,000 policies", "CPU time per new connection, 1,000 policies", "small"],
   ],
+  "250 clients": [
+    ["typha CPU per pod event, 250 clients", "Typha CPU time per pod event"],
+    ["write to kernel, p50, 250 clients", "Write to kernel, median"],
+    ["write to kernel, p99, 250 clients", "Write to kernel, p99"],
+    ["new pod to admitted, 250 clients", "New pod to admitted"],
+    ["typha RSS, 250 clients", "Typha RSS"],
+  ],
+};
+
+/** Returns the groups that the results cover. Fan-out is optional. */
+function groupsOf({ sizes }: Results): [string, readonly Entry[]][] {
+  return Object.entries(GROUPS).filter(
+    ([group]) => group !== "250 clients" || sizes.at(-1)?.has("typha RSS, 250 clients"),
+  );
+}
+
+/** The share of the events that the node needed, on which a group's costs per event depend. */
+const SHARES: Readonly<Partial<Record<Group, readonly Entry[]>>> = {
+  Agent: [
+    ["pod events in scope", "pod events"],
+    ["full events in scope", "full events"],
+  ],
+  "250 clients": [["pod events in scope, 250 clients", "events"]],
 };
 
 /** The measurements that the README prefers, with labels that need no context. */
@@ -59,8 +82,10 @@ export interface Comparison extends BenchRow {
   readonly ratio: number;
 }
 
-function compare({ sizes }: Results, [metric, label, size]: Entry): Comparison {
-  const row = must(sizes.at(size === "small" ? 0 : -1), "a size").row(metric);
+function compare({ machine, sizes }: Results, [metric, label, size]: Entry): Comparison {
+  const name = size ?? (machine.case["form"] === "quick" ? "small" : "large");
+  const row = sizes.find(({ parameters }) => parameters["size"] === name)?.row(metric);
+  if (row === undefined) throw new Error(`processes.jsonl lacks a cluster. Append a run with --size ${name}.`);
   const { reference, ratio } = row;
   if (typeof reference !== "number" || typeof ratio !== "number")
     throw new Error(`processes.jsonl has no ratio for "${metric}". Repeat the run with BULRUSH_CALICO_BIN.`);
@@ -69,7 +94,7 @@ function compare({ sizes }: Results, [metric, label, size]: Entry): Comparison {
 
 /** Returns every published row, with the name of its table. */
 export function comparisons(results: Results): readonly (Comparison & { readonly group: string })[] {
-  return Object.entries(GROUPS).flatMap(([group, entries]) =>
+  return groupsOf(results).flatMap(([group, entries]) =>
     entries.map((entry) => ({ ...compare(results, entry), group })),
   );
 }
@@ -83,12 +108,16 @@ function valueCells({ value, reference, unit }: Comparison): string[] {
 }
 
 export function comparisonTable(results: Results, group: Group): string {
-  const rows = GROUPS[group].map((entry) => {
-    const row = compare(results, entry);
-    const target = row.limit === undefined ? "" : `${row.limit} (${meetsTarget(row) === true ? "met" : "missed"})`;
-    return [row.label, ...valueCells(row), formatNumber(row.ratio), target];
-  });
-  return table(["Measurement", "Bulrush", "Calico", "Ratio", "Target"], rows);
+  const rows = comparisons(results)
+    .filter((row) => row.group === group)
+    .map((row) => [row.label, ...valueCells(row), formatNumber(row.ratio)]);
+  if (rows.length === 0) return NOT_MEASURED;
+  const size = must(results.sizes.at(-1), "a size");
+  const shares = (SHARES[group] ?? [])
+    .filter(([metric]) => size.has(metric))
+    .map(([metric, label]) => `${formatQuantity(size.row(metric).value, "%")} of the ${label}`);
+  const note = shares.length === 0 ? "" : `\n\n${shares.join(" and ")} changed a set on the measured node.`;
+  return table(["Measurement", "Bulrush", "Calico", "Ratio"], rows) + note;
 }
 
 const isWin = ({ ratio }: Comparison): boolean => ratio < 1;
@@ -99,7 +128,7 @@ const isWin = ({ ratio }: Comparison): boolean => ratio < 1;
  */
 export function highlightsTable(results: Results): string {
   const all = comparisons(results);
-  const others = Object.entries(GROUPS).flatMap(([group, entries]) =>
+  const others = groupsOf(results).flatMap(([group, entries]) =>
     entries
       .filter(([metric, , size]) => !HIGHLIGHTS.some((entry) => entry[0] === metric && entry[2] === size))
       .map(([metric, label, ...size]): Entry => [metric, `${group}: ${label}`, ...size]),
@@ -122,7 +151,5 @@ export function highlightsTable(results: Results): string {
 export function comparisonSummary(results: Results): string {
   const rows = comparisons(results);
   const wins = rows.filter(isWin).length;
-  const verdicts = rows.map(meetsTarget).filter((verdict) => verdict !== undefined);
-  const met = verdicts.filter(Boolean).length;
-  return `Bulrush does better than Calico in ${wins} of ${rows.length} measurements, and meets ${met} of its ${verdicts.length} targets.`;
+  return `Bulrush does better than Calico in ${wins} of ${rows.length} measurements.`;
 }

@@ -5,8 +5,8 @@ import { comparisonSummary, comparisonTable, highlightsTable } from "./compariso
 import { fillBlocks } from "./markdown.ts";
 import { ratioPlot, scalePlot } from "./plots.ts";
 import { readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
-import { scaleTable, sizingGuide, withRequests } from "./sizing.ts";
-import { fanOutTable, mixesTable } from "./variants.ts";
+import { sizingGuide, withRequests } from "./sizing.ts";
+import { nodesTable, scaleTable } from "./scale-tables.ts";
 
 /** Describes when, where and on which commits a benchmark ran. */
 function describeRun({ machine: { case: run, value: cores } }: Results): string {
@@ -36,10 +36,10 @@ export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
       typha: comparisonTable(processes, "Typha"),
       agent: comparisonTable(processes, "Agent"),
       enforcement: comparisonTable(processes, "Enforcement"),
-      "fan-out": fanOutTable(processes),
+      "fan-out": comparisonTable(processes, "250 clients"),
       "scale-run": describeRun(scale),
       scale: scaleTable(scale),
-      mixes: mixesTable(scale),
+      nodes: nodesTable(scale),
     }),
     fill("README.md", { highlights: highlightsTable(processes) }),
     fill("docs/how-to/scale-typha.md", { requests: sizingGuide(scale) }),

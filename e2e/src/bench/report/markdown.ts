@@ -1,3 +1,5 @@
+export const NOT_MEASURED = "The published run does not include these measurements.";
+
 /** Returns a Markdown table whose columns are right-aligned, except for the first. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { parseDocument } from "yaml";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisons, highlightsTable } from "./comparison.ts";
 import { performanceFiles } from "./files.ts";
 import { fillBlocks } from "./markdown.ts";
-import { formatQuantity, meetsTarget, parseResults, readResults, type Results } from "./results.ts";
-import { scaleTable, withRequests } from "./sizing.ts";
-import { fanOutTable, mixesTable } from "./variants.ts";
+import { formatQuantity, parseResults, readResults, type Results } from "./results.ts";
+import { nodesTable, scaleTable } from "./scale-tables.ts";
+import { minimumLimitMiB, sizingGuide, withRequests } from "./sizing.ts";
 
 /** Returns the results of a `scale` run with one size. */
 function scaleResults(values: Readonly<Record<string, number>>): Results {
@@ -62,35 +63,56 @@ test("requests cover the measured use, and the rest of values.yaml is kept", () 
 test("refuses the results of a run that ended early", () => {
   assert.throws(() => scaleTable(scaleResults({ "typha start time": 1 })), /no "typha RSS" for size tenth/);
   assert.throws(() => scaleResults({}), /not the output of/);
-  assert.throws(() => mixesTable(scaleResults({ "snapshot bytes": 1 })), /no "snapshot bytes" .*tenant mix/);
-  assert.throws(
-    () => fanOutTable(scaleResults({ "new pod to admitted": 1 })),
-    /no "typha CPU per pod event, 1 client"/,
+  const typicalOnly = scaleResults({ "typha start time": 1, "snapshot bytes": 1, "agent RSS": 1 });
+  assert.throws(() => nodesTable(typicalOnly), /no "agent RSS" .*policy only node/);
+  const processes = readResults("processes");
+  assert.throws(() => comparisons({ ...processes, sizes: processes.sizes.slice(1) }), /--size small/);
+});
+
+/** Returns the output of a `scale` run on one cluster. `nodes` has the values by kind of node and metric. */
+function output(size: string, mix: string, nodes: Record<string, Record<string, number>>, run: object = {}): string {
+  const rows = Object.entries(nodes).flatMap(([node, values]) =>
+    Object.entries(values).map(([metric, value]) => ({ case: { size, mix, node }, metric, value })),
   );
+  return [{ case: { form: "full", bulrush: "a", ...run }, metric: "machine", value: 2 }, ...rows]
+    .map((row) => `${JSON.stringify({ bench: "scale", ...row })}\n`)
+    .join("");
+}
+
+test("joins runs in any order, and keeps only the last run of a cluster", () => {
+  const text =
+    output("full", "tenant", { typical: { RSS: 1, CPU: 1 } }, { bulrush: "replaced" }) +
+    output("full", "uniform", { wide: { RSS: 20 }, typical: { RSS: 30 } }) +
+    output("tenth", "uniform", { typical: { RSS: 5 } }, { bulrush: "b" }) +
+    output("full", "tenant", { typical: { RSS: 10 } });
+  const { machine, sizes } = parseResults("scale", text);
+  assert.equal(machine.case["bulrush"], "a, b");
+  assert.deepEqual(
+    sizes.map((size) => size.row("RSS").value),
+    [5, 30],
+  );
+  assert.equal(sizes[1]?.row("RSS", { mix: "uniform", node: "wide" }).value, 20);
+  assert.equal(sizes[1]?.row("RSS", { mix: "tenant", node: "typical" }).value, 10);
+  assert.equal(sizes[1]?.has("CPU", { mix: "tenant", node: "typical" }), false);
+  const quick = output("tenth", "tenant", { typical: { RSS: 1 } }, { form: "quick" });
+  assert.throws(() => parseResults("scale", text + quick), /differ in "form"/);
 });
 
-test("tells the rows of each mix and node apart, and refuses a run that was limited to some", () => {
-  const parse = (form: string): Results => {
-    const rows = [
-      { case: { form }, metric: "machine", value: 2 },
-      { case: { size: "full", mix: "tenant", node: "typical" }, metric: "agent RSS", value: 10 },
-      { case: { size: "full", mix: "uniform", node: "wide" }, metric: "agent RSS", value: 20 },
-      { case: { size: "full", mix: "uniform", node: "typical" }, metric: "agent RSS", value: 30 },
-    ];
-    return parseResults("scale", rows.map((row) => JSON.stringify({ bench: "scale", ...row })).join("\n"));
-  };
-  const [size] = parse("full").sizes;
-  assert.equal(size?.row("agent RSS", { mix: "tenant", node: "typical" }).value, 10);
-  assert.equal(size?.row("agent RSS", { mix: "uniform", node: "wide" }).value, 20);
-  assert.equal(size?.row("agent RSS").value, 30);
-  assert.throws(() => parse("partial"), /--size or --mix/);
+test("a typical node of the costlier mix sets the agent's request, and a wide node its limit", () => {
+  const typical = { "typha peak RSS": 100, "typha CPU": 0.1, "agent peak RSS": 100, "agent CPU": 0.02 };
+  const text =
+    output("full", "uniform", { typical, wide: { "agent peak RSS": 400, "agent peak RSS at start": 500 } }) +
+    output("full", "tenant", { typical: { ...typical, "agent peak RSS": 300 } });
+  // Twice 500 MB is 953.7 MiB.
+  assert.match(sizingGuide(parseResults("scale", text)), /`agent` \| 50m \| 384Mi \| 960Mi/);
 });
 
-test("a target applies to the ratio if there is one, and otherwise to the value", () => {
-  const row = { bench: "", case: {}, metric: "", unit: "", value: 100 };
-  assert.equal(meetsTarget({ ...row, ratio: 0.8, limit: 0.8 }), true);
-  assert.equal(meetsTarget({ ...row, limit: 99 }), false);
-  assert.equal(meetsTarget(row), undefined);
+test("the chart's memory limits suffice for every measured cluster", () => {
+  const values = parseDocument(readFileSync(join(REPOSITORY, "deploy/helm/bulrush/values.yaml"), "utf8"));
+  for (const role of ["typha", "agent"] as const) {
+    const limitMiB = 1024 * Number(String(values.getIn([role, "resources", "limits", "memory"])).replace("Gi", ""));
+    for (const size of readResults("scale").sizes) assert.ok(minimumLimitMiB(size, role) <= limitMiB, role);
+  }
 });
 
 test("formats quantities with three significant digits", () => {

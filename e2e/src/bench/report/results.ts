@@ -3,41 +3,71 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { type SizeName, SIZES } from "../processes/workload.ts";
 
 export const RESULTS_DIRECTORY = "docs/performance";
 
-/** One complete run of the `processes` or `scale` benchmark. */
+/** The runs of the `processes` or `scale` benchmark. */
 export interface Results {
-  /** The row that describes the run. */
+  /** The row that describes the runs. It lists all their dates and commits. */
   readonly machine: BenchRow;
   /** The rows of each cluster size by metric, from the smallest size to the largest. */
   readonly sizes: readonly SizeResults[];
 }
 
+/** A wide node has a pod that admits all namespaces, so it needs the address of every pod. */
+export type NodeKind = "typical" | "wide" | "domain names" | "policy only";
+
 /** One of the clusters and nodes that `scale` measures at each size. */
 export interface Variant {
   readonly mix: "uniform" | "tenant";
-  readonly node: "typical" | "wide";
+  readonly node: NodeKind;
 }
 
-/** The variant of a row that names none, and the one that the sizing guide follows. */
+/** The variant of a row that names none. */
 const DEFAULT_VARIANT: Variant = { mix: "uniform", node: "typical" };
 
 export interface SizeResults {
   readonly parameters: BenchRow["case"];
   /** Returns the row of a metric. Throws if there is none, as after a run that failed. */
   row(metric: string, variant?: Variant): BenchRow;
-  has(metric: string): boolean;
+  has(metric: string, variant?: Variant): boolean;
+  readonly rows: readonly BenchRow[];
 }
 
-/** Parses a benchmark's output. Ignores other lines, such as those that npm prints. */
+/** Merges the first rows of several runs. Throws if the runs are not comparable. */
+function mergeMachines(first: BenchRow, all: readonly BenchRow[]): BenchRow {
+  const conditions = Object.keys(first.case).map((name): [string, string] => {
+    const values = [...new Set(all.map((row) => row.case[name]))];
+    if (values.length > 1 && name !== "date" && name !== "bulrush")
+      throw new Error(`The runs in ${first.bench}.jsonl differ in "${name}": ${values.join(", ")}`);
+    return [name, values.join(", ")];
+  });
+  return { ...first, case: Object.fromEntries(conditions) };
+}
+
+/**
+ * Parses the output of one or more runs of a benchmark, in any order. The last run of a size and mix replaces the
+ * earlier ones. Ignores other lines, such as those that npm prints.
+ */
 export function parseResults(bench: string, text: string): Results {
-  const lines = text.split("\n").filter((line) => line.startsWith("{"));
-  const [machine, ...rows] = lines.map((line) => JSON.parse(line) as BenchRow);
-  if (machine?.metric !== "machine" || machine.bench !== bench || rows.length === 0)
-    throw new Error(`${bench}.jsonl is not the output of "npm run bench -- ${bench}"`);
-  if (machine.case["form"] === "partial")
-    throw new Error(`${bench}.jsonl is from a run with --size or --mix. Repeat the run without them.`);
+  const invalid = new Error(`${bench}.jsonl is not the output of "npm run bench -- ${bench}"`);
+  const clusters = new Map<string, { readonly run: BenchRow; readonly rows: BenchRow[] }>();
+  let run: BenchRow | undefined;
+  for (const line of text.split("\n").filter((each) => each.startsWith("{"))) {
+    const row = JSON.parse(line) as BenchRow;
+    const key = `${row.case["size"]}/${row.case["mix"]}`;
+    const cluster = clusters.get(key);
+    if (row.metric === "machine") run = row;
+    else if (run?.bench !== bench) throw invalid;
+    else if (cluster?.run === run) cluster.rows.push(row);
+    else clusters.set(key, { run, rows: [row] });
+  }
+  const runs = [...clusters.values()].map((cluster) => cluster.run);
+  if (runs[0] === undefined) throw invalid;
+  const machine = mergeMachines(runs[0], runs);
+  const nodesOf = (row: BenchRow): number => Number(row.case["nodes"] ?? SIZES[row.case["size"] as SizeName].nodes);
+  const rows = [...clusters.values()].flatMap((cluster) => cluster.rows).sort((a, b) => nodesOf(a) - nodesOf(b));
   const sizes = [...Map.groupBy(rows, (row) => row.case["size"])].map(([size, group]): SizeResults => {
     const find = (metric: string, variant: Variant): BenchRow | undefined =>
       group.find((row) => {
@@ -52,7 +82,8 @@ export function parseResults(bench: string, text: string): Results {
         const cluster = `size ${size} (${variant.mix} mix, ${variant.node} node)`;
         throw new Error(`${bench}.jsonl has no "${metric}" for ${cluster}. Repeat the run.`);
       },
-      has: (metric) => find(metric, DEFAULT_VARIANT) !== undefined,
+      has: (metric, variant = DEFAULT_VARIANT) => find(metric, variant) !== undefined,
+      rows: group,
     };
   });
   return { machine, sizes };
@@ -61,11 +92,6 @@ export function parseResults(bench: string, text: string): Results {
 /** Reads the results that are stored in the repository. */
 export function readResults(bench: string): Results {
   return parseResults(bench, readFileSync(join(REPOSITORY, RESULTS_DIRECTORY, `${bench}.jsonl`), "utf8"));
-}
-
-/** Returns whether a row meets its target, or undefined if it has none. */
-export function meetsTarget({ ratio, value, limit }: BenchRow): boolean | undefined {
-  return limit === undefined ? undefined : (ratio ?? value) <= limit;
 }
 
 export function formatNumber(value: number): string {
@@ -79,5 +105,5 @@ export function formatQuantity(value: number, unit: string, scale: number = valu
     0,
     multiples.findLastIndex((_, i) => scale >= 1000 ** i),
   );
-  return `${formatNumber(value / 1000 ** power)} ${multiples[power]}`.trimEnd();
+  return `${formatNumber(value / 1000 ** power)} ${multiples[power]}`.trimEnd().replace(" %", "%");
 }

@@ -1,31 +1,14 @@
-/** The presentation of the `scale` results, and the resource requests that follow from them. */
+/** The resource requests and limits that follow from the `scale` results. */
 import { must } from "@bulrush/base";
 import { isScalar, parseDocument } from "yaml";
 import { table } from "./markdown.ts";
-import { formatNumber, formatQuantity, meetsTarget, type Results, type SizeResults } from "./results.ts";
-
-export const LABELS = {
-  "typha RSS": "Typha RSS",
-  "typha peak RSS": "Typha peak RSS",
-  "typha CPU": "Typha CPU",
-  "typha start time": "Typha time to readiness",
-  "typha start CPU": "Typha CPU time per start",
-  "agent RSS": "Agent RSS",
-  "agent peak RSS": "Agent peak RSS",
-  "agent CPU": "Agent CPU",
-  "agent start time": "Agent time to readiness",
-  "agent start CPU": "Agent CPU time per start",
-  "write to kernel, p50": "Write to kernel, median",
-  "write to kernel, p99": "Write to kernel, p99",
-  "latency samples": "Latency samples",
-  "events written": "Full events written",
-  "client disconnects": "Client disconnects",
-  "API server and etcd CPU": "API server and etcd CPU",
-  "machine CPU": "CPU of the whole machine",
-} as const;
+import { formatNumber, type Results, type SizeResults } from "./results.ts";
 
 /** A memory request is this multiple of the peak RSS. */
 const MEMORY_HEADROOM = 1.25;
+/** The main heap may use half of the limit, and Node.js grants it at least 256 MiB. */
+const LIMIT_HEADROOM = 2;
+const MIN_LIMIT_MIB = 512;
 const MEMORY_STEP_MIB = 32;
 const CPU_STEP_MILLICORES = 50;
 
@@ -33,45 +16,48 @@ type Role = "typha" | "agent";
 
 const count = ({ parameters }: SizeResults, name: string): string => formatNumber(Number(parameters[name]));
 
-export function scaleTable({ sizes }: Results): string {
-  const counts = ["Pods", "Policies"].map((name) => [
-    name,
-    ...sizes.map((size) => count(size, name.toLowerCase())),
-    "",
-  ]);
-  const measurements = Object.entries(LABELS).map(([metric, label]) => {
-    const rows = sizes.map((size) => size.row(metric));
-    const last = must(rows.at(-1), "a size");
-    const verdict = meetsTarget(last) === true ? "met" : "missed";
-    const target = last.limit === undefined ? "" : `${formatQuantity(last.limit, last.unit)} (${verdict})`;
-    return [label, ...rows.map(({ value, unit }) => formatQuantity(value, unit)), target];
-  });
-  const header = ["Measurement", ...sizes.map((size) => `${count(size, "nodes")} nodes`), "Target at full scale"];
-  return table(header, [...counts, ...measurements]);
+const roundUp = (value: number, step: number): number => Math.ceil(value / step) * step;
+
+/** Returns the highest value of a metric in any mix, at the start or under churn. Throws if there is none. */
+function highest(size: SizeResults, metric: string, nodes: "typical" | "any"): number {
+  const rows = size.rows
+    .filter((row) => row.metric === metric || row.metric === `${metric} at start`)
+    .filter((row) => nodes === "any" || (row.case["node"] ?? "typical") === nodes);
+  return Math.max(size.row(metric).value, ...rows.map(({ value }) => value));
 }
 
-/** Returns a container's resource requests as Kubernetes quantities. */
-export function requestsOf(size: SizeResults, role: Role): Readonly<Record<"cpu" | "memory", string>> {
-  const roundUp = (value: number, step: number): number => Math.ceil(value / step) * step;
-  const peakMiB = (size.row(`${role} peak RSS`).value * 1e6) / 2 ** 20;
+const memoryMiB = (megabytes: number): number => roundUp((megabytes * 1e6) / 2 ** 20, MEMORY_STEP_MIB);
+
+/** Returns a container's resource requests as Kubernetes quantities. The agent's are for a typical node. */
+function requestsOf(size: SizeResults, role: Role): Readonly<Record<"cpu" | "memory", string>> {
+  const nodes = role === "agent" ? "typical" : "any";
   return {
-    cpu: `${roundUp(size.row(`${role} CPU`).value * 1000, CPU_STEP_MILLICORES)}m`,
-    memory: `${roundUp(peakMiB * MEMORY_HEADROOM, MEMORY_STEP_MIB)}Mi`,
+    cpu: `${roundUp(highest(size, `${role} CPU`, nodes) * 1000, CPU_STEP_MILLICORES)}m`,
+    memory: `${memoryMiB(highest(size, `${role} peak RSS`, nodes) * MEMORY_HEADROOM)}Mi`,
   };
 }
 
+/** Returns a container's lowest safe memory limit. A DaemonSet has one limit, so the node that needs most sets it. */
+export function minimumLimitMiB(size: SizeResults, role: Role): number {
+  return Math.max(MIN_LIMIT_MIB, memoryMiB(highest(size, `${role} peak RSS`, "any") * LIMIT_HEADROOM));
+}
+
 export function sizingGuide({ sizes }: Results): string {
-  const rows = sizes.map((size) => [
-    `${count(size, "nodes")} nodes, ${count(size, "pods")} pods, ${count(size, "policies")} policies`,
-    ...Object.values(requestsOf(size, "typha")),
-    ...Object.values(requestsOf(size, "agent")),
-  ]);
+  const rows = sizes.flatMap((size) =>
+    (["typha", "agent"] as const).map((role) => [
+      `${count(size, "nodes")} nodes, ${count(size, "pods")} pods`,
+      `\`${role}\``,
+      ...Object.values(requestsOf(size, role)),
+      `${minimumLimitMiB(size, role)}Mi`,
+    ]),
+  );
   const smallest = must(sizes[0], "a size");
   return [
-    table(["Cluster, up to", "Typha CPU", "Typha memory", "Agent CPU", "Agent memory"], rows),
+    table(["Cluster, up to", "Component", "CPU request", "Memory request", "Lowest memory limit"], rows),
     "",
-    `The chart's defaults are the first row. Memory is ${MEMORY_HEADROOM} times the peak RSS. CPU is the mean use with ${count(smallest, "clients")} clients`,
-    `per replica and ${count(smallest, "eventsPerSecond")} pod changes per second. Both are rounded up.`,
+    `The chart's default requests are those of the smallest cluster. CPU is the mean use with ${count(smallest, "clients")} clients per replica and`,
+    `${count(smallest, "eventsPerSecond")} pod changes per second. The memory request is ${MEMORY_HEADROOM} times the peak RSS, for the agent on a typical node.`,
+    `The limit is ${LIMIT_HEADROOM} times the peak RSS on any kind of node, and at least ${MIN_LIMIT_MIB}Mi. All are rounded up.`,
   ].join("\n");
 }
 

@@ -3,13 +3,15 @@
  * namespaces. Prints benchmark rows as JSON lines.
  */
 import { must } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { CLIENTS, startLightClients, TimedChurn } from "../processes/fan-out.ts";
 import type { MixName } from "../processes/mixes.ts";
 import { prepareWidePod } from "../processes/packets.ts";
 import { cpuMsOf, machineCpuMs, type Role, ROLES } from "../processes/stack.ts";
 import { Testbed } from "../processes/testbed.ts";
-import { type SizeName, SIZES } from "../processes/workload.ts";
+import { CALICO, deletionOf, type SizeName, SIZES, stored } from "../processes/workload.ts";
+import type { NodeKind } from "../report/results.ts";
 
 const size = process.argv[2] as SizeName;
 const mix = process.argv[4] as MixName;
@@ -17,21 +19,44 @@ const quick = process.argv.includes("--quick");
 
 /** The load is the same at every size, so that the results differ only by the size of the cluster. */
 const EVENTS_PER_SECOND = 100;
-const WARM_UP_SECONDS = quick ? 2 : 10;
-const CHURN_SECONDS = quick ? 5 : size === "full" ? 100 : 50;
+const WARM_UP_SECONDS = quick ? 1 : 5;
+/** Each second gives about 10 latency samples. A minute at full scale also spans the periodic work of both processes. */
+const CHURN_SECONDS: Readonly<Record<NodeKind, number>> = {
+  typical: size === "full" ? 60 : 30,
+  wide: size === "full" ? 30 : 20,
+  "domain names": 16,
+  "policy only": 20,
+};
 
-/** The upper bounds for a typical node at full scale. */
-const TARGETS: Readonly<Record<string, number>> = { "agent RSS": 250, "typha RSS": 700, "write to kernel, p99": 250 };
+/** The upper bounds at full scale, for both mixes. */
+const TARGETS: Readonly<Partial<Record<NodeKind, Readonly<Record<string, number>>>>> = {
+  typical: {
+    "agent RSS": 200,
+    "agent start CPU": 4,
+    "snapshot bytes": 600_000,
+    "write to kernel, p99": 250,
+    "typha RSS": 800,
+  },
+  wide: { "agent RSS": 380, "write to kernel, p99": 250, "typha RSS": 800 },
+  "policy only": { "agent RSS": 135 },
+};
 
-/** A wide node has a pod that admits all namespaces, so it needs the address of every pod. */
-type NodeKind = "typical" | "wide";
+/** The settings of the chart's `agent.policyOnly`. */
+const POLICY_ONLY = {
+  FELIX_ROUTESYNCDISABLED: "true",
+  FELIX_REMOVEEXTERNALROUTES: "false",
+  FELIX_IPFORWARDING: "Disabled",
+};
+/** No other rule has this port. */
+const DOMAIN_PORT = 44_321;
 
 function report(node: NodeKind, metric: string, unit: string, value: number): void {
-  const limit = size === "full" && node === "typical" ? TARGETS[metric] : undefined;
+  const limit = size === "full" ? TARGETS[node]?.[metric] : undefined;
   const counts = { nodes: SIZES[size].nodes, pods: workload.pods.length, policies: workload.policyCount };
+  const clients = node === "typical" || node === "wide" ? CLIENTS : 1;
   const row: BenchRow = {
     bench: "scale",
-    case: { size, mix, node, ...counts, clients: CLIENTS, eventsPerSecond: EVENTS_PER_SECOND },
+    case: { size, mix, node, ...counts, clients, eventsPerSecond: EVENTS_PER_SECOND },
     metric,
     value: digits(value),
     unit,
@@ -44,15 +69,19 @@ async function measureStart(node: NodeKind, role: Role): Promise<void> {
   testbed.progress(`starting the ${role}`);
   const bytesBefore = stack.syncBytes();
   const startMs = performance.now();
-  await stack.start(role);
+  await stack.start(role, node === "policy only" ? POLICY_ONLY : {});
   report(node, `${role} start time`, "s", (performance.now() - startMs) / 1000);
   report(node, `${role} start CPU`, "s", stack.cpuMs(role) / 1000);
+  report(node, `${role} peak RSS at start`, "MB", stack.residentBytes(role, "VmHWM") / 1e6);
   if (role === "agent") report(node, "snapshot bytes", "B", stack.syncBytes() - bytesBefore);
 }
 
 async function measureChurn(node: NodeKind): Promise<void> {
-  testbed.progress("warming up");
-  await churn.run("full", WARM_UP_SECONDS);
+  // A full event would bring back an IPAM block.
+  const kind = node === "policy only" ? "pod" : "full";
+  const seconds = quick ? 4 : CHURN_SECONDS[node];
+  testbed.progress(`warming up (${node})`);
+  await churn.run(kind, WARM_UP_SECONDS);
 
   const cpuClocks = Object.entries({
     typha: () => stack.cpuMs("typha"),
@@ -62,7 +91,7 @@ async function measureChurn(node: NodeKind): Promise<void> {
   }).map(([name, read]) => ({ name, read, beforeMs: read() }));
   const resident = { typha: [] as number[], agent: [] as number[] };
   const startMs = performance.now();
-  const { eventsPerSecond, latencies } = await churn.run("full", CHURN_SECONDS, () => {
+  const { eventsPerSecond, latencies, percentInScope } = await churn.run(kind, seconds, () => {
     for (const role of ROLES) resident[role].push(stack.residentBytes(role));
   });
   const elapsedMs = performance.now() - startMs;
@@ -70,24 +99,38 @@ async function measureChurn(node: NodeKind): Promise<void> {
   for (const { name, read, beforeMs } of cpuClocks)
     report(node, `${name} CPU`, "cores", (read() - beforeMs) / elapsedMs);
   for (const role of ROLES) {
-    report(node, `${role} RSS`, "MB", median(resident[role].slice(CHURN_SECONDS / 2)) / 1e6);
+    report(node, `${role} RSS`, "MB", median(resident[role].slice(seconds / 2)) / 1e6);
     report(node, `${role} peak RSS`, "MB", stack.residentBytes(role, "VmHWM") / 1e6);
   }
   report(node, "write to kernel, p50", "ms", quantile(latencies, 0.5));
   report(node, "write to kernel, p99", "ms", quantile(latencies, 0.99));
   report(node, "latency samples", "", latencies.length);
   report(node, "events written", "per s", eventsPerSecond);
+  report(node, "events in scope", "%", percentInScope);
 }
 
-/**
- * Starts both processes afresh and measures them under load. A Typha that kept running could send a cached snapshot
- * and the deltas since, which would count as the snapshot's size.
- */
-async function measureNode(node: NodeKind): Promise<void> {
-  for (const role of ROLES) await measureStart(node, role);
-  const stopLightClients = await startLightClients(testbed);
-  await measureChurn(node);
-  report(node, "client disconnects", "", await stopLightClients());
+/** Measures the running agent while a rule with a domain name selects one of its pods. */
+async function measureDomainNames(): Promise<void> {
+  const { namespace, app } = must(
+    workload.pods.find(({ node }) => node === 0),
+    "a local pod",
+  );
+  const rule = { action: "Allow", protocol: "TCP", destination: { domains: ["example.com"], ports: [DOMAIN_PORT] } };
+  const spec = { tier: "default", selector: `app == '${app}'`, types: ["Egress"], egress: [rule] };
+  const policy = stored(
+    "crd.projectcalico.org/networkpolicies",
+    CALICO,
+    "NetworkPolicy",
+    { namespace, name: "by-name" },
+    { spec },
+  );
+  await testbed.write([policy]);
+  await waitFor("the kernel has the domain name rule", () => stack.hasRuleFor(DOMAIN_PORT), {
+    timeoutMs: 120_000,
+    intervalMs: 1000,
+  });
+  await measureChurn("domain names");
+  await testbed.write([deletionOf(policy)]);
 }
 
 await using testbed = await Testbed.start(size, process.argv[3] ?? "", { mix });
@@ -100,18 +143,34 @@ const witness = must(
   "a remote pod",
 );
 const churned = remote.filter((pod) => pod !== witness);
-const churn = new TimedChurn(testbed, churned, EVENTS_PER_SECOND);
+const churn = new TimedChurn(testbed, stack, churned, EVENTS_PER_SECOND);
 
-await measureNode("typical");
+for (const role of ROLES) await measureStart("typical", role);
+const stopLightClients = await startLightClients(testbed, stack);
+await measureChurn("typical");
 
 testbed.progress("adding a pod that admits all namespaces");
 const widePod = await prepareWidePod(testbed, witness);
 const cpuBeforeMs = stack.cpuMs("agent");
 report("wide", "time to become wide", "s", (await widePod.create()) / 1000);
 report("wide", "agent CPU to become wide", "s", (stack.cpuMs("agent") - cpuBeforeMs) / 1000);
-report("wide", "agent RSS after becoming wide", "MB", stack.residentBytes("agent") / 1e6);
 await widePod.verify();
-
+await measureChurn("wide");
 await stack.removeTunnel();
-await measureNode("wide");
+await measureStart("wide", "agent");
 await widePod.verify();
+report("typical", "client disconnects", "", (await stopLightClients()).disconnects);
+
+if (size === "full" || quick) {
+  // Each kind of node gets a new agent, which has no memory left over from the previous kind.
+  await widePod.delete();
+  await testbed.waitForApiServer();
+  await stack.start("agent");
+  await measureDomainNames();
+
+  await stack.removeTunnel();
+  await testbed.write(workload.withoutIpam());
+  await testbed.waitForApiServer();
+  await measureStart("policy only", "agent");
+  await measureChurn("policy only");
+}

@@ -4,8 +4,7 @@ import { runInNewContext } from "node:vm";
 import type { Clock } from "../clock.ts";
 
 /**
- * Configures V8 for a daemon that is about to load a cluster's state. Call it first. The options apply to all threads;
- * docs/performance.md has their measured effects.
+ * Configures V8 for a daemon that is about to load a cluster's state. Call it first. The options apply to all threads.
  */
 export function tuneForStartup(): void {
   // Most code runs too briefly to repay the top-tier compiler. Maglev still optimizes hot functions.
