@@ -41,14 +41,7 @@ export type {
   RuleProtocol,
   ServiceAccountMatch,
 } from "./dataplane/rule.ts";
-export {
-  BucketDigests,
-  bucketCountFor,
-  bucketCountOf,
-  bucketOf,
-  decodeDigests,
-  sumHashes,
-} from "./sync/bucket-digests.ts";
+export { mergeAddressChanges } from "./sync/address-change.ts";
 export {
   decodeClientMessage,
   decodeServerMessage,
@@ -68,16 +61,22 @@ export {
 } from "./sync/protection-report.ts";
 export {
   type Ack,
+  type AddressChange,
   type ClientMessage,
   type Delta,
   type Goodbye,
   type GoodbyeCode,
   type Hello,
   type KV,
+  MAX_ADDRESS_CHANGES,
+  MAX_SCOPE_NAMESPACES,
+  MIN_PROTOCOL_VERSION,
   type Ping,
   PROTOCOL_VERSION,
   type Reject,
   type RejectCode,
+  type ScopeRequest,
+  type ScopeUpdate,
   type ServerMessage,
   type SnapshotChunk,
   type SnapshotEnd,
@@ -90,6 +89,7 @@ export {
   type Welcome,
 } from "./sync/message.ts";
 export { CALICO_PREFIX_BYTES, calicoProbe, isCalicoProtocol } from "./sync/calico-protocol.ts";
+export * as gob from "./sync/gob.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";

@@ -6,6 +6,7 @@ import { type Dialer, upgradeRequest } from "./dialer.ts";
 import { type FrameDecoder, peekMessageType } from "./frame-decoder.ts";
 import { FrameReader, maskedFrame, OPCODE_BINARY } from "./frame-reader.ts";
 import { recordLatency } from "./latency.ts";
+import { DEFAULT_SCOPE } from "./load-plan.ts";
 import type { LoadRecord } from "./load-record.ts";
 
 /** The dial and read timeouts match those of the real sync client. */
@@ -28,6 +29,8 @@ export interface LightClientOptions {
   readonly record: LoadRecord;
   readonly random: () => number;
   readonly isCold: boolean;
+  /** Requests the scope of the node `name.split("/")[0]` instead of the full stream. */
+  readonly scoped?: boolean;
 }
 
 /** State of one connection to a sync server. */
@@ -40,6 +43,7 @@ interface Stream {
   /** Bytes of the HTTP upgrade response received so far. */
   head: Buffer;
   welcomedAtMs: number;
+  isScoped: boolean;
   isInSync: boolean;
   ackedSequence: number;
 }
@@ -136,6 +140,7 @@ export class LightClient {
       phase: "dial",
       head: Buffer.alloc(0),
       welcomedAtMs: 0,
+      isScoped: false,
       isInSync: false,
       ackedSequence: -1,
     };
@@ -168,7 +173,7 @@ export class LightClient {
       this.#disconnect(stream, `HTTP ${status}`);
       return;
     }
-    const { name, syncer, isCold } = this.#options;
+    const { name, syncer, isCold, scoped = false } = this.#options;
     stream.phase = "hello";
     const hello = encodeMessage({
       type: "hello",
@@ -176,7 +181,8 @@ export class LightClient {
       hostname: name,
       syncer,
       info: "bulrush-sync-load",
-      clientId: name,
+      clientId: name.slice(-64),
+      ...(scoped && { scope: DEFAULT_SCOPE }),
       ...(this.#cursor !== undefined && !isCold && { resume: { ...this.#cursor } }),
     });
     stream.socket.write(maskedFrame(hello));
@@ -199,6 +205,7 @@ export class LightClient {
   #onMessage(stream: Stream, message: ServerMessage): void {
     switch (message.type) {
       case "welcome":
+        stream.isScoped = message.scoped === true;
         stream.welcomedAtMs = stream.lastReadAtMs;
         stream.phase = message.resume === "deltas" ? "streaming" : "snapshot";
         this.#cursor = { epoch: message.epoch, sequence: message.sequence };
@@ -231,7 +238,11 @@ export class LightClient {
   #onDelta(stream: Stream, delta: Extract<ServerMessage, { readonly type: "delta" }>): void {
     const { record } = this.#options;
     const cursor = this.#cursor;
-    if (cursor?.sequence !== delta.fromSequence) {
+    if (
+      cursor === undefined ||
+      delta.fromSequence < cursor.sequence ||
+      (delta.fromSequence > cursor.sequence && !stream.isScoped)
+    ) {
       record.gaps++;
       this.#cursor = undefined;
       this.#disconnect(stream, "gap");

@@ -26,6 +26,8 @@ Clients:
   --dial-rate N        New connections per second, or 0 for no limit. Default 200.
   --ack-every SECONDS  Interval between a light client's acks, or 0 to disable them. Default 1.
   --cold               Make light clients request a full snapshot when they reconnect, instead of resuming.
+  --scoped NODE        Request this node's scoped stream instead of the full stream. If repeated, light clients use the
+                       nodes in turn, and verifying clients use the first.
   --syncer NAME        Syncer type: ${SYNCER_TYPES.join(", ")}. Default felix.
 
 Fault injection (N is a number of clients; each records why it was disconnected and then reconnects):
@@ -62,6 +64,7 @@ const OPTIONS = {
   json: { type: "boolean", default: false },
   cold: { type: "boolean", default: false },
   server: { type: "string", multiple: true, default: [] as string[] },
+  scoped: { type: "string", multiple: true },
   syncer: { type: "string", default: "felix" },
   clients: { type: "string", default: "100" },
   verifying: { type: "string", default: "0" },
@@ -121,6 +124,7 @@ export function readArguments(argv: readonly string[]): LoadArguments | undefine
       tls,
       syncer: parseSyncer(values.syncer),
       namePrefix: `load-${process.pid}`,
+      ...(values.scoped !== undefined && { scopedNodes: values.scoped }),
       light: integer("clients"),
       verifying: integer("verifying"),
       bad: Object.fromEntries(BAD_BEHAVIORS.map((behavior) => [behavior, integer(behavior)])) as Record<

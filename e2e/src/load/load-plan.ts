@@ -1,9 +1,12 @@
-import type { SyncerType } from "@bulrush/proto";
+import type { ScopeRequest, SyncerType } from "@bulrush/proto";
 import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
 
 /** Types of client misbehavior that the load generator can simulate. */
 export const BAD_BEHAVIORS = ["slow-reader", "black-hole", "garbage", "half-open", "flood"] as const;
 export type BadBehavior = (typeof BAD_BEHAVIORS)[number];
+
+/** The scope request of an agent with default settings and no static pods. */
+export const DEFAULT_SCOPE: ScopeRequest = { allPeers: false, namespaces: [] };
 
 /** The load to generate, for a whole run or for one worker process. */
 export interface LoadPlan {
@@ -12,6 +15,11 @@ export interface LoadPlan {
   readonly syncer: SyncerType;
   /** Prefix of each client's hostname. */
   readonly namePrefix: string;
+  /**
+   * Nodes whose scoped streams the light clients request in turn. All verifying clients use the first, so that their
+   * states are comparable. Without nodes, clients request the full stream.
+   */
+  readonly scopedNodes?: readonly string[];
   /** Number of light clients, which count messages but store no data. */
   readonly light: number;
   /** Number of full sync clients, whose final states are compared. */

@@ -15,7 +15,6 @@ export interface VerifyingStats {
   readonly flaps: number;
   readonly connects: number;
   readonly snapshots: number;
-  readonly bucketResumes: number;
   readonly resumes: number;
   readonly moves: number;
   readonly failures: number;

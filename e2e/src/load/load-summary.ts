@@ -123,7 +123,7 @@ export function formatSummary(summary: LoadSummary): string {
           ],
           [
             "verifying client syncs",
-            `${verifying.snapshots} snapshots, ${verifying.bucketResumes} partial snapshots, ${verifying.resumes} delta resumes; ${verifying.moves} server switches`,
+            `${verifying.snapshots} snapshots, ${verifying.resumes} delta resumes; ${verifying.moves} server switches`,
           ],
         ] as const)),
     ["worker processes", summary.processes.map(({ cpuMs, rssMB }) => `${cpuMs} ms CPU, ${rssMB} MB`).join("; ")],

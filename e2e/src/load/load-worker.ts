@@ -36,7 +36,10 @@ export class LoadWorker {
   constructor(plan: LoadPlan, tls: TLSMaterial | undefined, random: () => number) {
     this.#plan = plan;
     this.#random = random;
-    const { namePrefix, servers, syncer, isCold, slowBytesPerSecond } = plan;
+    const { namePrefix, servers, syncer, isCold, slowBytesPerSecond, scopedNodes = [] } = plan;
+    const scoped = scopedNodes.length > 0;
+    const prefix = (i: number): string =>
+      scoped ? `${scopedNodes[i % scopedNodes.length]}/${namePrefix}` : namePrefix;
     const record = this.#record;
     const shared = { dialer: new Dialer(tls), decoder: new FrameDecoder(), syncer, random, record };
     const clock = systemClock({ keepAlive: true });
@@ -44,11 +47,11 @@ export class LoadWorker {
       Array.from({ length: count }, (_, i) => make(i));
     this.#light = createMany(
       plan.light,
-      (i) => new LightClient({ ...shared, name: `${namePrefix}-light-${i}`, servers, firstServer: i, isCold }),
+      (i) => new LightClient({ ...shared, name: `${prefix(i)}-light-${i}`, scoped, servers, firstServer: i, isCold }),
     );
     this.#verifying = createMany(
       plan.verifying,
-      (i) => new VerifyingClient({ name: `${namePrefix}-verifying-${i}`, plan, tls, clock, random }),
+      (i) => new VerifyingClient({ name: `${prefix(0)}-verifying-${i}`, scoped, plan, tls, clock, random }),
     );
     this.#waitingVerifying = [...this.#verifying];
     this.#bad = BAD_BEHAVIORS.flatMap((behavior) =>

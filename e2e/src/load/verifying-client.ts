@@ -1,8 +1,8 @@
 import type { Clock } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
-import { BucketDigests, hashValue } from "@bulrush/proto";
+import { hashValue } from "@bulrush/proto";
 import { createSyncClient, type SyncClient, type TLSMaterial } from "@bulrush/sync-client";
-import type { LoadPlan } from "./load-plan.ts";
+import { DEFAULT_SCOPE, type LoadPlan } from "./load-plan.ts";
 import type { VerifyingStats } from "./load-record.ts";
 
 export interface VerifyingClientOptions {
@@ -11,32 +11,35 @@ export interface VerifyingClientOptions {
   readonly tls: TLSMaterial | undefined;
   readonly clock: Clock;
   readonly random: () => number;
+  /** Requests the scope of the node `name.split("/")[0]` instead of the full stream. */
+  readonly scoped?: boolean;
 }
 
 /**
  * Wraps the agent's sync client and tracks a digest of the received state, so that clients can be compared.
  *
- * Invariants: `#hashes` maps each current key to its value hash, and `#digest` combines those hashes. `#deleted` maps
+ * Invariants: `#hashes` maps each current key to its value hash, and `#digest` is the XOR of those hashes. `#deleted` maps
  * each deleted key to its last value hash.
  */
 export class VerifyingClient {
   readonly #client: SyncClient;
   readonly #hashes = new Map<string, string>();
   readonly #deleted = new Map<string, string>();
-  readonly #digest = new BucketDigests(1);
+  readonly #digest = Buffer.alloc(16);
   #updates = 0;
   #deletes = 0;
   #flaps = 0;
   #isInSync = false;
 
   constructor(options: VerifyingClientOptions) {
-    const { name, plan, tls, clock, random } = options;
+    const { name, plan, tls, clock, random, scoped = false } = options;
     this.#client = createSyncClient({
       servers: () => Promise.resolve(plan.servers),
       ...(tls !== undefined && { tls }),
       hostname: name,
       info: "bulrush-sync-load",
       syncer: plan.syncer,
+      ...(scoped && { scope: DEFAULT_SCOPE }),
       ...(plan.dialTimeoutMs !== undefined && { dialTimeoutMs: plan.dialTimeoutMs }),
       clock,
       random,
@@ -64,29 +67,32 @@ export class VerifyingClient {
 
   stats(): VerifyingStats {
     const { phase, counts } = this.#client.state();
-    const { connects, snapshots, bucketResumes, resumes, moves, failures } = counts;
+    const { connects, snapshots, resumes, moves, failures } = counts;
     return {
       clients: 1,
       inSync: this.#isInSync && phase === "streaming" ? 1 : 0,
-      states: { [this.#digest.encode()]: 1 },
+      states: { [this.#digest.toString("base64")]: 1 },
       keys: this.#hashes.size,
       updates: this.#updates,
       deletes: this.#deletes,
       flaps: this.#flaps,
       connects,
       snapshots,
-      bucketResumes,
       resumes,
       moves,
       failures,
     };
   }
 
+  #toggle(hash: string): void {
+    for (const [i, byte] of this.#digest.entries()) this.#digest[i] = byte ^ hash.charCodeAt(i);
+  }
+
   #onUpdates(updates: readonly Update[]): void {
     this.#updates += updates.length;
     for (const { path, value } of updates) {
       const old = this.#hashes.get(path);
-      if (old !== undefined) this.#digest.remove(path, old);
+      if (old !== undefined) this.#toggle(old);
       if (value === undefined) {
         this.#deletes++;
         this.#hashes.delete(path);
@@ -97,7 +103,7 @@ export class VerifyingClient {
       if (this.#deleted.get(path) === hash) this.#flaps++;
       this.#deleted.delete(path);
       this.#hashes.set(path, hash);
-      this.#digest.add(path, hash);
+      this.#toggle(hash);
     }
   }
 }
@@ -112,7 +118,6 @@ export const EMPTY_VERIFYING_STATS: VerifyingStats = {
   flaps: 0,
   connects: 0,
   snapshots: 0,
-  bucketResumes: 0,
   resumes: 0,
   moves: 0,
   failures: 0,
@@ -129,7 +134,6 @@ export function mergeVerifyingStats(a: VerifyingStats, b: VerifyingStats): Verif
     flaps: a.flaps + b.flaps,
     connects: a.connects + b.connects,
     snapshots: a.snapshots + b.snapshots,
-    bucketResumes: a.bucketResumes + b.bucketResumes,
     resumes: a.resumes + b.resumes,
     moves: a.moves + b.moves,
     failures: a.failures + b.failures,

@@ -236,7 +236,7 @@ export const typhaChaosProcesses: Scenario = {
         peakMB,
         dials,
         snapshots: verifying.snapshots,
-        resumes: verifying.resumes + verifying.bucketResumes,
+        resumes: verifying.resumes,
         p50Ms: latencyMs.p50 ?? "none",
         p99Ms: latencyMs.p99 ?? "none",
         ...counts,

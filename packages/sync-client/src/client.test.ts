@@ -155,6 +155,7 @@ const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[],
   ],
   ["another syncer", [welcome({ syncer: "bgp" })], /syncer bgp, expected felix/],
   ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /protocol version \d+, but this client requires/],
+  ["an unrequested scope", [welcome({ scoped: true })], /requested the full stream/],
   ["an unrequested resume", [welcome({ resume: "deltas" })], /resumed at sequence 10/],
   ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta message during the snapshot phase/],
   ["a status during the snapshot", [welcome(), IN_SYNC], /status message during the snapshot phase/],
@@ -342,12 +343,12 @@ test("moves to a peer listed in a goodbye", async (t) => {
   const next = await other.accept();
   assert.deepEqual((await next.next("hello")).resume, { epoch: "e1", sequence: 10 });
   assert.equal(client.state().phase, "streaming", "the old stream stays open until the new server accepts the client");
-  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 3 }), ...snapshotOf(3, []), IN_SYNC);
+  next.send(welcome({ epoch: "e2", sequence: 3 }), ...snapshotOf(3, [kv("a"), kv("b")]), IN_SYNC);
   assert.equal(await peer.closed, 1000);
   await waitFor("the client has moved", () => client.state().serverSequence === 3);
   assert.deepEqual([client.state().counts.moves, client.state().counts.failures], [1, 0]);
   await waitFor("the sequence is delivered", () => recorder.calls.includes("#"));
-  assert.deepEqual(recorder.take(), ["#"], "no updates are delivered");
+  assert.deepEqual(recorder.takeUpdates(), []);
 });
 
 test("waits for retryAfterMs after a goodbye from the only server", async (t) => {

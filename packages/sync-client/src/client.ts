@@ -24,6 +24,7 @@ import {
   type ProtectionReport,
   type NodeReport,
   type ReportedFlow,
+  type ScopeRequest,
 } from "@bulrush/proto";
 
 /** The maximum number of servers to dial concurrently. */
@@ -81,7 +82,6 @@ class Client implements SyncClient {
     buffer: new DedupeBuffer(),
     acks: new AckTracker(),
     position: undefined,
-    needsFullSnapshot: false,
     newestRevision: undefined,
   };
   readonly #delivery: Delivery;
@@ -103,6 +103,7 @@ class Client implements SyncClient {
   constructor(options: SyncClientOptions) {
     this.#options = options;
     this.#log = options.logger;
+    this.#stream.scope = options.scope;
     const { servers, clock, random } = options;
     this.#servers = new ServerList({
       servers,
@@ -155,7 +156,9 @@ class Client implements SyncClient {
       const number = revisionNumber(revision);
       if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
     }
-    if (stream.buffer.keyCount > 0) this.#freshness.onRestored(atMs);
+    if (stream.buffer.keyCount === 0) return;
+    this.#freshness.onRestored(atMs);
+    stream.addressesSinceMs = Math.max(0, atMs);
   }
 
   start(): void {
@@ -179,6 +182,11 @@ class Client implements SyncClient {
 
   state(): SyncClientState {
     return this.#state.read();
+  }
+
+  setScope(scope: ScopeRequest): void {
+    this.#stream.scope = scope;
+    this.#link?.session.sendScope();
   }
 
   reportProtection(report: ProtectionReport): void {
@@ -342,8 +350,8 @@ class Client implements SyncClient {
         this.#state.recordMessage(message);
         this.#delivery.kick();
         // A held snapshot cannot drain until the rest of it has been read.
-        const { isHolding, pendingKVs } = this.#stream.buffer;
-        if (!isHolding && pendingKVs > this.#maxPending) link.connection.pause();
+        const { isHolding, backlog } = this.#stream.buffer;
+        if (!isHolding && backlog > this.#maxPending) link.connection.pause();
       },
       onLost: (error) => {
         if (this.#link === link) this.#onLost(link, error);
@@ -414,11 +422,8 @@ class Client implements SyncClient {
 
   #onLost(link: Link, error: Error): void {
     this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
-    // A protocol violation may have left the state partially updated, so request a full snapshot.
-    if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") {
-      this.#stream.position = undefined;
-      this.#stream.needsFullSnapshot = true;
-    }
+    // A protocol violation may have left the state partially updated, so request a snapshot.
+    if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") this.#stream.position = undefined;
     this.#acks.disconnect();
     this.#reports.disconnect();
     this.#staleTimer.stop();
@@ -459,8 +464,8 @@ class Client implements SyncClient {
 
   /** Releases backpressure once the buffer has drained to half of its limit. */
   #resumeIfDrained(): void {
-    const { isHolding, pendingKVs } = this.#stream.buffer;
-    if (isHolding || pendingKVs <= this.#maxPending / 2) this.#link?.connection.resume();
+    const { isHolding, backlog } = this.#stream.buffer;
+    if (isHolding || backlog <= this.#maxPending / 2) this.#link?.connection.resume();
   }
 
   #wrapCallbacks(): SyncClientCallbacks {
@@ -471,6 +476,7 @@ class Client implements SyncClient {
         this.#state.set({ status });
         return callbacks.onStatusUpdated(status);
       },
+      onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
       onSequence: (sequence) => callbacks.onSequence?.(sequence),
     };
   }

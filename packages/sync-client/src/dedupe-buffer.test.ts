@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SyncStatus } from "@bulrush/model";
-import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV } from "@bulrush/proto";
+import type { KV } from "@bulrush/proto";
 import fc from "fast-check";
 import { type BufferedStep, DedupeBuffer } from "./dedupe-buffer.ts";
 
@@ -336,15 +336,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
   );
 });
 
-/** Computes the bucket digests of a state from scratch. */
-function digestsOf(state: ReadonlyMap<string, unknown>): string | undefined {
-  if (state.size === 0) return undefined;
-  const digests = new BucketDigests(bucketCountFor(state.size));
-  for (const [path, value] of state) digests.add(path, hashValue(path, value));
-  return digests.encode();
-}
-
-test("digests() covers the latest value of each key, whether delivered or pending", () => {
+test("keyCount covers the latest value of each key, whether delivered or pending", () => {
   const path = fc.integer({ min: 0, max: 30 }).map((n) => `/calico/v1/config/k${n}`);
   const action = fc.oneof(
     fc.record({ type: fc.constant("set" as const), path, value: fc.integer({ min: 0, max: 2 }) }),
@@ -366,40 +358,10 @@ test("digests() covers the latest value of each key, whether delivered or pendin
           buffer.onKVs([kv(operation.path, undefined)]);
           state.delete(operation.path);
         }
-        assert.equal(buffer.digests(), digestsOf(state));
         assert.equal(buffer.keyCount, state.size);
       }
     }),
   );
-});
-
-test("digests() includes keys with deferred deletions until the server is in sync", () => {
-  const buffer = createSyncedBuffer();
-  buffer.startSnapshot();
-  buffer.onKVs([kv("b", 2), kv("a", undefined)]);
-  assert.equal(buffer.digests(), digestsOf(new Map(Object.entries({ a: 1, b: 2 }))));
-  buffer.onStatus("in-sync");
-  assert.equal(buffer.digests(), digestsOf(new Map([["b", 2]])));
-});
-
-test("a partial snapshot deletes missing keys at in-sync only in its own buckets", () => {
-  const names = Array.from({ length: 40 }, (_, i) => `k${i}`);
-  for (const buckets of [[], [0], [1, 3], [0, 1, 2, 3]]) {
-    const buffer = new DedupeBuffer();
-    buffer.startSnapshot();
-    buffer.onKVs(names.map((name) => kv(name, 1)));
-    buffer.onStatus("in-sync");
-    drain(buffer);
-    buffer.startSnapshot({ buckets, count: 4 });
-    const isInScope = (name: string): boolean => buckets.includes(bucketOf(name, 4));
-    const keysInScope = names.filter(isInScope);
-    // Resend all but one of the keys that the partial snapshot covers. The omitted key must be deleted at in-sync.
-    buffer.onKVs(keysInScope.slice(1).map((name) => kv(name, 1)));
-    const deletes = keysInScope.slice(0, 1).map((name) => `-${name}`);
-    assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : ["resync"]);
-    buffer.onStatus("in-sync");
-    assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : [...deletes, "in-sync"]);
-  }
 });
 
 test("delays the first in-sync when a later deletion has overtaken it in the queue", () => {

@@ -1,6 +1,11 @@
 import { copyString, must } from "@bulrush/base";
-import type { SyncStatus } from "@bulrush/model";
-import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV } from "@bulrush/proto";
+import { formatKey, type SyncStatus } from "@bulrush/model";
+import { type AddressChange, hashValue, type KV, mergeAddressChanges } from "@bulrush/proto";
+
+/** The key that only a scoped stream has. */
+const SCOPE_PATH = formatKey({ type: "Scope" });
+/** Backpressure applies long before this limit, except while a snapshot is held. Further addresses are dropped. */
+const MAX_PENDING_ADDRESSES = 1_000_000;
 
 /** An update to deliver. Its type is relative to the previously delivered value of the key. */
 export interface BufferedUpdate {
@@ -11,16 +16,15 @@ export interface BufferedUpdate {
   readonly type: "new" | "updated" | "deleted";
 }
 
-/** A unit of delivery: a batch of updates, or a status and mark (progress number) that cover all earlier updates. */
+/** A unit of delivery: a batch of updates, or the address changes, status and mark (progress number) that follow it. */
 export type BufferedStep =
   | { readonly type: "updates"; readonly updates: readonly BufferedUpdate[] }
-  | { readonly type: "control"; readonly status: SyncStatus | undefined; readonly mark: number | undefined };
-
-/** The hash buckets of keys that a partial snapshot covers, out of `count` buckets in total. */
-export interface BucketScope {
-  readonly buckets: readonly number[];
-  readonly count: number;
-}
+  | {
+      readonly type: "control";
+      readonly status: SyncStatus | undefined;
+      readonly mark: number | undefined;
+      readonly addresses?: readonly AddressChange[];
+    };
 
 /** A queued key whose latest value differs from the value last delivered to the sync client's consumer. */
 interface PendingKV {
@@ -70,14 +74,23 @@ interface Control {
  * by value would require a second copy of every endpoint in the cluster.
  *
  * Invariant: a key is in `#queue` only while its latest value differs from `#delivered`. Control entries are never
- * adjacent, so they outnumber the queued KVs by at most one. `#digests` and `#keyCount` reflect the latest values.
+ * adjacent, so they outnumber the queued KVs by at most one. `#keyCount` reflects the latest values.
  */
 export class DedupeBuffer {
   /** The hash of each delivered value, by path. */
   readonly #delivered = new Map<string, string>();
   /** Entries in delivery order. KVs are keyed by path, and control entries by a generated `#N` key. */
   readonly #queue = new Map<string, PendingKV | Control>();
-  readonly #digests: BucketDigests = new BucketDigests();
+  /** Undelivered address changes, merged by address. */
+  readonly #addresses = new Map<string, AddressChange>();
+  /** The dequeued step with the address changes that follow the batch delivered last. */
+  #addressStep: BufferedStep | undefined;
+  #isScoped = false;
+  /**
+   * True from a switch between a full and a scoped stream until in-sync. The two describe the same workloads with
+   * different keys, so the snapshot is held until the old keys can be deleted.
+   */
+  #isSwitching = false;
   #keyCount = 0;
   /** An iterator over `#queue`. It is reused because a new iterator would have to skip all deleted entries again. */
   #cursor: MapIterator<[string, PendingKV | Control]> | undefined;
@@ -113,6 +126,16 @@ export class DedupeBuffer {
     return this.#pendingKVs;
   }
 
+  /** The number of keys and addresses waiting for delivery. */
+  get backlog(): number {
+    return this.#pendingKVs + this.#addresses.size;
+  }
+
+  /** Whether the latest snapshot came from a scoped stream. */
+  get isScoped(): boolean {
+    return this.#isScoped;
+  }
+
   /** True while the queued KVs cannot be delivered until more messages arrive from the server. */
   get isHolding(): boolean {
     return this.#isLive && this.#isInSnapshot;
@@ -128,37 +151,32 @@ export class DedupeBuffer {
     return this.#keyCount;
   }
 
-  /** Returns the encoded digest of each hash bucket of keys, or undefined if there are no keys. */
-  digests(): string | undefined {
-    return this.#keyCount === 0 ? undefined : this.#digests.encode(bucketCountFor(this.#keyCount));
-  }
-
   /** Records that the consumer already has a value, so that it is not delivered again. Call before connecting. */
   restore(path: string, value: unknown): void {
     const hash = hashValue(path, value);
-    this.#updateDigests(path, hash);
+    this.#updateKeyCount(path, hash);
     this.#delivered.set(copyString(path), hash);
+    this.#isScoped ||= path === SCOPE_PATH;
     this.#isLive = true;
   }
 
-  /**
-   * Starts a full snapshot, or a partial snapshot that affects only the keys whose hash buckets are in `scope`. Queued
-   * updates are kept because they are still the latest known values.
-   */
-  startSnapshot(scope?: BucketScope): void {
-    const unseen = new Set<string>();
-    const scopeBuckets = scope === undefined ? undefined : new Set(scope.buckets);
-    const isInScope = (path: string): boolean =>
-      scope === undefined || scopeBuckets === undefined || scopeBuckets.has(bucketOf(path, scope.count));
-    if (scopeBuckets?.size !== 0) {
-      for (const path of this.#delivered.keys()) if (isInScope(path)) unseen.add(path);
-      for (const [path, item] of this.#queue) if (item.kind === "kv" && isInScope(path)) unseen.add(path);
-    }
-    this.#unseen = unseen;
+  /** Starts a snapshot. Queued updates are kept because they are still the latest known values. */
+  startSnapshot(isScoped = false): void {
+    this.#unseen = new Set(this.#delivered.keys());
+    for (const [path, item] of this.#queue) if (item.kind === "kv") this.#unseen.add(path);
+    this.#isSwitching ||= isScoped !== this.#isScoped && this.#keyCount > 0;
+    this.#isScoped = isScoped;
     this.#isInSnapshot = true;
-    // Skip the resync status if the snapshot covers no hash buckets, which means that the client's state already
-    // matches the server's.
-    if (this.#status === "in-sync" && scopeBuckets?.size !== 0) this.#queueStatus("resync");
+    if (this.#status === "in-sync") this.#queueStatus("resync");
+  }
+
+  /** Queues address changes, which are delivered after the KVs received so far and before the next mark. */
+  onAddressChanges(changes: readonly AddressChange[]): void {
+    for (const change of changes) {
+      const earlier = this.#addresses.get(change.address);
+      if (earlier === undefined && this.#addresses.size >= MAX_PENDING_ADDRESSES) continue;
+      this.#addresses.set(change.address, mergeAddressChanges(earlier, change));
+    }
   }
 
   onKVs(kvs: readonly KV[]): void {
@@ -168,8 +186,9 @@ export class DedupeBuffer {
       if (value !== undefined) {
         this.#unseen?.delete(path);
         this.#set(path, value, revision);
-      } else if (this.#unseen === undefined) this.#remove(path, revision);
-      // Defer the deletion, because a server that is not in sync may have an incomplete view.
+      } else if (this.#unseen === undefined || this.#isScoped) this.#remove(path, revision);
+      // Defer the deletion, because a server that is not in sync may have an incomplete view. A scoped stream is
+      // exempt, because it also uses deletions to move a workload between peer groups.
       else if (this.#delivered.has(path) || this.#queue.has(path)) this.#unseen.add(path);
     }
   }
@@ -182,7 +201,8 @@ export class DedupeBuffer {
     if (status === "in-sync") this.#removeUnseen();
     // A first snapshot needs no single batch, because its consumer waits for the in-sync status that follows it.
     if (this.#isInSnapshot && (this.#isLive || this.#hasReceivedInSync)) this.#isReordered = true;
-    this.#isInSnapshot = false;
+    this.#isSwitching &&= status !== "in-sync";
+    this.#isInSnapshot = this.#isSwitching;
     this.#hasReceivedInSync ||= status === "in-sync";
     // If the consumer already has data, report the `wait-for-ready` status as `resync`, so that it keeps the data.
     const hasData = this.#delivered.size > 0 || this.#pendingKVs > 0;
@@ -204,6 +224,33 @@ export class DedupeBuffer {
    * is empty or held.
    */
   take(maxUpdates: number): BufferedStep | undefined {
+    const step = this.#addressStep;
+    this.#addressStep = undefined;
+    return step ?? (this.#addresses.size > 0 ? this.#takeWithAddresses() : this.#takeQueued(maxUpdates));
+  }
+
+  /** Empties the queue in one batch, because merged address changes must follow every KV and precede every mark. */
+  #takeWithAddresses(): BufferedStep | undefined {
+    if (this.isHolding) return undefined;
+    if (this.#deliveredStatus === "wait-for-ready" && this.#pendingKVs > 0) {
+      this.#deliveredStatus = "resync";
+      return { type: "control", status: "resync", mark: undefined };
+    }
+    const batch = this.#pendingKVs > 0 ? this.#takeAll() : undefined;
+    const addresses = [...this.#addresses.values()];
+    this.#addresses.clear();
+    const step: BufferedStep = {
+      status: undefined,
+      mark: undefined,
+      ...this.#takeQueued(1),
+      type: "control",
+      addresses,
+    };
+    if (batch !== undefined) this.#addressStep = step;
+    return batch ?? step;
+  }
+
+  #takeQueued(maxUpdates: number): BufferedStep | undefined {
     if (this.#pendingKVs === 0) this.#isReordered = false;
     const updates: BufferedUpdate[] = [];
     while (updates.length < maxUpdates) {
@@ -257,7 +304,7 @@ export class DedupeBuffer {
 
   #set(path: string, value: unknown, revision: string): void {
     const hash = hashValue(path, value);
-    this.#updateDigests(path, hash);
+    this.#updateKeyCount(path, hash);
     if (this.#delivered.get(path) === hash) {
       this.suppressedUpdates++;
       this.#cancel(path);
@@ -265,23 +312,18 @@ export class DedupeBuffer {
   }
 
   #remove(path: string, revision: string): void {
-    this.#updateDigests(path, undefined);
+    this.#updateKeyCount(path, undefined);
     if (this.#delivered.has(path)) this.#enqueue(path, undefined, undefined, revision);
     else this.#cancel(path);
   }
 
-  /**
-   * Updates the hash bucket digests and the key count when a key's value changes. Call it before changing `#queue`,
-   * from which it reads the hash of the previous value.
-   */
-  #updateDigests(path: string, hash: string | undefined): void {
+  /** Call before changing `#queue`, from which it reads whether the key existed. */
+  #updateKeyCount(path: string, hash: string | undefined): void {
     const queued = this.#queue.get(path);
     const before = queued?.kind === "kv" ? queued.hash : this.#delivered.get(path);
     if (before === hash) return;
     if (before === undefined) this.#keyCount++;
-    else this.#digests.remove(path, before);
     if (hash === undefined) this.#keyCount--;
-    else this.#digests.add(path, hash);
   }
 
   #removeUnseen(): void {

@@ -63,6 +63,7 @@ export class Delivery {
         const updates = step.updates.map((update) => this.#toUpdate(update)).filter((update) => update !== undefined);
         if (updates.length > 0) await callbacks.onUpdates(updates);
       } else {
+        if (step.addresses !== undefined) await callbacks.onAddressChanges?.(step.addresses);
         if (step.status !== undefined) await callbacks.onStatusUpdated(step.status);
         if (step.mark !== undefined) await callbacks.onSequence?.(step.mark);
       }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
-import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV, type ServerMessage } from "@bulrush/proto";
+import type { ServerMessage } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import {
@@ -48,65 +48,12 @@ function stalePing(sinceMs: number): ServerMessage {
   return { type: "ping", sentAtMs: sinceMs + 130_000, upstreamAgeMs: 130_000, sequence: 10, staleSinceMs: sinceMs };
 }
 
-function digestsOf(kvs: readonly KV[]): string {
-  const digests = new BucketDigests(bucketCountFor(kvs.length));
-  for (const { path, value } of kvs) digests.add(path, hashValue(path, value));
-  return digests.encode();
-}
-
-test("sends bucket digests to a new server and applies its partial snapshot", async (t) => {
-  const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
-  const kvs = Array.from({ length: 40 }, (_, i) => kv(`k${i}`));
-  peer.send(deltaOf(10, 11, ...kvs));
-  await waitFor("all KVs are received", () => client.state().serverSequence === 11);
-  await waitFor("all KVs are delivered", () => recorder.state.size === 42 && recorder.calls.at(-1) === "#");
-  recorder.take();
-  peer.socket.destroy();
-  const second = await acceptReconnect({ client, recorder, clock }, server);
-  const hello = await second.next("hello");
-  assert.deepEqual(hello.resume, { epoch: "e1", sequence: 11 });
-  const clientKVs = [kv("a"), kv("b"), ...kvs];
-  assert.equal(hello.digests, digestsOf(clientKVs));
-  const [deleted] = kvs;
-  assert.ok(deleted);
-  const bucket = bucketOf(deleted.path, 8);
-  const unchanged = clientKVs.filter(({ path }) => path !== deleted.path && bucketOf(path, 8) === bucket);
-  assert.ok(unchanged.length > 0);
-  second.send(welcome({ epoch: "e2", resume: "buckets", buckets: [bucket], sequence: 3 }), ...snapshotOf(3, unchanged));
-  await waitFor("the buckets are delivered", () => recorder.calls.includes("#"));
-  assert.deepEqual(recorder.take(), ["resync", "#"], "nothing is removed before the server is in sync");
-  second.send(IN_SYNC);
-  await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
-  assert.deepEqual(recorder.take(), ["-k0", "in-sync"]);
-  assert.deepEqual([client.state().counts.bucketResumes, client.state().counts.synthesizedDeletes], [1, 1]);
-});
-
-const BAD_BUCKETS: readonly (readonly [string, number[], RegExp])[] = [
-  ["an out-of-range bucket", [1], /bucket index 1, but the bucket count is 1/],
-];
-for (const [name, buckets, pattern] of BAD_BUCKETS)
-  test(`reports a protocol error when the welcome lists ${name}`, async (t) => {
-    const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
-    peer.socket.destroy();
-    const second = await acceptReconnect({ client, recorder, clock }, server);
-    assert.equal((await second.next("hello")).digests, digestsOf([kv("a"), kv("b")]));
-    second.send(welcome({ epoch: "e2", resume: "buckets", buckets }));
-    await waitFor("the protocol error is reported", () => client.state().lastError?.code === "SYNC_CLIENT_PROTOCOL");
-    assert.match(client.state().lastError?.message ?? "", pattern);
-    assert.deepEqual(recorder.take(), []);
-  });
-
-test("omits the position and digests after a protocol error to get a full snapshot", async (t) => {
+test("omits the position after a protocol error to get a full snapshot", async (t) => {
   const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
   peer.send(deltaOf(12, 13));
   const second = await acceptReconnect({ client, recorder, clock }, server);
   const hello = await second.next("hello");
-  assert.deepEqual([hello.resume, hello.digests], [undefined, undefined]);
-  second.send(welcome({ epoch: "e2" }), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
-  await waitFor("the client is in sync", () => recorder.calls.at(-1) === "#" || recorder.calls.includes("in-sync"));
-  second.socket.destroy();
-  const third = await acceptReconnect({ client, recorder, clock }, server);
-  assert.notEqual((await third.next("hello")).digests, undefined, "digests are sent again after a full snapshot");
+  assert.deepEqual([hello.resume, hello.revision], [undefined, 0]);
 });
 
 test("ignores the old server's messages after sending a hello to the new server", async (t) => {
@@ -114,17 +61,14 @@ test("ignores the old server's messages after sending a hello to the new server"
   peer.send(goodbye(other));
   const next = await other.accept();
   const hello = await next.next("hello");
-  assert.equal(hello.digests, digestsOf([kv("a"), kv("b")]));
+  assert.deepEqual(hello.resume, { epoch: "e1", sequence: 10 });
   peer.send(deltaOf(10, 11, kv("a", "old")));
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
   assert.equal(client.state().serverSequence, 10);
-  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  next.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("b")]), IN_SYNC);
   next.send(deltaOf(5, 6, kv("c")));
   await waitFor("the new server's delta is delivered", () => recorder.calls.includes("+c"));
-  assert.deepEqual(
-    recorder.take().filter((call) => call !== "#"),
-    ["+c"],
-  );
+  assert.deepEqual(recorder.takeUpdates(), ["+c"]);
 });
 
 test("continues the old stream if no other server accepts the client", async (t) => {
@@ -145,10 +89,10 @@ test("completes a move if the old connection fails while dialing the new server"
   const next = await other.accept();
   peer.socket.destroy();
   await next.next("hello");
-  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  next.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the new server's snapshot is received", () => client.state().serverSequence === 5);
   await waitFor("the sequence number is delivered", () => recorder.calls.includes("#"));
-  assert.deepEqual(recorder.take(), ["#"]);
+  assert.deepEqual(recorder.takeUpdates(), []);
 });
 
 test("moves from a stale server to a fresh server", async (t) => {
@@ -161,7 +105,7 @@ test("moves from a stale server to a fresh server", async (t) => {
   await clock.advance(100);
   const next = await other.accept();
   await next.next("hello");
-  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  next.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("b")]), IN_SYNC);
   await peer.closed;
   assert.equal(client.state().staleSinceMs, undefined);
   assert.equal(client.state().counts.moves, 1);
@@ -191,7 +135,7 @@ test("stays with a stale server and keeps its state until another server is more
   await clock.advance(200);
   const retry = await other.accept();
   await retry.next("hello");
-  retry.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 6 }), ...snapshotOf(6, []), IN_SYNC);
+  retry.send(welcome({ epoch: "e2", sequence: 6 }), ...snapshotOf(6, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the client has moved", () => client.state().counts.moves === 1);
 });
 

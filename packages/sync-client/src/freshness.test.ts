@@ -13,11 +13,12 @@ const cases: readonly [title: string, welcome: Partial<Welcome>, withoutServer: 
   ["a stale server with older state", { staleSinceMs: 8999 }, false, false],
   ["a stale server with equally old state", { staleSinceMs: 9000 }, true, false],
   ["a stale server with newer state", { staleSinceMs: 9001 }, true, true],
-  ["a stale server that resumes the stream", { staleSinceMs: 1, resume: "deltas" }, true, true],
+  ["a stale server with the same epoch", { staleSinceMs: 1, epoch: "last" }, true, true],
 ];
 for (const [title, overrides, withoutServer, withServer] of cases) {
   test(`Freshness accepts ${title}: ${withoutServer} when disconnected, ${withServer} when connected`, () => {
     const freshness = new Freshness();
+    freshness.onWelcome(welcome({ epoch: "last" }));
     freshness.onPing(ping(10_000, 1000));
     freshness.onPing(ping(10_500, 5000));
     assert.equal(freshness.shouldAccept(welcome(overrides), false), withoutServer);

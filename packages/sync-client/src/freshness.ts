@@ -8,6 +8,7 @@ import type { Delta, Ping, Welcome } from "@bulrush/proto";
  */
 export class Freshness {
   #currentAsOfMs: number | undefined;
+  #epoch: string | undefined;
   #staleSinceMs: number | undefined;
 
   /** The time since which the current server has been stale, according to its last ping or welcome. */
@@ -21,7 +22,8 @@ export class Freshness {
   }
 
   /** Records whether a newly connected server's data is stale, and since when. */
-  onWelcome({ staleSinceMs }: Welcome): void {
+  onWelcome({ epoch, staleSinceMs }: Welcome): void {
+    this.#epoch = epoch;
     this.#staleSinceMs = staleSinceMs;
   }
 
@@ -30,17 +32,18 @@ export class Freshness {
     this.#advance(sentAtMs - upstreamAgeMs);
   }
 
-  onDelta({ seenAtMs }: Delta): void {
-    this.#advance(seenAtMs);
+  onDelta({ seenAtMs, kvs }: Delta): void {
+    // The empty delta that opens a scoped stream has the current time, even if the server is stale.
+    if (kvs.length > 0 || this.#staleSinceMs === undefined) this.#advance(seenAtMs);
   }
 
   /**
    * Returns whether to accept a server's welcome. A fresh server is always accepted. A stale server must be at least as
    * recent as the client's state, or strictly more recent if the client is still connected to another server.
    */
-  shouldAccept({ resume, staleSinceMs }: Welcome, hasServer: boolean): boolean {
-    // A server that resumes the stream sends only changes made after the client's state, so no rollback is possible.
-    if (resume === "deltas" || staleSinceMs === undefined || this.#currentAsOfMs === undefined) return true;
+  shouldAccept({ epoch, staleSinceMs }: Welcome, hasServer: boolean): boolean {
+    // The cache that the client's state came from only moves forward, so no rollback is possible.
+    if (epoch === this.#epoch || staleSinceMs === undefined || this.#currentAsOfMs === undefined) return true;
     return hasServer ? staleSinceMs > this.#currentAsOfMs : staleSinceMs >= this.#currentAsOfMs;
   }
 

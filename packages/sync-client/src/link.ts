@@ -17,6 +17,7 @@ export interface LinkOptions extends Omit<ConnectionOptions, "onOpen" | "onMessa
 export class Link {
   readonly address: ServerAddress;
   readonly connection: Connection;
+  readonly session: Session;
   readonly #options: LinkOptions;
   #goodbye: SyncClientError | undefined;
   #streamingSinceMs: number | undefined;
@@ -58,6 +59,7 @@ export class Link {
       onLost: (error) => options.onLost(this.#goodbye ?? error),
     });
     this.connection = connection;
+    this.session = session;
   }
 
   /** The server's goodbye message as an error, if the server has sent a goodbye. */

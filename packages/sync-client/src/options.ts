@@ -1,6 +1,13 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { ProtectionReport, SyncerType, NodeReport, ReportedFlow } from "@bulrush/proto";
+import type {
+  AddressChange,
+  ProtectionReport,
+  ScopeRequest,
+  SyncerType,
+  NodeReport,
+  ReportedFlow,
+} from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
@@ -18,6 +25,11 @@ export interface SyncClientCallbacks extends SyncerCallbacks {
    * increasing across reconnects and servers. Pass it to {@link SyncClient.ack}.
    */
   onSequence?(sequence: number): void | Promise<void>;
+  /**
+   * Called on a scoped stream, after the KVs of the same delta and before its `onSequence`. Changes that wait for
+   * delivery are merged per address. A change may be repeated after a reconnect.
+   */
+  onAddressChanges?(changes: readonly AddressChange[]): void | Promise<void>;
 }
 
 /** Options for `createSyncClient`. Durations are in milliseconds. */
@@ -35,6 +47,8 @@ export interface SyncClientOptions {
   /** The program's version, in at most 64 printable ASCII characters. */
   readonly programVersion?: string;
   readonly syncer: SyncerType;
+  /** Requests only the `felix` keys that the node needs. A version 1 server sends the full stream regardless. */
+  readonly scope?: ScopeRequest;
   readonly callbacks: SyncClientCallbacks;
   readonly clock: Clock;
   /** Returns a random number in [0, 1). Used for server selection, jitter and the client ID. */
@@ -51,7 +65,7 @@ export interface SyncClientOptions {
   /** The initial and maximum backoff after all servers have failed. Default to 500 ms and 30 s, with 50% jitter. */
   readonly backoffInitialMs?: number;
   readonly backoffMaxMs?: number;
-  /** The number of undelivered keys above which the client pauses the socket (backpressure). Defaults to 50,000. */
+  /** The number of undelivered keys and addresses above which the client pauses the socket. Defaults to 50,000. */
   readonly maxPendingUpdates?: number;
   /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
   readonly staleLeaveMs?: number;
@@ -96,13 +110,8 @@ export interface SyncClientState {
 /** Cumulative counters since the client was created. */
 export interface SyncClientCounts {
   readonly connects: number;
-  /** Connections that began with a full snapshot. */
+  /** Connections that began with a snapshot. */
   readonly snapshots: number;
-  /**
-   * Connections that began with a partial snapshot, which contains only the hash buckets whose digests differ between
-   * client and server.
-   */
-  readonly bucketResumes: number;
   /** Connections that needed no snapshot, because the server sent only the updates that the client had missed. */
   readonly resumes: number;
   /** Number of times that the client switched servers while its previous connection was still open. */
@@ -126,7 +135,7 @@ export interface RestoredState {
 /** A sync protocol client. It streams from one server at a time and reconnects until the caller stops it. */
 export interface SyncClient {
   /**
-   * Treats `state` as already delivered, so that the client requests and delivers only differences. Keys that the
+   * Treats `state` as already delivered, so that the client delivers only differences. Keys that the
    * server lacks are deleted once the server is in sync. Must be called before `start`.
    */
   restore(state: RestoredState): void;
@@ -136,6 +145,8 @@ export interface SyncClient {
   stop(): Promise<void>;
   /** Returns the current state. Cheap enough to call on every metrics scrape. */
   state(): SyncClientState;
+  /** Replaces the scope request: at once on a scoped stream, and otherwise from the next connection on. */
+  setScope(scope: ScopeRequest): void;
   /** Acknowledges that the consumer has applied all updates up to `sequence`. Outdated acks are ignored. */
   ack(sequence: number): void;
   /**

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { BucketDigests, bucketCountFor, hashValue } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import type { RestoredState } from "./options.ts";
 import { type Fixture, IN_SYNC, kv, RESYNC, snapshotOf, startClient, skipBackoff, welcome } from "./testing/fixture.ts";
@@ -22,14 +21,12 @@ async function startRestoredClient(
 
 test("restore() includes the restored state in the first hello and does not redeliver it", async (t) => {
   const { peer, recorder } = await startRestoredClient(t);
-  const digests = new BucketDigests();
-  for (const { path, value } of RESTORED.kvs) digests.add(path, hashValue(path, value));
   const hello = await peer.next("hello");
-  assert.deepEqual([hello.digests, hello.revision, hello.resume], [digests.encode(bucketCountFor(2)), 77, undefined]);
-  peer.send(welcome({ resume: "buckets", buckets: [] }), ...snapshotOf(10, []), IN_SYNC);
+  assert.deepEqual([hello.revision, hello.resume], [77, undefined]);
+  peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the status is delivered", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
-    recorder.take().filter((call) => call !== "#"),
+    recorder.take().filter((call) => call !== "#" && call !== "resync"),
     ["in-sync"],
   );
 });
@@ -54,7 +51,7 @@ test("rejects a stale server whose state is older than the restored state", asyn
   assert.equal(fixture.client.state().lastError?.code, "SYNC_CLIENT_STALE");
 });
 
-test("a client that withholds its digests after a protocol error still declares that it has state", async (t) => {
+test("a client that knows no numeric revision still declares that it has state", async (t) => {
   const server = await ScriptedServer.start();
   const fixture = startClient([server.address], {}, { kvs: [{ ...kv("a"), revision: "opaque" }], atMs: 900_000 });
   t.after(async () => {
@@ -62,9 +59,5 @@ test("a client that withholds its digests after a protocol error still declares 
     await server.close();
   });
   const peer = await server.accept();
-  await peer.next("hello");
-  peer.send(welcome(), IN_SYNC);
-  await skipBackoff(fixture);
-  const hello = await (await server.accept()).next("hello");
-  assert.deepEqual([hello.digests, hello.revision], [undefined, 0]);
+  assert.equal((await peer.next("hello")).revision, 0);
 });

@@ -1,17 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  BucketDigests,
-  bucketCountOf,
-  bucketOf,
-  decodeDigests,
-  type ClientMessage,
-  hashValue,
-  type Hello,
-  type KV,
-  type ServerMessage,
-  type Welcome,
-} from "@bulrush/proto";
+import type { ClientMessage, Hello, KV, ServerMessage, Welcome } from "@bulrush/proto";
 import fc from "fast-check";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
@@ -75,7 +64,7 @@ class ModelServer {
     this.isInSync = false;
   }
 
-  respond({ resume, digests }: Hello): ServerMessage[] {
+  respond({ resume }: Hello): ServerMessage[] {
     const welcome = (overrides: Partial<Welcome>): Welcome => ({
       type: "welcome",
       version: 1,
@@ -90,16 +79,7 @@ class ModelServer {
     if (resume !== undefined && resume.epoch === this.epoch && resume.sequence <= this.head)
       return [welcome({ resume: "deltas", sequence: resume.sequence }), ...this.deltas(resume.sequence), this.status()];
     const all = [...this.state].map(kvOf);
-    if (digests === undefined) return [welcome({}), ...this.#snapshot(all), this.status()];
-    const serverDigests = new BucketDigests();
-    for (const [path, value] of this.state) serverDigests.add(path, hashValue(path, value));
-    const count = bucketCountOf(digests);
-    const serverBuckets = decodeDigests(serverDigests.encode(count));
-    const buckets = decodeDigests(digests).flatMap((digest, bucket) =>
-      digest === serverBuckets[bucket] ? [] : [bucket],
-    );
-    const kvs = all.filter(({ path }) => buckets.includes(bucketOf(path, count)));
-    return [welcome({ resume: "buckets", buckets }), ...this.#snapshot(kvs), this.status()];
+    return [welcome({}), ...this.#snapshot(all), this.status()];
   }
 
   deltas(from: number): ServerMessage[] {
@@ -125,10 +105,12 @@ class ModelServer {
 
 /** Runs the client's session and buffer without sockets, and records the state delivered to the consumer. */
 class ModelClient {
-  readonly stream: SessionStream = Object.assign(
-    { buffer: new DedupeBuffer(), acks: new AckTracker(), position: undefined, needsFullSnapshot: false },
-    { newestRevision: undefined },
-  );
+  readonly stream: SessionStream = {
+    buffer: new DedupeBuffer(),
+    acks: new AckTracker(),
+    position: undefined,
+    newestRevision: undefined,
+  };
   readonly delivered = new Map<string, unknown>();
   deletes = 0;
   /** Messages that the current server has sent but the client has not received yet. */
@@ -194,7 +176,7 @@ class ModelClient {
 }
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-/** The number of distinct keys, enough for the client to divide its state into eight hash buckets. */
+/** The number of distinct keys. */
 const PATHS = 64;
 /** The initial contents of the datastore. */
 const INITIAL_CHANGES: readonly Change[] = Array.from({ length: PATHS }, (_, i) => ({

@@ -1,14 +1,17 @@
+import { isDeepStrictEqual } from "node:util";
 import {
-  bucketCountOf,
   type ClientMessage,
   type Delta,
   type Goodbye,
   type Hello,
   type KV,
+  MAX_ADDRESS_CHANGES,
+  MIN_PROTOCOL_VERSION,
   type Ping,
   PROTOCOL_VERSION,
   type Reject,
   revisionNumber,
+  type ScopeRequest,
   type ServerMessage,
   type SnapshotChunk,
   type SnapshotEnd,
@@ -17,7 +20,7 @@ import {
   type Welcome,
 } from "@bulrush/proto";
 import type { AckTracker } from "./ack-tracker.ts";
-import type { BucketScope, DedupeBuffer } from "./dedupe-buffer.ts";
+import type { DedupeBuffer } from "./dedupe-buffer.ts";
 import { SyncClientError } from "./errors.ts";
 
 /** The client's position in a server's stream, used to resume after a disconnect. */
@@ -35,8 +38,10 @@ export interface SessionStream {
    * snapshot is being received.
    */
   position: StreamPosition | undefined;
-  /** Set after a protocol violation, to make the next session request a full snapshot. */
-  needsFullSnapshot: boolean;
+  /** The scope to request. Undefined for the full stream. */
+  scope?: ScopeRequest | undefined;
+  /** The Unix time up to which address changes were received. A full stream implies them in its endpoints. */
+  addressesSinceMs?: number;
   /** The highest numeric datastore revision received from any server. */
   newestRevision: number | undefined;
 }
@@ -66,7 +71,7 @@ type Phase = "handshake" | "snapshot" | "streaming";
  * Throws SYNC_CLIENT_PROTOCOL for a protocol violation and SYNC_CLIENT_REJECTED for a reject message.
  *
  * ```
- *  hello -> handshake --welcome snapshot, buckets--> snapshot --snapshot-end--> streaming
+ *  hello -> handshake ------welcome snapshot-------> snapshot --snapshot-end--> streaming
  *               \------------welcome deltas---------------------------------------^  delta n+1.., status, ping
  * ```
  */
@@ -76,8 +81,11 @@ export class Session {
   #phase: Phase = "handshake";
   #welcome: Welcome | undefined;
   #snapshotKVs = 0;
-  /** The number of hash bucket digests that the client sent in its hello message, or 0 if it sent none. */
-  #bucketCount = 0;
+  /** The scope that this connection requested last. */
+  #sentScope: ScopeRequest | undefined;
+  /** True while address changes may be outstanding at the current sequence number, as they are before the replay. */
+  #expectsAddresses = false;
+  #staleSinceMs: number | undefined;
 
   constructor(options: SessionOptions) {
     this.#options = options;
@@ -87,13 +95,10 @@ export class Session {
   /** Sends the hello. Call once, when the connection is open. */
   start(): void {
     const { syncer, hostname, info, programVersion, clientId } = this.#options;
-    const { buffer, position, needsFullSnapshot, newestRevision } = this.#stream;
-    const digests = needsFullSnapshot ? undefined : buffer.digests();
-    this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
-    // If the hello message has neither digests of the client's data nor a datastore revision, the server may reply with
-    // an older cached snapshot. That would roll back a client that already has data, so such a client sends revision 0
-    // if it knows no other.
-    const revision = newestRevision ?? (needsFullSnapshot && buffer.keyCount > 0 ? 0 : undefined);
+    const { buffer, position, newestRevision, scope, addressesSinceMs } = this.#stream;
+    // Without a revision, the server may reply with an older cached snapshot, which would roll back the client's state.
+    const revision = newestRevision ?? (buffer.keyCount > 0 ? 0 : undefined);
+    this.#sentScope = scope;
     const hello: Hello = {
       type: "hello",
       version: PROTOCOL_VERSION,
@@ -102,11 +107,20 @@ export class Session {
       info,
       clientId,
       ...(position !== undefined && { resume: position }),
-      ...(digests !== undefined && { digests }),
       ...(revision !== undefined && { revision }),
       ...(programVersion !== undefined && { programVersion }),
+      ...(scope !== undefined && { scope }),
+      ...(scope !== undefined && addressesSinceMs !== undefined && { addressesSinceMs }),
     };
     this.#options.send(hello);
+  }
+
+  /** Sends the stream's scope request if it has changed and this connection is scoped. */
+  sendScope(): void {
+    const { scope } = this.#stream;
+    if (this.#welcome?.scoped !== true || scope === undefined || isDeepStrictEqual(scope, this.#sentScope)) return;
+    this.#sentScope = scope;
+    this.#options.send({ type: "scope", scope });
   }
 
   onMessage(message: ServerMessage): void {
@@ -133,8 +147,7 @@ export class Session {
         return;
       case "ping":
         if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
-        this.#options.send({ type: "pong", pingSentAtMs: message.sentAtMs });
-        this.#options.onPing(message);
+        this.#onPing(message);
         return;
       case "reject":
         this.#expect("handshake", message);
@@ -146,41 +159,52 @@ export class Session {
 
   #onWelcome(welcome: Welcome): void {
     const { stream, syncer } = this.#options;
-    const { version, epoch, sequence } = welcome;
-    if (version !== PROTOCOL_VERSION)
+    const { version, epoch, sequence, scoped = false } = welcome;
+    if (version < MIN_PROTOCOL_VERSION || version > PROTOCOL_VERSION)
       throw protocolError(
-        `Server uses protocol version ${version}, but this client requires version ${PROTOCOL_VERSION}`,
+        `Server uses protocol version ${version}, but this client requires version ${MIN_PROTOCOL_VERSION} to ${PROTOCOL_VERSION}`,
       );
     if (welcome.syncer !== syncer) throw protocolError(`Server selected syncer ${welcome.syncer}, expected ${syncer}`);
+    if (scoped && this.#sentScope === undefined)
+      throw protocolError("Server sent a scoped stream, but the client requested the full stream");
     if (welcome.resume === "deltas") {
+      if (scoped || stream.buffer.isScoped)
+        throw protocolError("Server resumed to or from a scoped stream, expected a snapshot");
       const { position } = stream;
       if (position?.epoch !== epoch || position.sequence !== sequence)
         throw protocolError(`Server resumed at sequence ${sequence}, expected ${position?.sequence ?? "a snapshot"}`);
       this.#options.onBeforeWelcome(welcome);
       this.#phase = "streaming";
     } else {
-      const scope = this.#scopeOf(welcome);
       this.#options.onBeforeWelcome(welcome);
       stream.position = undefined;
-      stream.buffer.startSnapshot(scope);
+      stream.buffer.startSnapshot(scoped);
       this.#phase = "snapshot";
     }
     this.#welcome = welcome;
+    this.#expectsAddresses = scoped;
+    this.#staleSinceMs = welcome.staleSinceMs;
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
     // The server tracks acks per connection, so repeat the last ack after a resume.
     const ack = stream.acks.message();
     if (ack !== undefined) this.#options.send(ack);
+    this.sendScope();
   }
 
-  #scopeOf({ resume, buckets = [] }: Welcome): BucketScope | undefined {
-    if (resume !== "buckets") return undefined;
-    const count = this.#bucketCount;
-    if (count === 0) throw protocolError("Server sent a partial snapshot, but the client sent no digests");
-    const outOfRange = buckets.find((bucket) => bucket >= count);
-    if (outOfRange !== undefined)
-      throw protocolError(`Server sent bucket index ${outOfRange}, but the bucket count is ${count}`);
-    return { buckets, count };
+  #onPing(ping: Ping): void {
+    this.#options.send({ type: "pong", pingSentAtMs: ping.sentAtMs });
+    this.#staleSinceMs = ping.staleSinceMs;
+    // A ping can overtake deltas that the server has yet to send.
+    if (ping.sequence === this.#stream.position?.sequence) this.#confirmAddresses(ping.sentAtMs - ping.upstreamAgeMs);
+    this.#options.onPing(ping);
+  }
+
+  /** Records that the server has sent the address changes up to `atMs`. A stale server knows of no recent ones. */
+  #confirmAddresses(atMs: number): void {
+    if (this.#expectsAddresses) return;
+    const stream = this.#stream;
+    stream.addressesSinceMs = Math.max(stream.addressesSinceMs ?? 0, Math.min(atMs, this.#staleSinceMs ?? atMs));
   }
 
   #onSnapshotChunk(chunk: SnapshotChunk): void {
@@ -205,18 +229,23 @@ export class Session {
         `Server ended the snapshot at sequence ${end.sequence}, expected ${this.#welcome?.sequence ?? "none"}`,
       );
     this.#phase = "streaming";
-    this.#stream.needsFullSnapshot = false;
     this.#advanceTo(end.sequence);
     this.#options.onSnapshotEnd();
   }
 
   #onDelta(delta: Delta): void {
-    const current = this.#stream.position?.sequence;
-    if (delta.fromSequence !== current || delta.sequence < current)
+    const { fromSequence, sequence, kvs, addresses = [] } = delta;
+    const { buffer, position } = this.#stream;
+    const current = position?.sequence ?? 0;
+    if (fromSequence < current || (fromSequence > current && !buffer.isScoped) || sequence < fromSequence)
       throw protocolError(
-        `Server sent a delta from sequence ${delta.fromSequence} to ${delta.sequence}, but the client is at ${current ?? "none"}`,
+        `Server sent a delta from sequence ${fromSequence} to ${sequence}, but the client is at ${current}`,
       );
-    this.#onKVs(delta.kvs);
+    this.#onKVs(kvs);
+    buffer.onAddressChanges(addresses);
+    // The remaining parts of a split change have the same timestamp.
+    this.#expectsAddresses = sequence === fromSequence && (kvs.length > 0 || addresses.length === MAX_ADDRESS_CHANGES);
+    this.#confirmAddresses(delta.seenAtMs);
     this.#advanceTo(delta.sequence);
     this.#options.onDelta(delta);
   }

@@ -18,7 +18,6 @@ export class StateTracker {
   readonly #counts: Mutable<Omit<SyncClientCounts, keyof ExternalState>> = {
     connects: 0,
     snapshots: 0,
-    bucketResumes: 0,
     resumes: 0,
     moves: 0,
     failures: 0,
@@ -56,7 +55,6 @@ export class StateTracker {
     this.#counts.connects++;
     if (isMove) this.#counts.moves++;
     if (resume === "deltas") this.#counts.resumes++;
-    else if (resume === "buckets") this.#counts.bucketResumes++;
     else this.#counts.snapshots++;
     this.#state = { ...this.#state, staleSinceMs, upstreamAgeMs: undefined };
     this.set({ phase: resume === "deltas" ? "streaming" : "snapshot", server, serverName });

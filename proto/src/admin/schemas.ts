@@ -55,7 +55,7 @@ export const client = v.object({
   connectedAt: timestamp,
   startedWith: doc(
     v.nullable(v.picklist(["deltas", "buckets", "snapshot"])),
-    "How the initial state was sent. Null before the welcome.",
+    "How the initial state was sent. Null before the welcome. Only older replicas report buckets.",
   ),
   inSnapshot: doc(v.boolean(), "The client is still receiving its snapshot."),
   serverSequence: doc(count, "Newest sequence in the cache."),

@@ -21,10 +21,6 @@ function uncheckedFrame(fields: readonly unknown[]): Buffer {
   return plain(pack(fields));
 }
 
-function helloWith(digests: string): Buffer {
-  return uncheckedFrame([1, 2, "h", "felix", "", "c", null, digests]);
-}
-
 function zstd(body: Uint8Array, params: Record<number, number> = { [constants.ZSTD_c_checksumFlag]: 1 }): Buffer {
   return Buffer.concat([Buffer.from([1]), zstdCompressSync(body, { params })]);
 }
@@ -94,15 +90,18 @@ const BAD_FRAMES: readonly (readonly [string, Buffer, ProtoErrorCode, string?])[
     "PROTO_BAD_FIELD",
     "hello.resume.sequence",
   ],
-  ["digests of three buckets", helloWith("A".repeat(64)), "PROTO_BAD_FIELD", "hello.digests"],
-  ["empty digests", helloWith(""), "PROTO_BAD_FIELD", "hello.digests"],
-  ["digests of half a bucket", helloWith("A".repeat(11)), "PROTO_BAD_FIELD", "hello.digests"],
-  ["digests that are not base64", helloWith("-".repeat(22)), "PROTO_BAD_FIELD", "hello.digests"],
+  ["33 namespaces", uncheckedFrame([6, [false, Array(33).fill("a")]]), "PROTO_TOO_BIG", "scope.scope.namespaces"],
   [
-    "bucket 1024",
-    uncheckedFrame([16, 2, "e", "felix", "buckets", 1, "k", "", [1024]]),
+    "address without ownership",
+    uncheckedFrame([19, 1, 2, [], 0, [["10.0.0.1"]]]),
     "PROTO_BAD_FIELD",
-    "welcome.buckets[0]",
+    "delta.addresses[0].isOwned",
+  ],
+  [
+    "a partial snapshot of version 1",
+    uncheckedFrame([16, 1, "e", "felix", "buckets", 1, "k", "", [0]]),
+    "PROTO_BAD_FIELD",
+    "welcome.resume",
   ],
   ["unknown status", uncheckedFrame([20, 1, "fine"]), "PROTO_BAD_FIELD", "status.status"],
   ["reject code as number", uncheckedFrame([22, 1, "", 0, []]), "PROTO_BAD_FIELD", "reject.code"],

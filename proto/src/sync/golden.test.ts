@@ -17,6 +17,7 @@ interface Golden {
 }
 
 const hello = { type: "hello", version: 1, hostname: "node-a", syncer: "felix", info: "agent/0.1", clientId: "c-01" };
+const scope = { allPeers: true, namespaces: ["shop"] };
 const TIMESTAMP_MS = 1_700_000_000_000;
 
 const GOLDEN: Readonly<Record<string, Golden>> = {
@@ -82,16 +83,29 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     connectionId: "k-1",
     serverName: "typha-1",
   }),
-  "welcome-buckets": roundTrip({
+  "hello-scoped": roundTrip({ ...hello, version: 2, scope, addressesSinceMs: TIMESTAMP_MS } as SyncMessage),
+  scope: roundTrip({ type: "scope", scope }),
+  "welcome-scoped": roundTrip({
     type: "welcome",
-    version: 1,
-    epoch: "e-2",
+    version: 2,
+    epoch: "e-1",
     syncer: "felix",
-    resume: "buckets",
-    sequence: 301,
-    connectionId: "k-2",
-    serverName: "typha-2",
-    buckets: [3, 900],
+    resume: "snapshot",
+    sequence: 300,
+    connectionId: "k-1",
+    serverName: "typha-1",
+    scoped: true,
+  }),
+  "delta-addresses": roundTrip({
+    type: "delta",
+    fromSequence: 1,
+    sequence: 2,
+    kvs: [],
+    seenAtMs: TIMESTAMP_MS,
+    addresses: [
+      { address: "10.0.0.1", isOwned: true },
+      { address: "fd00::1", isOwned: false, releasedBy: "node-b" },
+    ],
   }),
   "welcome-pings": roundTrip({
     type: "welcome",
@@ -214,8 +228,8 @@ for (const [name, { message, isRoundTrip }] of Object.entries(GOLDEN)) {
 test("frameMessage() puts the header before the frame, in one buffer", () => {
   const { message } = GOLDEN.delta as { message: ServerMessage };
   const frame = readGolden("delta");
-  assert.equal(frame.length, 0x74);
+  assert.equal(frame.length, 0x75);
   const framed = frameMessage(message);
-  assert.equal(framed.toString("hex"), `8274${frame.toString("hex")}`);
+  assert.equal(framed.toString("hex"), `8275${frame.toString("hex")}`);
   assert.equal(framed.buffer.byteLength, framed.length, "the frame does not share its buffer");
 });

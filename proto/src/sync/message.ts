@@ -8,12 +8,12 @@ import type { FlowReport, NodeReport } from "./reports.ts";
  *
  * ```
  *  client                                    server
- *    | hello {epoch?, sequence?, digests?}  ->  |   or reject {code, reason, retryAfterMs, peers}, close
+ *    | hello {epoch?, sequence?, scope?}  --->  |   or reject {code, reason, retryAfterMs, peers}, close
  *    |  <-----------  welcome {epoch, sequence, resume}
- *    |  <-----------  snapshot chunk*, snapshot-end  (resume = "snapshot": the KVs of exactly that sequence;
- *    |                                                "buckets": only the buckets that differ)
+ *    |  <-----------  snapshot chunk*, snapshot-end  (resume = "snapshot": the KVs of exactly that sequence)
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
+ *    |  scope (if the stream is scoped)  ->
  *    |  node-report, flow-report (if the welcome accepts reports)  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
@@ -24,13 +24,19 @@ export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape after a release. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 1;
+export const PROTOCOL_VERSION = 2;
+/** The oldest protocol version that clients and servers still support. */
+export const MIN_PROTOCOL_VERSION = 1;
+/** The maximum length of `ScopeRequest.namespaces`. */
+export const MAX_SCOPE_NAMESPACES = 32;
+/** The maximum length of `Delta.addresses`. */
+export const MAX_ADDRESS_CHANGES = 10_000;
 
 export { SYNCER_TYPES, type SyncerType };
 
 export type SyncMessage = ClientMessage | ServerMessage;
 /** A message from a client. The hello is sent first and only once. */
-export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport;
+export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport | ScopeUpdate;
 /** A message from a server. The first message is a welcome or a reject. */
 export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Status | Ping | Reject | Goodbye;
 
@@ -58,24 +64,52 @@ export interface Hello {
   readonly clientId: string;
   /** The client's stream position: the epoch of its last server and the last sequence number it received. */
   readonly resume?: { readonly epoch: string; readonly sequence: number };
-  /**
-   * One digest per hash bucket of the client's keys (see `BucketDigests`). If the server cannot resume the client's
-   * stream, it uses them to find the buckets to resend. The digests include keys whose deletion the client has deferred
-   * until a server is in sync.
-   */
+  /** Sent only by version 1 clients that have state. The content is ignored. */
   readonly digests?: string;
   /**
    * The highest numeric datastore revision that the client has received. A server that has not reached this revision
-   * must not cause the client to delete keys.
+   * must not cause the client to delete keys. A client with state always sends it, as 0 if it knows none.
    */
   readonly revision?: number;
   /** The version of the client's program, such as "0.1.0". */
   readonly programVersion?: string;
+  /** Requests only the keys that the node `hostname.split("/")[0]` needs. A version 1 server ignores it. */
+  readonly scope?: ScopeRequest;
+  /**
+   * The time up to which the client has received address changes, in Unix milliseconds by the servers' clocks. The
+   * server replays later changes after the snapshot. Absent if the client has no state.
+   */
+  readonly addressesSinceMs?: number;
+}
+
+/** What a node needs beyond the scope that the server derives from the datastore. */
+export interface ScopeRequest {
+  /** Requests every peer group, because the agent's local settings have RouteSource=WorkloadIPs. */
+  readonly allPeers: boolean;
+  /** The namespaces of the node's static pods. Only the first MAX_SCOPE_NAMESPACES are sent. */
+  readonly namespaces: readonly string[];
+}
+
+/** Replaces the scope request of the hello. Sent only on a scoped stream. */
+export interface ScopeUpdate {
+  readonly type: "scope";
+  readonly scope: ScopeRequest;
+}
+
+/** Reports that a workload anywhere in the cluster gained or lost an IP address. */
+export interface AddressChange {
+  /** The canonical address, without a prefix length. */
+  readonly address: string;
+  /** Whether a workload has the address now. */
+  readonly isOwned: boolean;
+  /** The node of the workload that lost the address; "" if unknown or several. Absent if it was only assigned. */
+  readonly releasedBy?: string;
 }
 
 /** The server's response when it accepts a hello. */
 export interface Welcome {
   readonly type: "welcome";
+  /** The lower of the client's and the server's protocol versions. */
   readonly version: number;
   /** A random ID of the server's cache instance. Sequence numbers are comparable only within an epoch. */
   readonly epoch: string;
@@ -83,19 +117,15 @@ export interface Welcome {
   /**
    * How the server brings the client up to date:
    * - "deltas": sends only the changes after the client's sequence number.
-   * - "buckets": sends only the hash buckets in `buckets`, whose digests differ between client and server.
-   * - "snapshot": sends a full snapshot.
+   * - "snapshot": sends a snapshot. A scoped stream always starts this way.
    */
-  readonly resume: "deltas" | "buckets" | "snapshot";
+  readonly resume: "deltas" | "snapshot";
   /** The sequence number of the snapshot, or the sequence number after which the deltas start. */
   readonly sequence: number;
   readonly connectionId: string;
   readonly serverName: string;
-  /**
-   * For a partial snapshot, the indexes of the hash buckets whose digests differ between client and server. A key in
-   * one of these buckets has been deleted if the snapshot omits it.
-   */
-  readonly buckets?: readonly number[];
+  /** Keeps the wire position of a version 1 field. */
+  readonly reserved?: never;
   /**
    * If the server is stale, the time of its last datastore response in Unix milliseconds. A client with newer state can
    * disconnect before it applies any data.
@@ -105,6 +135,8 @@ export interface Welcome {
   readonly pingIntervalMs?: number;
   /** Whether the client may send node and flow reports. */
   readonly acceptsReports?: boolean;
+  /** Whether the stream is limited to the scope that the hello requested. */
+  readonly scoped?: boolean;
 }
 
 /** A key-value pair. The value is shared and must not be modified. */
@@ -118,7 +150,7 @@ export interface KV {
   readonly updateType: UpdateType;
 }
 
-/** A chunk of a snapshot. Each key appears once per snapshot, in no particular order. */
+/** A chunk of a snapshot. Keys are in no particular order, and repeat only in a scoped stream. */
 export interface SnapshotChunk {
   readonly type: "snapshot";
   readonly kvs: readonly KV[];
@@ -131,7 +163,10 @@ export interface SnapshotEnd {
   readonly count: number;
 }
 
-/** The changes from sequence number `fromSequence + 1` through `sequence`, in order. */
+/**
+ * The changes from sequence number `fromSequence + 1` through `sequence`, in order. A scoped stream skips sequence
+ * numbers that do not affect it. If it splits a change, `sequence` equals `fromSequence` in all but the last part.
+ */
 export interface Delta {
   readonly type: "delta";
   readonly fromSequence: number;
@@ -139,6 +174,8 @@ export interface Delta {
   readonly kvs: readonly KV[];
   /** The time at which the server's syncer received the newest change in the delta, in Unix milliseconds. */
   readonly seenAtMs: number;
+  /** Only in a scoped stream. At most MAX_ADDRESS_CHANGES, which take effect after `kvs`. */
+  readonly addresses?: readonly AddressChange[];
 }
 
 /** The server's sync status as of `sequence`. Sent after all KVs up to that sequence number. */

@@ -1,4 +1,3 @@
-import { isDigestText, MAX_BUCKETS } from "./bucket-digests.ts";
 import {
   type FieldTable,
   type FieldType,
@@ -14,7 +13,16 @@ import {
   uint,
 } from "./field.ts";
 import { kvList } from "./kv.ts";
-import { GOODBYE_CODES, REJECT_CODES, SYNCER_TYPES, type SyncMessage } from "./message.ts";
+import {
+  type AddressChange,
+  GOODBYE_CODES,
+  MAX_ADDRESS_CHANGES,
+  MAX_SCOPE_NAMESPACES,
+  REJECT_CODES,
+  type ScopeRequest,
+  SYNCER_TYPES,
+  type SyncMessage,
+} from "./message.ts";
 import { type ProtectionReport, REPORT_LIMITS, type ReportedProblem } from "./protection-report.ts";
 import { FLOW_REPORT_LIMITS, NODE_REPORT_LIMITS, type ReportedFlow } from "./reports.ts";
 
@@ -30,11 +38,6 @@ export interface MessageTable<M extends SyncMessage> {
   /** The message's fields in wire order. */
   readonly fields: FieldTable<Omit<M, "type">>;
 }
-
-const digests = plain<string>(
-  "base64 of 16 bytes for each of 1, 2, 4 ... or 1024 buckets",
-  (raw) => typeof raw === "string" && isDigestText(raw),
-);
 
 const problem = group<ReportedProblem>({
   kind: text(0, REPORT_LIMITS.kind),
@@ -66,6 +69,17 @@ const flow = group<ReportedFlow>({
   resolved: optional(group({ name: ascii(FLOW_REPORT_LIMITS.resolved), reason: ascii(FLOW_REPORT_LIMITS.resolved) })),
 });
 
+const scope = group<ScopeRequest>({
+  allPeers: boolean,
+  namespaces: truncated(list(truncated(text(0, 253), 253), MAX_SCOPE_NAMESPACES), MAX_SCOPE_NAMESPACES),
+});
+
+const addressChange = group<AddressChange>({
+  address: ascii(45),
+  isOwned: boolean,
+  releasedBy: optional(truncated(text(0, 253), 253)),
+});
+
 const closeDetails = {
   reason: truncated(text(0, 1024), 1024),
   retryAfterMs: milliseconds(),
@@ -84,9 +98,11 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       info: text(0, 512),
       clientId: text(1, 64),
       resume: optional(group({ epoch: text(1, 64), sequence: uint() })),
-      digests: optional(digests),
+      digests: optional(text(0, 32_768)),
       revision: optional(uint()),
       programVersion: optional(ascii(64)),
+      scope: optional(scope),
+      addressesSinceMs: optional(milliseconds()),
     },
   },
   pong: {
@@ -131,6 +147,12 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     from: "client",
     fields: { flows: list(flow, FLOW_REPORT_LIMITS.flows), lost: uint(0, FLOW_REPORT_LIMITS.packets) },
   },
+  scope: {
+    type: "scope",
+    id: 6,
+    from: "client",
+    fields: { scope },
+  },
   welcome: {
     type: "welcome",
     id: 16,
@@ -139,14 +161,15 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       version: uint(0, 65_535),
       epoch: text(1, 64),
       syncer: oneOf(SYNCER_TYPES),
-      resume: oneOf(["deltas", "buckets", "snapshot"]),
+      resume: oneOf(["deltas", "snapshot"]),
       sequence: uint(),
       connectionId: text(1, 64),
       serverName: truncated(text(0, 253), 253),
-      buckets: optional(list(uint(0, MAX_BUCKETS - 1), MAX_BUCKETS)),
+      reserved: optional(plain<never>("nil", () => false)),
       staleSinceMs: optional(milliseconds()),
       pingIntervalMs: optional(milliseconds()),
       acceptsReports: optional(boolean),
+      scoped: optional(boolean),
     },
   },
   snapshot: {
@@ -165,7 +188,13 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     type: "delta",
     id: 19,
     from: "server",
-    fields: { fromSequence: uint(), sequence: uint(), kvs: kvList, seenAtMs: milliseconds() },
+    fields: {
+      fromSequence: uint(),
+      sequence: uint(),
+      kvs: kvList,
+      seenAtMs: milliseconds(),
+      addresses: optional(list(addressChange, MAX_ADDRESS_CHANGES)),
+    },
   },
   status: {
     type: "status",

@@ -13,7 +13,7 @@ import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters
 const DEFAULT_TIMEOUT_SECONDS = 60;
 
 export const watch: Command = withOutputFormat({
-  usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout DURATION]"],
+  usage: ["watch --syncer TYPE [--addr HOST:PORT] [--scoped] [--once] [--timeout DURATION]"],
   description: [
     'Connect to Typha as a client and print one JSON line per update, {"type":"new|updated|deleted","key","value","revision"}, and per sync status change, {"type":"status","status"}. Each update is printed once, even after a reconnect or a switch to another Typha.',
     "Connection errors are reported on standard error and retried.",
@@ -30,14 +30,21 @@ export const watch: Command = withOutputFormat({
     {
       name: "hostname",
       value: "NAME",
-      doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl, or NODE/bulrushctl with a token.",
+      doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl, or NODE/bulrushctl with a token or --scoped.",
+    },
+    {
+      name: "scoped",
+      doc: "Print only the felix keys that one node receives, and address changes. Use --hostname NODE/bulrushctl for another node. Implied by a token.",
     },
     { name: "once", doc: "Print the current state and exit when the stream is in sync." },
     timeoutOption("With --once, time to wait for in-sync", DEFAULT_TIMEOUT_SECONDS),
   ],
   formats: ["ndjson"],
   examples: [
-    { description: "Watch the updates that agents receive", command: "bulrushctl debug watch --syncer felix" },
+    {
+      description: "Watch the updates that this node receives",
+      command: "bulrushctl debug watch --syncer felix --scoped",
+    },
     {
       description: "List the IP pools in the BGP stream",
       command: "bulrushctl debug watch --syncer bgp --once | grep ippools",
@@ -51,6 +58,10 @@ export const watch: Command = withOutputFormat({
     const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
     const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
     if (timeoutMs === 0) throw usageError("--timeout 0 is not a number of seconds in which a stream can sync");
+    const syncer = syncerOf(args);
+    if (args.has("scoped") && syncer !== "felix") throw usageError("--scoped requires --syncer felix");
+    // A node's token does not grant the full felix stream.
+    const isNode = tokenFile !== undefined || args.has("scoped");
     const clock = systemClock({ keepAlive: true });
     const done = Promise.withResolvers<void>();
     let cancel: CancelTimer = () => {};
@@ -65,9 +76,10 @@ export const watch: Command = withOutputFormat({
     const client = createSyncClient({
       servers: addressServers(address),
       ...(tls !== undefined && { tls }),
-      hostname: args.get("hostname") ?? (tokenFile === undefined ? `${hostname()}-bulrushctl` : `${node}/bulrushctl`),
+      hostname: args.get("hostname") ?? (isNode ? `${node}/bulrushctl` : `${hostname()}-bulrushctl`),
       info: "bulrushctl watch",
-      syncer: syncerOf(args),
+      syncer,
+      ...(isNode && syncer === "felix" && { scope: { allPeers: false, namespaces: [] } }),
       clock,
       random: Math.random,
       callbacks: {
@@ -75,6 +87,7 @@ export const watch: Command = withOutputFormat({
           print(
             ...updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
           ),
+        onAddressChanges: (changes) => print(...changes.map((change) => ({ type: "address", ...change }))),
         async onStatusUpdated(status) {
           await print({ type: "status", status });
           if (status === "in-sync" && args.has("once")) done.resolve();

@@ -31,6 +31,11 @@ export class Recorder implements SyncClientCallbacks {
     return this.gate;
   }
 
+  /** Clears the recorded calls and returns the updates among them. */
+  takeUpdates(): string[] {
+    return this.take().filter((call) => /^[-+~?]/.test(call));
+  }
+
   /** Returns and clears the recorded calls. */
   take(): string[] {
     return this.calls.splice(0);

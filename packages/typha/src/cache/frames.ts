@@ -20,15 +20,20 @@ export function createFrameEncoder(clientCount: () => number, retainsDeltas = ()
   };
 }
 
-/** Encodes KVs as snapshot messages, splitting them until each frame is within the limits. */
+/** Encodes KVs as snapshot messages. */
 export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncoder): Buffer[] {
+  const created = kvs.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" }));
+  return encodeInFrames(created, (part) => encodeFrame({ type: "snapshot", kvs: part }));
+}
+
+/** Encodes KVs, splitting them until each frame is within the limits. Throws a ProtoError if a single KV is not. */
+export function encodeInFrames(kvs: readonly KV[], encode: (part: readonly KV[], isLast: boolean) => Buffer, isLast = true): Buffer[] {
   try {
-    const created = kvs.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" }));
-    const frame = encodeFrame({ type: "snapshot", kvs: created });
+    const frame = encode(kvs, isLast);
     if (frame.length <= MAX_FRAME_BYTES || kvs.length <= 1) return [frame];
   } catch (error) {
     if (!(error instanceof ProtoError) || kvs.length <= 1) throw error;
   }
   const middle = kvs.length >> 1;
-  return [kvs.slice(0, middle), kvs.slice(middle)].flatMap((half) => encodeSnapshotFrames(half, encodeFrame));
+  return [...encodeInFrames(kvs.slice(0, middle), encode, false), ...encodeInFrames(kvs.slice(middle), encode, isLast)];
 }

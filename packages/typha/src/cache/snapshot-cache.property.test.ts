@@ -3,16 +3,17 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
-import { BucketDigests, bucketOf, decodeServerMessage, encodeMessage, hashValue, type KV } from "@bulrush/proto";
+import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
 import fc from "fast-check";
 import { settingUpdate } from "../testing/updates.ts";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
+import { hashPath } from "./trie.ts";
 
 const numRuns = process.env["BULRUSH_LONG_TESTS"] === "1" ? 20_000 : 200;
 
 const CANDIDATES = Array.from({ length: 10_000 }, (_, i) => `k${i}`);
-const SAME_LEAF = CANDIDATES.filter((path) => bucketOf(path, 1024) === 7).slice(0, 4);
+const SAME_LEAF = CANDIDATES.filter((path) => hashPath(path) >> 20 === 7).slice(0, 4);
 const SAME_HASH = ["k393922736", "k399822391"];
 const PATHS = [...CANDIDATES.slice(0, 6), ...SAME_LEAF, ...SAME_HASH];
 
@@ -97,22 +98,12 @@ test("the snapshot of every retained breadcrumb equals a replay of the updates u
   );
 });
 
-/** Requests a snapshot as a client with this state would, and checks the state that results. */
-async function checkClient(cache: SnapshotCache, state: Map<string, unknown>, bucketBits: number | null) {
-  const bucketCount = 2 ** (bucketBits ?? 0);
-  const digests = new BucketDigests(bucketCount);
-  for (const [path, value] of state) digests.add(path, hashValue(path, value));
+async function checkClient(cache: SnapshotCache, allowStale: boolean) {
   const { sequence } = cache.head;
-  const allowStale = state.size === 0;
-  const request = { allowStale, digests: bucketBits === null ? undefined : digests.encode() };
-  const { crumb, frames, buckets = [0] } = await cache.encodeSnapshot(request);
+  const { crumb, frames } = await cache.encodeSnapshot({ allowStale });
   assert.ok(allowStale || crumb.sequence >= sequence, "A client with state is never rolled back");
 
-  const server = replay(crumb.snapshot.kvs());
-  const differing = PATHS.filter((path) => state.get(path) !== server.get(path));
-  if (bucketBits !== null)
-    assert.deepEqual(new Set(buckets), new Set(differing.map((path) => bucketOf(path, bucketCount))));
-  const expected = new Map([...server].filter(([path]) => buckets.includes(bucketOf(path, bucketCount))));
+  const expected = replay(crumb.snapshot.kvs());
   const received = decodeKVs(frames);
   assert.deepEqual(replay(received), expected);
   assert.equal(received.length, expected.size);
@@ -120,8 +111,8 @@ async function checkClient(cache: SnapshotCache, state: Map<string, unknown>, bu
   assert.deepEqual(decodeServerMessage(must(frames.at(-1), "the last frame")), end);
 }
 
-test("full and partial snapshots match their breadcrumb despite concurrent publishes and requests", async () => {
-  const client = fc.record({ state: updates, bucketBits: fc.option(fc.nat(10), { freq: 2 }) });
+test("snapshots match their breadcrumb despite concurrent publishes and requests", async () => {
+  const client = fc.record({ allowStale: fc.boolean() });
   const steps = fc.array(fc.oneof(publishInput, client, fc.constant("turn" as const)), { maxLength: 30, size: "max" });
   await fc.assert(
     fc.asyncProperty(settings, steps, async (options, sequence) => {
@@ -131,7 +122,7 @@ test("full and partial snapshots match their breadcrumb despite concurrent publi
       for (const step of sequence) {
         if (step === "turn") await turn();
         else if ("updates" in step) cache.publish(step);
-        else clients.push(checkClient(cache, replay(step.state), step.bucketBits).catch((error) => errors.push(error)));
+        else clients.push(checkClient(cache, step.allowStale).catch((error) => errors.push(error)));
       }
       await Promise.all(clients);
       assert.ifError(errors[0]);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { collectGarbage } from "@bulrush/base/heap";
 import type { SyncStatus, Value } from "@bulrush/model";
-import { BucketDigests, decodeServerMessage, encodeMessage, hashValue } from "@bulrush/proto";
+import { decodeServerMessage, encodeMessage } from "@bulrush/proto";
 import { encodeText } from "../testing/text-frames.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
@@ -130,20 +130,6 @@ test("requests that wait together share one encoding while the head moves", asyn
   assert.partialDeepStrictEqual(cache.counters.snapshots, { generated: 1, reused: 49 });
 });
 
-test("clients share partial snapshots, and get a full one if many keys differ", async () => {
-  const cache = createCache();
-  const values = manyKeys(2000, "1");
-  const digests = new BucketDigests();
-  for (const [path, value] of Object.entries(values)) digests.add(path, hashValue(path, value));
-  const request = { digests: digests.encode() };
-  publish(cache, { ...values, k7: "2" });
-  const [first, second] = [await cache.encodeSnapshot(request), await cache.encodeSnapshot(request)];
-  assert.equal(first.buckets?.length, 1);
-  assert.equal(first.frames[0], second.frames[0]);
-  publish(cache, manyKeys(300, "2"));
-  assert.equal((await cache.encodeSnapshot(request)).buckets, undefined);
-});
-
 test("retains history from the first in-sync on, counting the uncompressed size of replaced values", () => {
   const cache = createCache({ retainBytes: 1_050_000, encodeFrame: createFrameEncoder(() => 0) });
   publish(cache, manyKeys(300, "1"));
@@ -164,7 +150,7 @@ test("the heap grows by no more than the retention budget under sustained update
     return process.memoryUsage().heapUsed;
   };
   update(0);
-  await cache.encodeSnapshot({ digests: new BucketDigests().encode() }).then(() => {});
+  await cache.encodeSnapshot().then(() => {});
   const before = await liveBytes();
   for (let round = 1; round <= 30; round++) update(round);
   const growth = (await liveBytes()) - before;

@@ -151,17 +151,6 @@ export class SnapshotCache {
     return { crumbs, skipped };
   }
 
-  /** Returns false if `publish` would drop the update because clients could not decode it. */
-  canSend(update: Update): boolean {
-    try {
-      this.#createNext({ updates: [update], nowMs: this.#head.timestampMs });
-      return true;
-    } catch (error) {
-      if (error instanceof ProtoError) return false;
-      throw error;
-    }
-  }
-
   /** Encodes a snapshot that includes all updates published so far, unless the request allows a stale snapshot. */
   encodeSnapshot(request: SnapshotRequest = {}): Promise<EncodedSnapshot> {
     return this.#encoder.encode(request);

@@ -1,8 +1,8 @@
 import { compareStrings, pushAll } from "@bulrush/base";
-import { decodeDigests, hashValue, type KV, sumHashes } from "@bulrush/proto";
+import type { KV } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
-import { entriesOf, type Subtree, split, type TrieNode } from "./trie.ts";
+import { entriesOf, split, type TrieNode } from "./trie.ts";
 
 export const DEFAULT_REUSE_BYTES: number = 2 * 1024 * 1024;
 
@@ -28,11 +28,6 @@ export interface SnapshotRequest {
    * snapshot could roll a client's state back.
    */
   readonly allowStale?: boolean;
-  /**
-   * The validated hash bucket digests from the client's hello. If few keys differ between client and server, the
-   * encoder returns a partial snapshot.
-   */
-  readonly digests?: string | undefined;
 }
 
 export interface EncodedSnapshot {
@@ -42,8 +37,6 @@ export interface EncodedSnapshot {
   readonly crumb: Breadcrumb;
   /** The snapshot frames and the snapshot-end frame, without a status. Clients share them: do not modify. */
   readonly frames: readonly Buffer[];
-  /** The hash buckets that a partial snapshot covers. Undefined for a full snapshot. */
-  readonly buckets: readonly number[] | undefined;
 }
 
 /** Statistics of full snapshots. */
@@ -55,15 +48,7 @@ export interface SnapshotCounters {
 }
 
 /**
- * Maximum fraction of the cache's keys in a partial snapshot. A client that needs more gets the full snapshot, which
- * compresses better.
- */
-const MAX_PARTIAL_SHARE = 1 / 8;
-/** Number of keys that a partial snapshot may always contain, even if that is a large fraction of a small cache. */
-const MIN_PARTIAL_KVS = 64;
-
-/**
- * Encodes cache snapshots as sync protocol frames on demand. Frames and digests are cached per trie node, so only the
+ * Encodes cache snapshots as sync protocol frames on demand. Frames are cached per trie node, so only the
  * parts that changed since the previous snapshot are encoded again. Clients share the buffers even if they start at
  * different sequence numbers.
  *
@@ -75,7 +60,6 @@ export class SnapshotEncoder {
   readonly counters: SnapshotCounters = { generated: 0, reused: 0, bytes: 0 };
   readonly #options: Required<SnapshotEncoderOptions>;
   readonly #head: () => Breadcrumb;
-  readonly #digests = new WeakMap<TrieNode, string>();
   /**
    * Encoded snapshot frames by trie subtree ID. Trie nodes are not used as keys, because old breadcrumbs retain their
    * nodes and would keep outdated frames in memory.
@@ -92,14 +76,14 @@ export class SnapshotEncoder {
     this.#head = head;
   }
 
-  async encode({ allowStale = false, digests }: SnapshotRequest): Promise<EncodedSnapshot> {
+  async encode({ allowStale = false }: SnapshotRequest): Promise<EncodedSnapshot> {
     const minOffset = this.#head().offsetBytes - (allowStale ? this.#options.reuseBytes : 0);
     const previous = this.#queue;
     const finished = Promise.withResolvers<void>();
     this.#queue = finished.promise;
     try {
       await previous;
-      return await this.#serve(minOffset, digests);
+      return await this.#serve(minOffset);
     } finally {
       if (this.#queue === finished.promise) this.#queue = undefined;
       finished.resolve();
@@ -117,58 +101,25 @@ export class SnapshotEncoder {
     if (ageBytes > this.#options.reuseBytes) this.#current = undefined;
   }
 
-  async #serve(minOffset: number, digests: string | undefined): Promise<EncodedSnapshot> {
+  async #serve(minOffset: number): Promise<EncodedSnapshot> {
     if (this.#current === undefined || this.#current.crumb.offsetBytes < minOffset)
       this.#current = { crumb: this.#head() };
     const current = this.#current;
     const { crumb } = current;
-    const partial = digests === undefined ? undefined : await this.#encodePartial(crumb, decodeDigests(digests));
-    if (partial !== undefined) return partial;
-
     if (current.frames === undefined) {
-      current.frames = await this.#encodeSubtrees(crumb, [{ id: 1, node: crumb.snapshot.root }]);
+      current.frames = await this.#encodeChunks(crumb);
       this.counters.generated++;
       this.counters.bytes = current.frames.reduce((sum, frame) => sum + frame.length, 0);
     } else {
       this.counters.reused++;
     }
-    return { crumb, frames: current.frames, buckets: undefined };
+    return { crumb, frames: current.frames };
   }
 
-  /**
-   * Encodes the hash buckets whose digests differ between client and server. Returns undefined if those buckets contain
-   * too many keys for a partial snapshot.
-   */
-  async #encodePartial(crumb: Breadcrumb, digests: readonly string[]): Promise<EncodedSnapshot | undefined> {
-    const { root, size } = crumb.snapshot;
-    await this.#computeDigest(root);
-    // With n hash buckets, bucket b is the trie subtree with ID n + b.
-    const firstId = digests.length;
-    const buckets = split({ id: 1, node: root }, ({ id }) => id >= firstId);
-    const differing = buckets.filter(({ node }, bucket) => this.#digests.get(node) !== digests[bucket]);
-    if (countKVs(differing) > Math.max(MIN_PARTIAL_KVS, size * MAX_PARTIAL_SHARE)) return undefined;
-    const frames = await this.#encodeSubtrees(crumb, differing);
-    return { crumb, frames, buckets: differing.map(({ id }) => id - firstId) };
-  }
-
-  /** Computes and caches the digests of a trie node and all its descendants. */
-  async #computeDigest(node: TrieNode): Promise<string> {
-    let digest = this.#digests.get(node);
-    if (digest !== undefined) return digest;
-    if ("entries" in node) {
-      await this.#throttle(node.bytes);
-      digest = sumHashes(node.entries.map(({ path, value }) => hashValue(path, value)));
-    } else {
-      digest = sumHashes([await this.#computeDigest(node.left), await this.#computeDigest(node.right)]);
-    }
-    this.#digests.set(node, digest);
-    return digest;
-  }
-
-  async #encodeSubtrees({ sequence }: Breadcrumb, subtrees: readonly Subtree[]): Promise<Buffer[]> {
+  async #encodeChunks({ sequence, snapshot }: Breadcrumb): Promise<Buffer[]> {
     const { chunkBytes, encodeFrame } = this.#options;
     const frames: Buffer[] = [];
-    for (const { id, node } of subtrees.flatMap((subtree) => split(subtree, (part) => part.node.bytes <= chunkBytes))) {
+    for (const { id, node } of split({ id: 1, node: snapshot.root }, (part) => part.node.bytes <= chunkBytes)) {
       if (node.size === 0) continue;
       let chunk = this.#chunks.get(id);
       if (chunk?.node.deref() !== node) {
@@ -179,7 +130,7 @@ export class SnapshotEncoder {
       }
       pushAll(frames, chunk.frames);
     }
-    return [...frames, encodeFrame({ type: "snapshot-end", sequence, count: countKVs(subtrees) })];
+    return [...frames, encodeFrame({ type: "snapshot-end", sequence, count: snapshot.size })];
   }
 
   /**
@@ -202,8 +153,4 @@ function sortBySimilarity(kvs: readonly KV[]): KV[] {
     .map((kv) => ({ kv, order: kv.path.slice(Math.max(0, kv.path.indexOf("/workload/"))) }))
     .sort((a, b) => compareStrings(a.order, b.order))
     .map(({ kv }) => kv);
-}
-
-function countKVs(subtrees: readonly Subtree[]): number {
-  return subtrees.reduce((sum, { node }) => sum + node.size, 0);
 }

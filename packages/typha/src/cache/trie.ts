@@ -2,11 +2,10 @@
  * A persistent binary trie of KVs, indexed by the bits of the path's hash. An update copies the nodes from the root to
  * one leaf and shares all others with the previous version.
  *
- * The hash is the sync protocol's, so the nodes at depth d are exactly the protocol's 2^d buckets. A bucket is
- * unchanged as long as it is the same object, which lets the encoder cache digests and frames per node. A B-tree or a
+ * A subtree is unchanged as long as it is the same object, which lets the encoder cache frames per node. A B-tree or a
  * library's persistent map would need a second index for that.
  */
-import { bucketOf, type KV } from "@bulrush/proto";
+import type { KV } from "@bulrush/proto";
 
 export interface Entry extends KV {
   /** Estimated heap size of this KV. */
@@ -34,7 +33,7 @@ interface Leaf extends Totals {
 /** A node of the hash trie that stores Typha's cache. Invariant: every leaf is at depth {@link DEPTH}. */
 export type TrieNode = Branch | Leaf;
 
-/** Depth of the trie. It gives 1,024 leaves, which is the sync protocol's maximum number of hash buckets. */
+/** Depth of the trie. It gives 1,024 leaves. */
 const DEPTH = 10;
 /** Mask for the highest bit of a key path's hash. Hashes have 30 bits, so V8 stores them without boxing. */
 const TOP_BIT = 1 << 29;
@@ -59,9 +58,18 @@ export interface Position {
   readonly entry: Entry | undefined;
 }
 
+/** Returns a 30-bit hash: FNV-1a, then the MurmurHash3 finalizer, which mixes the last characters into the high bits. */
+export function hashPath(path: string): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < path.length; i++) hash = Math.imul(hash ^ path.charCodeAt(i), 0x01000193);
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (hash ^ (hash >>> 16)) >>> 2;
+}
+
 /** Returns the position at which `path` is stored in the trie, or would be inserted. */
 export function locate(root: TrieNode, path: string): Position {
-  const hash = bucketOf(path, 2 * TOP_BIT);
+  const hash = hashPath(path);
   let node = root;
   for (let bit = TOP_BIT; "left" in node; bit >>= 1) node = (hash & bit) === 0 ? node.left : node.right;
   const { entries, hashes } = node;
@@ -108,7 +116,7 @@ export function entriesOf(node: TrieNode, out: Entry[] = []): Entry[] {
 }
 
 /** A trie node and its position, numbered as in a binary heap: the root is 1, and n has the children 2n and 2n + 1. */
-export interface Subtree {
+interface Subtree {
   readonly id: number;
   readonly node: TrieNode;
 }

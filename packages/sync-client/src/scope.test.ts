@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { AddressChange, ClientMessage, Delta, KV, Ping, ServerMessage } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
+import { AckTracker } from "./ack-tracker.ts";
+import { DedupeBuffer } from "./dedupe-buffer.ts";
+import { Session, type SessionStream } from "./session.ts";
+import { startFixture } from "./testing/client-fixture.ts";
+import {
+  acceptReconnect,
+  deletedKV,
+  deltaOf,
+  IN_SYNC,
+  kv,
+  RESYNC,
+  snapshotOf,
+  sync,
+  welcome,
+} from "./testing/fixture.ts";
+
+const scope = { allPeers: false, namespaces: [] };
+const SCOPED = welcome({ version: 2, scoped: true });
+const SCOPE_KV: KV = { ...kv("", { namespaces: [] }), path: "/bulrush/v1/scope" };
+const OPENING = [SCOPED, ...snapshotOf(10, [SCOPE_KV, kv("group")])];
+const RELEASE: AddressChange = { address: "10.0.0.1", isOwned: false, releasedBy: "n1" };
+
+function delta(fields: Partial<Delta> = {}): Delta {
+  return { type: "delta", fromSequence: 10, sequence: 10, kvs: [], seenAtMs: 200, ...fields };
+}
+
+const ping = (sequence: number): Ping => ({ type: "ping", sentAtMs: 310, upstreamAgeMs: 10, sequence });
+
+/** A client without sockets, which has received the address changes up to time 100. */
+class Client {
+  readonly stream: SessionStream = {
+    buffer: new DedupeBuffer(),
+    acks: new AckTracker(),
+    position: undefined,
+    newestRevision: undefined,
+    scope,
+    addressesSinceMs: 100,
+  };
+  readonly sent: ClientMessage[] = [];
+  #session: Session | undefined;
+
+  connect(...messages: ServerMessage[]): this {
+    this.#session = new Session({
+      stream: this.stream,
+      syncer: "felix",
+      hostname: "h",
+      info: "i",
+      clientId: "c",
+      send: (message) => void this.sent.push(message),
+      onBeforeWelcome() {},
+      onWelcome() {},
+      onSnapshotEnd() {},
+      onDelta() {},
+      onPing() {},
+      onGoodbye() {},
+    });
+    this.#session.start();
+    return this.receive(...messages);
+  }
+
+  receive(...messages: ServerMessage[]): this {
+    for (const message of messages) this.#session?.onMessage(message);
+    return this;
+  }
+
+  /** Returns the address changes, and each batch of updates as a string. Batches are as small as the buffer allows. */
+  drain(): (string | AddressChange)[] {
+    const step = this.stream.buffer.take(1);
+    if (step === undefined) return [];
+    if (step.type === "control") return [...(step.addresses ?? []), ...this.drain()];
+    return [step.updates.map(({ type, path }) => `${type} ${path.split("/").at(-1)}`).join(", "), ...this.drain()];
+  }
+}
+
+const SINCE: readonly [string, ServerMessage[], number][] = [
+  ["a snapshot and a ping without the replay", [...OPENING, ping(10)], 100],
+  ["the replay", [...OPENING, delta()], 200],
+  ["part of the replay", [...OPENING, delta({ addresses: Array(10_000).fill(RELEASE) }), ping(10)], 100],
+  ["part of a change", [...OPENING, delta(), delta({ kvs: [kv("a")], seenAtMs: 250 })], 200],
+  ["a ping that may have overtaken a delta", [...OPENING, delta(), ping(11)], 200],
+  ["a ping at the client's position", [...OPENING, delta(), ping(10)], 300],
+  ["the replay of a stale server", [{ ...SCOPED, staleSinceMs: 150 }, ...snapshotOf(10, []), delta()], 150],
+  ["a ping on a full stream", [welcome(), ...snapshotOf(10, []), ping(10)], 300],
+];
+for (const [name, messages, addressesSinceMs] of SINCE)
+  test(`requests the address changes since ${addressesSinceMs} after ${name}`, () => {
+    assert.partialDeepStrictEqual(
+      new Client()
+        .connect(...messages)
+        .connect()
+        .sent.at(-1),
+      { addressesSinceMs },
+    );
+  });
+
+test("a scoped stream may skip sequences, but not go back or resume", () => {
+  const client = new Client().connect(...OPENING, deltaOf(15, 15), deltaOf(15, 16));
+  assert.throws(() => client.receive(deltaOf(15, 17)), /client is at 16/);
+  assert.throws(() => client.receive(deltaOf(18, 17)), /client is at 16/);
+  assert.throws(() => client.connect(welcome({ resume: "deltas", sequence: 16 })), /scoped stream/);
+  client.connect(welcome(), ...snapshotOf(10, []));
+  assert.throws(() => client.connect({ ...SCOPED, resume: "deltas" }), /scoped stream/);
+});
+
+test("delivers a switch between scoped and full streams as one batch once the server is in sync", () => {
+  const client = new Client();
+  client.stream.buffer.restore(SCOPE_KV.path, SCOPE_KV.value);
+  assert.deepEqual(client.connect(welcome(), ...snapshotOf(10, [kv("pod")]), RESYNC).drain(), []);
+  assert.deepEqual(client.receive(IN_SYNC).drain(), ["new pod, deleted scope"]);
+  assert.deepEqual(
+    client
+      .connect(...OPENING)
+      .connect(...OPENING, RESYNC)
+      .drain(),
+    [],
+  );
+  assert.deepEqual(client.receive(IN_SYNC).drain(), ["new scope, new group, deleted pod"]);
+});
+
+test("applies a scoped stream's deletions while the server resyncs", () => {
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  assert.deepEqual(client.connect(...OPENING, RESYNC, deltaOf(10, 11, deletedKV("group"))).drain(), ["deleted group"]);
+});
+
+test("delivers replayed address changes after the deletions that the snapshot implies", () => {
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  assert.deepEqual(client.connect(SCOPED, ...snapshotOf(10, [SCOPE_KV]), delta({ addresses: [RELEASE] })).drain(), []);
+  assert.deepEqual(client.receive(IN_SYNC).drain(), ["deleted group", RELEASE]);
+});
+
+test("merges the pending changes of an address without losing a release", () => {
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  const merge = (...changes: AddressChange[]) =>
+    client.receive(...changes.map((change) => delta({ addresses: [change] }))).drain();
+  const assigned = { address: RELEASE.address, isOwned: true };
+  assert.deepEqual(merge(RELEASE, assigned), [{ ...assigned, releasedBy: "n1" }]);
+  assert.deepEqual(merge(RELEASE, assigned, RELEASE), [RELEASE]);
+  assert.deepEqual(merge(RELEASE, { ...RELEASE, releasedBy: "n2" }), [{ ...RELEASE, releasedBy: "" }]);
+  assert.deepEqual(merge(assigned), [assigned]);
+});
+
+test("calls onAddressChanges between a delta's updates and its sequence", async (t) => {
+  const calls: string[] = [];
+  const record = (name: string) => () => void calls.push(name);
+  const callbacks = {
+    onStatusUpdated() {},
+    onUpdates: record("updates"),
+    onAddressChanges: record("addresses"),
+    onSequence: record("#"),
+  };
+  const { server } = await startFixture(t, { scope, callbacks });
+  const peer = await server.accept();
+  await peer.next("hello");
+  peer.send(...OPENING, IN_SYNC, delta({ sequence: 11, kvs: [kv("a")], addresses: [RELEASE] }));
+  await waitFor("the delta is delivered", () => calls.includes("addresses") && calls.at(-1) === "#");
+  assert.deepEqual(calls.slice(-3), ["updates", "addresses", "#"]);
+});
+
+test("setScope() sends each change once, including one between the hello and the welcome", async (t) => {
+  const { client, server } = await startFixture(t, { scope });
+  const peer = await server.accept();
+  assert.deepEqual((await peer.next("hello")).scope, scope);
+  client.setScope({ ...scope, namespaces: ["a"] });
+  peer.send(SCOPED);
+  assert.deepEqual((await peer.next("scope")).scope.namespaces, ["a"]);
+  for (const name of ["a", "b"]) client.setScope({ ...scope, namespaces: [name] });
+  assert.deepEqual((await peer.next("scope")).scope.namespaces, ["b"]);
+});
+
+test("setScope() sends nothing to a version 1 server, and applies to the next hello", async (t) => {
+  const fixture = await startFixture(t, { scope });
+  const peer = await sync(fixture, fixture.server);
+  fixture.client.setScope({ ...scope, allPeers: true });
+  peer.send(ping(10));
+  await peer.next("pong");
+  peer.socket.destroy();
+  assert.equal((await (await acceptReconnect(fixture, fixture.server)).next("hello")).scope?.allPeers, true);
+});

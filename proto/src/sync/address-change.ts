@@ -1,0 +1,7 @@
+import type { AddressChange } from "./message.ts";
+
+/** Combines two successive changes of one address. The result has the later ownership and keeps any release. */
+export function mergeAddressChanges(earlier: AddressChange | undefined, later: AddressChange): AddressChange {
+  if (earlier?.releasedBy === undefined || earlier.releasedBy === later.releasedBy) return later;
+  return { ...later, releasedBy: later.releasedBy === undefined ? earlier.releasedBy : "" };
+}
