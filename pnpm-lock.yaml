@@ -725,6 +725,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
@@ -771,9 +774,6 @@ importers:
         specifier: 8.23.0
         version: 8.23.0
     devDependencies:
-      '@bulrush/calc':
-        specifier: workspace:*
-        version: link:../calc
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client

@@ -70,5 +70,5 @@ test("compareWith() lists a key whose value matches while a newer update of it i
   const cache = emptyCache();
   cache.publish({ updates: ["held=1@1", "other=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
   const kvs = ["held", "other"].map((path) => ({ path, hash: hashOf(path, "1") }));
-  assert.deepEqual(compareWith(cache, { syncer: "felix", kvs }, undefined, 1, new Set(["held"])).differing, ["held"]);
+  assert.deepEqual(compareWith(cache, { syncer: "felix", kvs }, 1, new Set(["held"])).differing, ["held"]);
 });

@@ -6,17 +6,16 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 /**
  * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
  *
- * @param valueAt Returns Typha's value of a key. Defaults to the value in the cache.
  * @param nowMs The Unix time that decides whether an unconfirmed change still applies.
  * @param heldPaths The keys that count as differing whatever their value, because a newer update is held.
  */
 export function compareWith(
   cache: SnapshotCache,
   { kvs }: CompareRequest,
-  valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value,
   nowMs = Infinity,
   heldPaths: ReadonlySet<string> = new Set(),
 ): CompareResponse {
+  const valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value;
   const differing = kvs
     .filter(
       (kv) => heldPaths.has(kv.path) || !formsOf(kv.path, valueAt(kv.path), nowMs).some((value) => matches(kv, value)),

@@ -43,16 +43,13 @@ export function adminViews(components: Components): AdminViews {
     }),
     compare(request) {
       const pipeline = findPipeline(request.syncer);
-      return (
-        pipeline &&
-        compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path), clock.nowMs(), pipeline.heldPaths())
-      );
+      return pipeline && compareWith(pipeline.cache, request, clock.nowMs(), pipeline.heldPaths());
     },
     snapshot(syncer) {
       const pipeline = findPipeline(syncer);
       if (pipeline === undefined) return undefined;
       const { epoch, head } = pipeline.cache;
-      return { epoch, sequence: head.sequence, status: head.status, kvs: pipeline.contents() };
+      return { epoch, sequence: head.sequence, status: head.status, kvs: head.snapshot.kvs() };
     },
   };
 }

@@ -27,7 +27,11 @@ export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncod
 }
 
 /** Encodes KVs, splitting them until each frame is within the limits. Throws a ProtoError if a single KV is not. */
-export function encodeInFrames(kvs: readonly KV[], encode: (part: readonly KV[], isLast: boolean) => Buffer, isLast = true): Buffer[] {
+export function encodeInFrames(
+  kvs: readonly KV[],
+  encode: (part: readonly KV[], isLast: boolean) => Buffer,
+  isLast = true,
+): Buffer[] {
   try {
     const frame = encode(kvs, isLast);
     if (frame.length <= MAX_FRAME_BYTES || kvs.length <= 1) return [frame];

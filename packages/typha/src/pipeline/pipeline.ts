@@ -2,18 +2,18 @@ import type { Clock } from "@bulrush/base";
 import type { Backlog, KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
-import type { KV, SyncerType } from "@bulrush/proto";
+import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
+import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
 import { formatKindProblems } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
 import { PolicyVersions } from "./policy-versions.ts";
 import { RevisionTracker } from "./revision-tracker.ts";
-import { SliceFilter } from "./slice-filter.ts";
 
 export interface PipelineOptions {
   readonly type: SyncerType;
@@ -37,9 +37,9 @@ export interface PipelineOptions {
  * Feeds the updates of one syncer type into its snapshot cache.
  *
  * ```
- *  syncer --> slice filter --> feeder (flush window) --> snapshot cache --> sync server
- *                                 ^                                             |
- *                                 +------------- fan-out duration --------------+
+ *  syncer --> feeder (flush window) --> snapshot cache --+--> scoped streams (felix) --+--> sync server
+ *                ^                                       +-----------------------------+        |
+ *                +------------------------------ fan-out duration ------------------------------+
  * ```
  * Every stage preserves order, and the feeder applies backpressure to the syncer through promises. The cache is served
  * before the syncer starts; early clients wait for the in-sync status.
@@ -55,7 +55,6 @@ export class Pipeline {
   readonly unconfirmed: Map<string, Update> = new Map();
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
-  readonly #slices = new SliceFilter((update) => this.cache.canSend(update));
   readonly #startedAtMs: number;
   readonly #revisions: RevisionTracker;
   #syncer: Syncer | undefined = undefined;
@@ -81,6 +80,7 @@ export class Pipeline {
         logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });
       },
     });
+    const scopes = type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop) : undefined;
     this.policies = new PolicyVersions(this.cache);
     this.#feeder = new CacheFeeder({
       cache: this.cache,
@@ -101,7 +101,8 @@ export class Pipeline {
             if (rollbackOf(update)) this.unconfirmed.set(update.path, update);
             else if (update.key.type === "Policy") this.unconfirmed.delete(update.path);
           }
-          return this.#feeder.onUpdates(this.#slices.filter(updates));
+          scopes?.onUpdates(updates);
+          return this.#feeder.onUpdates(updates);
         },
         onStatusUpdated: (status) => this.#feeder.onStatusUpdated(status),
       },
@@ -109,6 +110,7 @@ export class Pipeline {
     };
     this.stream = {
       cache: this.cache,
+      scopes,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       probe: () => this.#syncer?.probe(),
       hurry: () => this.#syncer?.hurry(),
@@ -131,22 +133,8 @@ export class Pipeline {
   /** Stops the syncer. Updates that it emits while stopping are discarded, so clients keep their state. */
   async stop(): Promise<void> {
     this.#feeder.close();
+    this.stream.scopes?.stop();
     await this.#syncer?.stop();
-  }
-
-  /** Returns the KVs of the cache, followed by the EndpointSlices that it lacks because no rule names their Service. */
-  contents(): KV[] {
-    const { snapshot } = this.cache.head;
-    const omitted = this.#slices.slices().filter(({ path }) => snapshot.get(path) === undefined);
-    return [
-      ...snapshot.kvs(),
-      ...omitted.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" })),
-    ];
-  }
-
-  /** Returns the value of a key in the cache, or of an EndpointSlice that is not streamed. */
-  valueAt(path: string): unknown {
-    return (this.cache.head.snapshot.get(path) ?? this.#slices.omittedSlice(path))?.value;
   }
 
   /** The use of each namespace's budget, or undefined until the stream has been in sync. */

@@ -16,7 +16,7 @@ import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
-import { openingFor, shouldWait } from "./opening.ts";
+import { type Opening, shouldWait } from "./opening.ts";
 import type { Violation, Transport } from "./transport.ts";
 
 /** Time allowed for a graceful close before the socket is destroyed. */
@@ -50,6 +50,8 @@ export interface SessionContext extends StreamContext {
    * connection slot for it and returns undefined.
    */
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
+  /** Prepares the stream that an admitted client has asked for. May give up once `isAbandoned` returns true. */
+  open(hello: Hello, cache: SnapshotCache, isAbandoned: () => boolean): Promise<Opening | undefined>;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
   isBehind(hello: Hello, revision: number): boolean;
@@ -288,7 +290,7 @@ export class ClientSession {
     const cache = this.#context.caches.get(message.syncer);
     // A client with a newer protocol version is offered the server's version in the welcome. The client disconnects if
     // it does not support that version.
-    if (message.version < PROTOCOL_VERSION) {
+    if (message.version < this.#context.settings.minProtocolVersion) {
       const reason = `Protocol version ${message.version} is not supported; upgrade the client to version ${PROTOCOL_VERSION}`;
       this.reject("unsupported-version", reason);
     } else if (cache === undefined) this.reject("unknown-syncer", `Syncer type ${message.syncer} is not served`);
@@ -314,10 +316,10 @@ export class ClientSession {
   async #open(hello: Hello, cache: SnapshotCache): Promise<void> {
     this.#state = { type: "opening" };
     try {
-      const opening = await openingFor(hello, cache);
-      if (this.state !== "opening") return;
+      const opening = await this.#context.open(hello, cache, () => this.state !== "opening");
+      if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
       this.#state = { type: "streaming" };
-      this.#stream?.begin(opening, this.id);
+      this.#stream?.begin(opening, this.id, Math.min(hello.version, PROTOCOL_VERSION));
     } catch (error) {
       this.#context.logger.error("Failed to encode snapshot", { error, syncer: hello.syncer });
       this.goodbye("internal", "The server failed to encode a snapshot");
@@ -336,8 +338,10 @@ export class ClientSession {
     } else if (message.type === "node-report" || message.type === "flow-report") {
       if (message.type === "node-report") this.#nodeReport = message;
       this.#context.onReport(this, message);
+    } else if (message.type === "hello") {
+      this.goodbye("bad-message", "Received a second hello message");
     } else {
-      const problem = message.type === "hello" ? "Received a second hello message" : this.#stream?.onAck(message);
+      const problem = message.type === "scope" ? this.#stream?.onScope(message.scope) : this.#stream?.onAck(message);
       if (problem !== undefined) this.goodbye("bad-message", problem);
     }
   }

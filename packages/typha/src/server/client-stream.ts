@@ -3,8 +3,8 @@ import {
   type Ack,
   frameMessage,
   type GoodbyeCode,
-  PROTOCOL_VERSION,
   type ProtectionReport,
+  type ScopeRequest,
   type SyncerType,
   type Welcome,
 } from "@bulrush/proto";
@@ -14,7 +14,7 @@ import type { Opening } from "./opening.ts";
 import type { PropagationWindow } from "./propagation.ts";
 import type { ServerMetrics, StreamMetrics } from "./server-metrics.ts";
 import type { SyncServerSettings } from "./settings.ts";
-import { StreamCursor } from "./stream-cursor.ts";
+import type { Cursor } from "./stream-cursor.ts";
 import type { Transport } from "./transport.ts";
 
 /** The dependencies that the sync server provides to each client's update stream. */
@@ -48,13 +48,13 @@ export type StreamVerdict =
 export interface StreamProgress {
   /** The last sequence written to the socket. 0 until the snapshot is complete. */
   readonly sentSequence: number;
-  /** The last sequence number that the client acknowledged. */
+  /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
   readonly appliedSequence: number | undefined;
   readonly protection: ProtectionReport | undefined;
   /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
-  /** How the stream started (deltas, partial or full snapshot). Undefined before the welcome and after `stop()`. */
+  /** How the stream started (deltas or snapshot). Undefined before the welcome and after `stop()`. */
   readonly startedWith: Welcome["resume"] | undefined;
   readonly inSnapshot: boolean;
 }
@@ -64,13 +64,13 @@ type State = { readonly type: "opening" | "stopped" } | SendingSnapshot | Sendin
 interface SendingSnapshot {
   readonly type: "snapshot";
   readonly resume: Welcome["resume"];
-  readonly cursor: StreamCursor;
+  readonly cursor: Cursor;
 }
 
 interface SendingDeltas {
   readonly type: "deltas";
   readonly resume: Welcome["resume"];
-  readonly cursor: StreamCursor;
+  readonly cursor: Cursor;
   readonly sinceMs: number;
   /** A ping stays `due` while the socket is busy; the pong timeout starts only when it is `sent`. */
   ping: { readonly type: "scheduled" | "due" | "sent"; readonly atMs: number };
@@ -92,8 +92,7 @@ const SWEEPS_PER_SAMPLE = 8;
  * ```
  *  opening --begin()--> snapshot --written--> deltas          any state --stop()--> stopped
  * ```
- * Invariant: at most one socket write is in flight. Unsent updates are not queued per client: they stay in the cache's
- * list of update batches (breadcrumbs), which all clients share.
+ * Invariant: at most one socket write is in flight. Unsent frames stay behind the cursor, and clients share them.
  */
 export class ClientStream {
   readonly #context: StreamContext;
@@ -126,25 +125,26 @@ export class ClientStream {
   }
 
   /** Sends the `welcome` message to the client and starts streaming updates. Call once. */
-  begin({ resume, crumb, frames, buckets }: Opening, connectionId: string): void {
-    const { epoch, syncer, head } = this.#cache;
+  begin({ resume, sequence, frames, cursor }: Opening, connectionId: string, version: number): void {
+    const { epoch, syncer } = this.#cache;
     const { serverName, pingIntervalMs } = this.#context.settings;
     const staleSinceMs = this.#context.staleSinceMs(syncer);
     const welcome = frameMessage({
       type: "welcome",
-      version: PROTOCOL_VERSION,
+      version,
       epoch,
       syncer,
       resume,
-      sequence: crumb.sequence,
+      sequence,
       connectionId,
       serverName,
       pingIntervalMs,
       acceptsReports: true,
-      ...(buckets !== undefined && { buckets }),
+      ...(cursor.setScope && { scoped: true }),
       ...(staleSinceMs !== undefined && { staleSinceMs }),
     });
-    this.#state = { type: "snapshot", resume, cursor: new StreamCursor([welcome, ...frames], crumb, head.sequence) };
+    cursor.start([welcome, ...frames]);
+    this.#state = { type: "snapshot", resume, cursor };
     this.#metrics.started(resume);
     this.pump();
   }
@@ -160,7 +160,7 @@ export class ClientStream {
     const state = this.#state;
     if (this.busy || !("cursor" in state) || !this.#hasPendingFrames(state)) return;
     const startedAtMs = this.#context.clock.monotonicMs();
-    const before = state.cursor.crumb;
+    const { backlogBytes, oldestUnsentMs } = state.cursor;
     const frames = state.cursor.read();
     if (state.type === "deltas" && state.ping.type === "due") {
       state.ping = { type: "sent", atMs: startedAtMs };
@@ -168,7 +168,7 @@ export class ClientStream {
     }
     if (this.#controlFrames.length > 0) pushAll(frames, this.#controlFrames.splice(0));
     for (const frame of frames) this.#counts.bytes += frame.length;
-    const oldestTimestampMs = state.cursor.crumb === before ? undefined : before.next?.timestampMs;
+    const oldestTimestampMs = state.cursor.backlogBytes === backlogBytes ? undefined : oldestUnsentMs;
     this.#write = { startedAtMs, oldestTimestampMs };
     this.#transport.write(frames, this.#afterWrite);
   }
@@ -180,6 +180,13 @@ export class ClientStream {
     state.ping = this.#pingAfter(state.ping.atMs);
   }
 
+  /** Changes the client's scope. Returns an error message if its stream is not scoped. */
+  onScope(request: ScopeRequest): string | undefined {
+    const setScope = this.#cursor?.setScope;
+    setScope?.(request);
+    return setScope ? undefined : "Received a scope message on a full stream";
+  }
+
   /** Records an acknowledgment. Returns an error message if it is invalid. */
   onAck(ack: Ack): string | undefined {
     // Validate the ack against the cache's newest sequence rather than the last sequence sent. A client may acknowledge
@@ -189,7 +196,8 @@ export class ClientStream {
     // A client's first ack covers its initial sync, so it is excluded from the propagation latency.
     const previous = this.#lastAck?.sequence ?? ack.sequence;
     this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
-    const crumb = ack.sequence > previous ? this.#cache.at(ack.sequence) : undefined;
+    const covered = this.#cursor?.onAck(ack.sequence) ?? 0;
+    const crumb = covered > previous ? this.#cache.at(covered) : undefined;
     if (crumb !== undefined && crumb.deltas.length > 0) {
       const latencyMs = Math.max(0, this.#context.clock.nowMs() - crumb.seenAtMs);
       this.#metrics.propagationSeconds.observe(latencyMs / 1000);
@@ -209,8 +217,7 @@ export class ClientStream {
     this.#reportBytes();
     if (this.#write !== undefined && nowMs - this.#write.startedAtMs > writeTimeoutMs)
       return { abort: true, reason: `Write timed out after ${writeTimeoutMs} ms` };
-    const backlogBytes = this.#cache.head.offsetBytes - state.cursor.crumb.offsetBytes;
-    if (backlogBytes > maxBacklogBytes)
+    if (state.cursor.backlogBytes > maxBacklogBytes)
       return {
         abort: false,
         code: "fell-behind",
@@ -222,8 +229,9 @@ export class ClientStream {
   progress(): StreamProgress {
     const state = this.#state;
     return {
-      sentSequence: state.type === "deltas" ? state.cursor.crumb.sequence : 0,
-      appliedSequence: this.#lastAck?.sequence,
+      sentSequence: state.type === "deltas" ? state.cursor.sequence : 0,
+      appliedSequence:
+        this.#lastAck && (this.#cursor?.appliedSequence(this.#lastAck.sequence) ?? this.#lastAck.sequence),
       protection: this.#lastAck?.protection,
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
@@ -234,8 +242,13 @@ export class ClientStream {
 
   /** Stops writing to the client, and drops the references to its unsent snapshot and updates. */
   stop(): void {
+    this.#cursor?.close?.();
     this.#state = { type: "stopped" };
     this.#reportBytes();
+  }
+
+  get #cursor(): Cursor | undefined {
+    return "cursor" in this.#state ? this.#state.cursor : undefined;
   }
 
   readonly #afterWrite = (): void => {
@@ -274,8 +287,8 @@ export class ClientStream {
     };
   }
 
-  #lagMs(cursor: StreamCursor): number {
-    const oldestMs = this.#write?.oldestTimestampMs ?? cursor.crumb.next?.timestampMs;
+  #lagMs(cursor: Cursor): number {
+    const oldestMs = this.#write?.oldestTimestampMs ?? cursor.oldestUnsentMs;
     return oldestMs === undefined ? 0 : Math.max(0, this.#context.clock.nowMs() - oldestMs);
   }
 

@@ -4,7 +4,7 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
-import { BucketDigests, encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
+import { encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
@@ -53,10 +53,10 @@ function masked(payload: Buffer, opcode: number = 2): Buffer {
 }
 
 const hello: Hello = { ...testHello("fuzz"), resume: { epoch: "e", sequence: 1 } };
-const digests = new BucketDigests(16).encode();
+const scope = { allPeers: false, namespaces: ["shop"] };
 const FRAMES: readonly Buffer[] = [
   masked(encodeMessage(hello)),
-  masked(encodeMessage({ ...hello, resume: { epoch: "other", sequence: 1 }, digests })),
+  masked(encodeMessage({ ...hello, resume: { epoch: "other", sequence: 1 }, scope })),
   masked(encodeMessage({ type: "ack", sequence: 1 })),
   masked(encodeMessage({ type: "pong", pingSentAtMs: 1 })),
   masked(Buffer.from("ping"), 9),

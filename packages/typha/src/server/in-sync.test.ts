@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import type { SyncStatus } from "@bulrush/model";
-import { BucketDigests, bucketCountFor, type Hello, hashValue } from "@bulrush/proto";
+import type { Hello } from "@bulrush/proto";
 import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { FakeTransport } from "../testing/fake-transport.ts";
@@ -16,17 +16,17 @@ const SETTLE_TURNS = 100;
 
 /**
  * One step of a generated test. `publish` increments the key `version` and sets the sync status. `connect` adds a
- * client that is new, sends its last sequence number, sends digests of its state, or comes from another server without
- * digests. `behind` is the number of publishes that the client has missed.
+ * client that is new, sends its last sequence number, has restored state, or comes from another server.
+ * `behind` is the number of publishes that the client has missed.
  */
 type Step =
   | { readonly publish: SyncStatus }
-  | { readonly connect: "new" | "sequence" | "digest" | "other-epoch"; readonly behind: number }
+  | { readonly connect: "new" | "sequence" | "restored" | "other-epoch"; readonly behind: number }
   | { readonly turns: number };
 
 const STEP: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ publish: fc.constantFrom("in-sync", "resync") }),
-  fc.record({ connect: fc.constantFrom("new", "sequence", "digest", "other-epoch"), behind: fc.nat(4) }),
+  fc.record({ connect: fc.constantFrom("new", "sequence", "restored", "other-epoch"), behind: fc.nat(4) }),
   fc.record({ turns: fc.nat(12) }),
 );
 
@@ -43,12 +43,10 @@ async function run(steps: readonly Step[]): Promise<void> {
       cache.publish({ updates: [settingUpdate(`version=${++version}@r`)], status: step.publish, nowMs: 0 });
     else {
       const clientVersion = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
-      const digests = new BucketDigests();
-      digests.add("version", hashValue("version", String(clientVersion)));
       const hello: Partial<Hello> = {
         new: {},
         sequence: { resume: { epoch: cache.epoch, sequence: clientVersion } },
-        digest: { digests: digests.encode(bucketCountFor(1)) },
+        restored: { revision: 0 },
         "other-epoch": { resume: { epoch: "other", sequence: clientVersion } },
       }[step.connect];
       const name = `client-${clients.length}`;
@@ -85,7 +83,7 @@ const NEW: Step = { connect: "new", behind: 0 };
 const CASES: Readonly<Record<string, readonly Step[]>> = {
   "a cached snapshot": [NEW, SETTLE, IN_SYNC, SETTLE, NEW],
   "a resume by sequence": [IN_SYNC, SETTLE, { connect: "sequence", behind: 1 }],
-  "a resume by digest": [NEW, SETTLE, IN_SYNC, { connect: "digest", behind: 1 }],
+  "a resume by digest": [NEW, SETTLE, IN_SYNC, { connect: "restored", behind: 1 }],
   "replayed status changes": [RESYNC, NEW, SETTLE, IN_SYNC, RESYNC, IN_SYNC, SETTLE, NEW],
   "a burst of changes": [IN_SYNC, IN_SYNC, IN_SYNC, { connect: "sequence", behind: 3 }],
   "a move from another server": [NEW, SETTLE, IN_SYNC, { connect: "other-epoch", behind: 0 }],

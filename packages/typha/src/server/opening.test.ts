@@ -5,9 +5,9 @@ import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { encodeText } from "../testing/text-frames.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { testHello } from "../testing/websocket-client.ts";
-import { openingFor } from "./opening.ts";
+import { openFullStream } from "./opening.ts";
 
-test("openingFor() never sends an outdated snapshot to a client from another replica", async () => {
+test("openFullStream() never sends an outdated snapshot to a client from another replica", async () => {
   const cache = new SnapshotCache({
     syncer: "felix",
     epoch: "e",
@@ -16,8 +16,8 @@ test("openingFor() never sends an outdated snapshot to a client from another rep
     yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
   });
   const open = async (clientState: Partial<Hello>): Promise<readonly [resume: string, sequence: number]> => {
-    const { resume, crumb } = await openingFor({ ...testHello("a"), ...clientState } as Hello, cache);
-    return [resume, crumb.sequence];
+    const { resume, sequence } = await openFullStream({ ...testHello("a"), ...clientState } as Hello, cache);
+    return [resume, sequence];
   };
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 0 });
   assert.deepEqual(await open({}), ["snapshot", 1]);

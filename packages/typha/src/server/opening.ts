@@ -1,25 +1,28 @@
 import type { Hello, Welcome } from "@bulrush/proto";
-import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
-import type { EncodedSnapshot } from "../cache/snapshot-encoder.ts";
+import { type Cursor, StreamCursor } from "./stream-cursor.ts";
 
-/** The initial data of a client stream. `frames` is empty if the client needs only the deltas that it missed. */
-export interface Opening extends EncodedSnapshot {
+/** The start of a client's stream. */
+export interface Opening {
   readonly resume: Welcome["resume"];
+  /** The sequence number of the snapshot, or after which the deltas start. */
+  readonly sequence: number;
+  /** The frames that follow the welcome. Empty if the client needs only the deltas that it missed. */
+  readonly frames: readonly Buffer[];
+  readonly cursor: Cursor;
 }
 
-/**
- * Chooses the cheapest way to bring a connecting client up to date:
- * - `deltas`: send only the missed updates, if the client last synced from this cache and they are still retained.
- * - `buckets`: send only the hash buckets whose digests differ between client and server, if few keys are affected.
- * - `snapshot`: otherwise, send everything.
- */
-export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Opening> {
-  const crumb = resumePoint(hello, cache);
-  if (crumb !== undefined) return { resume: "deltas", crumb, frames: [], buckets: undefined };
+/** Opens a full stream: with the missed deltas if this cache has retained them, and otherwise with a snapshot. */
+export async function openFullStream(hello: Hello, cache: SnapshotCache): Promise<Opening> {
+  const resumed = hello.resume?.epoch === cache.epoch ? cache.at(hello.resume.sequence) : undefined;
   const allowStale = !hasState(hello) && hello.resume === undefined;
-  const snapshot = await cache.encodeSnapshot({ allowStale, digests: hello.digests });
-  return { resume: snapshot.buckets === undefined ? "snapshot" : "buckets", ...snapshot };
+  const { crumb, frames } = resumed ? { crumb: resumed, frames: [] } : await cache.encodeSnapshot({ allowStale });
+  return {
+    resume: resumed ? "deltas" : "snapshot",
+    sequence: crumb.sequence,
+    frames,
+    cursor: new StreamCursor(cache, crumb),
+  };
 }
 
 /**
@@ -28,15 +31,11 @@ export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Op
  * would roll the client back.
  */
 export function shouldWait(hello: Hello, cache: SnapshotCache, isBehind: (revision: number) => boolean): boolean {
-  const { revision } = hello;
-  if (!hasState(hello) || resumePoint(hello, cache) !== undefined) return false;
+  const { resume, revision } = hello;
+  if (!hasState(hello) || resume?.epoch === cache.epoch) return false;
   return !cache.wasInSync || (revision !== undefined && isBehind(revision));
 }
 
 function hasState({ digests, revision }: Hello): boolean {
   return digests !== undefined || revision !== undefined;
-}
-
-function resumePoint({ resume }: Hello, cache: SnapshotCache): Breadcrumb | undefined {
-  return resume?.epoch === cache.epoch ? cache.at(resume.sequence) : undefined;
 }

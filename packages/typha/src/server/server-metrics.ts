@@ -12,7 +12,7 @@ export interface StreamMetrics {
   readonly kvsPerMessage: Observer;
   readonly fanOutSeconds: Observer;
   readonly propagationSeconds: Observer;
-  /** Counts a new stream by how it started: with deltas, a partial snapshot or a full snapshot. */
+  /** Counts a new stream by how it started: with deltas or a snapshot. */
   started(resume: Welcome["resume"]): void;
 }
 
@@ -75,7 +75,7 @@ export function createServerMetrics(metrics: Metrics): ServerMetrics {
   });
   const started = metrics.counterFamily({
     name: "bulrush_typha_streams_started",
-    help: "Streams started, by initial sync method (deltas, buckets or snapshot)",
+    help: "Streams started, by initial sync method (deltas or snapshot)",
     labels: ["syncer", "resume"] as const,
   });
   const streams = new Map(

@@ -1,42 +1,68 @@
 import type { SyncStatus } from "@bulrush/model";
-import { frameMessage } from "@bulrush/proto";
+import { frameMessage, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
 /**
  * Node keeps a buffer per TLS socket that fits the socket's largest write. Staying below 64 KiB limits that buffer to
  * four TLS records.
  */
-const MAX_WRITE_BYTES = 64 * 1024 - 1;
+export const MAX_WRITE_BYTES = 64 * 1024 - 1;
+
+/** One client's position in the frames that it must receive. */
+export interface Cursor {
+  /** The sequence number up to which all frames have been read. */
+  readonly sequence: number;
+  /** Whether some of the frames passed to `start` are unread. */
+  readonly inSnapshot: boolean;
+  readonly atHead: boolean;
+  /** Estimated memory that the unread deltas retain. */
+  readonly backlogBytes: number;
+  /** Unix time of the oldest unread delta. */
+  readonly oldestUnsentMs: number | undefined;
+  /** Sets the frames that precede the deltas. Call once, before `read`. */
+  start(frames: readonly Buffer[]): void;
+  /** Returns the frames for the next socket write and advances: as many as fit in 64 KiB, or one larger frame. */
+  read(): Buffer[];
+  /** Records an acknowledgment. Returns the sequence number of the newest change that it covers, if any. */
+  onAck(acked: number): number | undefined;
+  /** Returns the newest sequence number whose state a client has, given its last acknowledgment. */
+  appliedSequence(acked: number): number;
+  /** Changes what a node asks for. Only a scoped stream has it. */
+  readonly setScope?: (request: ScopeRequest) => void;
+  readonly close?: () => void;
+}
 
 /**
- * One client's position in the frames it must receive: the welcome and snapshot, then the breadcrumb chain.
+ * The cursor of a full stream: the welcome and snapshot, then the breadcrumb chain.
  *
  * Status frames are generated per client. The first status is withheld until the client has caught up with
- * `headSequence`, because an in-sync status from an older breadcrumb would make the client enforce outdated policy.
+ * `#headSequence`, because an in-sync status from an older breadcrumb would make the client enforce outdated policy.
  */
-export class StreamCursor {
-  readonly #openingFrames: Buffer[];
-  readonly #headSequence: number;
+export class StreamCursor implements Cursor {
+  readonly #cache: SnapshotCache;
+  #openingFrames: Buffer[] = [];
+  /** The cache's newest sequence number when Typha sent the client its welcome message. */
+  #headSequence = 0;
   #crumb: Breadcrumb;
   #sentStatus: SyncStatus | undefined;
 
-  /**
-   * @param openingFrames The first frames to send, which bring the client up to the cache version `crumb`.
-   * @param headSequence The cache's newest sequence number when Typha sent the client its welcome message.
-   */
-  constructor(openingFrames: readonly Buffer[], crumb: Breadcrumb, headSequence: number) {
-    this.#openingFrames = [...openingFrames];
-    this.#headSequence = headSequence;
+  /** @param crumb The breadcrumb of the client's snapshot or resume position. */
+  constructor(cache: SnapshotCache, crumb: Breadcrumb) {
+    this.#cache = cache;
     this.#crumb = crumb;
-    this.#appendStatus(this.#openingFrames);
   }
 
-  /**
-   * The client's position in the cache's history: the last update batch (breadcrumb) read for it. Starts at the
-   * client's snapshot or resume position.
-   */
-  get crumb(): Breadcrumb {
-    return this.#crumb;
+  get sequence(): number {
+    return this.#crumb.sequence;
+  }
+
+  get backlogBytes(): number {
+    return this.#cache.head.offsetBytes - this.#crumb.offsetBytes;
+  }
+
+  get oldestUnsentMs(): number | undefined {
+    return this.#crumb.next?.timestampMs;
   }
 
   get inSnapshot(): boolean {
@@ -47,10 +73,20 @@ export class StreamCursor {
     return !this.inSnapshot && this.#crumb.next === undefined;
   }
 
-  /**
-   * Returns the frames for the next socket write and advances the cursor: as many frames as fit in 64 KiB, or one
-   * larger frame. Returns no frames if the client is up to date.
-   */
+  start(frames: readonly Buffer[]): void {
+    this.#openingFrames = [...frames];
+    this.#headSequence = this.#cache.head.sequence;
+    this.#appendStatus(this.#openingFrames);
+  }
+
+  onAck(acked: number): number {
+    return acked;
+  }
+
+  appliedSequence(acked: number): number {
+    return acked;
+  }
+
   read(): Buffer[] {
     const frames: Buffer[] = [];
     for (let bytes = 0; ; ) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { BucketDigests, encodeMessage, frameMessage, hashValue, type Hello } from "@bulrush/proto";
+import { encodeMessage, frameMessage, type Hello } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
@@ -183,7 +183,6 @@ function parseSettings(args: readonly string[]): Partial<SyncServerSettings> {
 
 function helloOf(name: string, args: readonly string[]): Hello {
   const entries = new Map(args.map((arg): [string, string] => [arg.split("=")[0] ?? "", arg.split("=")[1] ?? ""]));
-  const clientState = entries.get("holds")?.split(",");
   const [epoch, sequence] = (entries.get("resume") ?? "").split("/");
   return {
     type: "hello",
@@ -193,17 +192,9 @@ function helloOf(name: string, args: readonly string[]): Hello {
     info: "test",
     clientId: entries.get("id") ?? name,
     ...(epoch && { resume: { epoch, sequence: Number(sequence) } }),
-    ...(clientState !== undefined && { digests: digestsOf(clientState) }),
+    ...(entries.has("holds") && { digests: "opaque" }),
     ...(entries.has("revision") && { revision: Number(entries.get("revision")) }),
   };
-}
-
-/** Returns the 16-bucket digests of a client's state, given as `name:value` strings. */
-function digestsOf(clientState: readonly string[]): string {
-  const digests = new BucketDigests(16);
-  for (const [path = "", value] of clientState.map((text) => text.split(":")))
-    digests.add(path, hashValue(path, value));
-  return digests.encode();
 }
 
 const HELLO = encodeMessage(helloOf("x", []));

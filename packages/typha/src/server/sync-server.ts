@@ -2,10 +2,12 @@ import type { Clock } from "@bulrush/base";
 import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type SyncerType } from "@bulrush/proto";
 import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import type { ScopedStreams } from "../scope/scoped-streams.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
 import { Drain } from "./drain.ts";
 import { FanOut } from "./fan-out.ts";
+import { openFullStream } from "./opening.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { RejectedClients } from "./rejected-clients.ts";
 import { PropagationWindow } from "./propagation.ts";
@@ -34,6 +36,8 @@ export interface RevisionState {
 /** The cache and datastore status of one syncer type. */
 export interface ServedStream {
   readonly cache: SnapshotCache;
+  /** Present if clients can ask for the scope of one node. */
+  readonly scopes?: ScopedStreams | undefined;
   /** Returns the time since the last datastore response for the resource kind that has been silent longest. */
   readonly upstreamAgeMs: () => number;
   /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
@@ -159,6 +163,12 @@ export class SyncServer {
       log: this.#log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
+      open: (hello, cache, isAbandoned) => {
+        const { addressesSinceMs, hostname, scope, syncer, version } = hello;
+        const scopes = this.#streams.get(syncer)?.scopes;
+        if (scopes === undefined || scope === undefined || version === 1) return openFullStream(hello, cache);
+        return scopes.open(hostname.split("/", 1)[0] ?? "", scope, isAbandoned, addressesSinceMs);
+      },
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
       isBehind: (hello, revision) => this.#isBehind(hello, revision),
@@ -274,6 +284,7 @@ export class SyncServer {
         stream.onFanOut?.(durationMs);
       },
     );
+    if (stream.scopes !== undefined) stream.scopes.onQueued = () => fanOut.onPublish();
     this.#unsubscribes.push(
       stream.cache.onPublish((head) => {
         if (head.deltas.length > 0) streamMetrics.kvsPerMessage.observe(head.deltas.length);
@@ -295,6 +306,8 @@ export class SyncServer {
           code: "identity",
           reason: `The client's hostname must be ${node}, the node that its token is bound to`,
         };
+      if (hello.version > 1 && hello.scope === undefined && this.#streams.get(hello.syncer)?.scopes !== undefined)
+        return { code: "identity", reason: `Node ${node} may read only its own scope of the ${hello.syncer} stream` };
       if (this.#slots.countOf(owner) >= MAX_STREAMS_PER_NODE)
         return { code: "too-many-connections", reason: `Node ${node} already has ${MAX_STREAMS_PER_NODE} connections` };
     }

@@ -1,0 +1,96 @@
+import { putRecent } from "@bulrush/base";
+import type { Update, WorkloadEndpoint } from "@bulrush/model";
+import type { AddressChange, KV } from "@bulrush/proto";
+import { isSameUid } from "../graph/address-releases.ts";
+import { addressOf, workloadNets } from "../sets/nets.ts";
+import { nodeOf } from "./peer-grouper.ts";
+import { count } from "./topics.ts";
+
+/** Maximum number of addresses whose last change is kept for nodes that reconnect. */
+const MAX_LOGGED_ADDRESSES = 32_768;
+
+interface Logged {
+  readonly atMs: number;
+  readonly release: { readonly atMs: number; readonly node: string } | undefined;
+}
+
+/**
+ * Records which addresses workloads lose and gain. Every node needs these changes to clean up its flows, even those of
+ * workloads outside its scope. Times are Unix milliseconds.
+ */
+export class AddressLog {
+  /** The number of workloads that have each /32 or /128 CIDR. */
+  readonly #holders = new Map<string, number>();
+  /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
+  readonly #pending = new Map<string, readonly KV[]>();
+  readonly #log = new Map<string, Logged>();
+  /** Whether a pending address has a new owner, which can use the previous owner's flows until the nodes hear of it. */
+  hasHandover = false;
+
+  get hasPending(): boolean {
+    return this.#pending.size > 0;
+  }
+
+  /** Records the change of a workload endpoint. During the initial sync, it only counts the holders. */
+  onWorkload(old: KV | undefined, next: KV, isInitial: boolean): void {
+    const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
+    for (const net of after) count(this.#holders, net, 1);
+    for (const net of before) count(this.#holders, net, -1);
+    if (isInitial) return;
+    for (const net of new Set([...before, ...after])) {
+      const [had, has] = [old !== undefined && before.includes(net), after.includes(net)];
+      if (had && has && isSameWorkload(old, next)) continue;
+      const losers = [...(this.#pending.get(net) ?? []), ...(had ? [old] : [])].filter(
+        (kv) => !(has && isSameWorkload(kv, next)),
+      );
+      this.#pending.set(net, losers);
+      this.hasHandover ||= losers.length > 0 && this.#holders.has(net);
+    }
+  }
+
+  /** Records that a workload of the initial sync may have taken over its addresses when it was created. */
+  assumeHandover({ value }: Update, createdAtMs: number): void {
+    if (this.#log.size >= MAX_LOGGED_ADDRESSES) return;
+    for (const net of workloadNets(value as WorkloadEndpoint | undefined))
+      this.#log.set(net, { atMs: createdAtMs, release: { atMs: createdAtMs, node: "" } });
+  }
+
+  /** Returns the changes since the last call, and logs them. */
+  take(nowMs: number): AddressChange[] {
+    const changes = Array.from(this.#pending, ([net, losers]) => {
+      const [first, second] = new Set(losers.map(({ path }) => nodeOf(path)));
+      const node = second === undefined ? first : "";
+      const release = node === undefined ? this.#log.get(net)?.release : { atMs: nowMs, node };
+      putRecent(this.#log, net, { atMs: nowMs, release }, MAX_LOGGED_ADDRESSES);
+      return this.#changeOf(net, node);
+    });
+    this.#pending.clear();
+    this.hasHandover = false;
+    return changes;
+  }
+
+  /** Returns the logged changes from `sinceMs` on, one per address. */
+  since(sinceMs: number): AddressChange[] {
+    const changes: AddressChange[] = [];
+    for (const [net, { atMs, release }] of this.#log)
+      if (atMs >= sinceMs)
+        changes.push(this.#changeOf(net, release && release.atMs >= sinceMs ? release.node : undefined));
+    return changes;
+  }
+
+  #changeOf(net: string, releasedBy: string | undefined): AddressChange {
+    return {
+      address: addressOf(net),
+      isOwned: this.#holders.has(net),
+      ...(releasedBy !== undefined && { releasedBy }),
+    };
+  }
+}
+
+function endpointOf(kv: KV | undefined): WorkloadEndpoint | undefined {
+  return kv?.value as WorkloadEndpoint | undefined;
+}
+
+function isSameWorkload(a: KV, b: KV): boolean {
+  return a.path === b.path && isSameUid(endpointOf(a)?.uid_hash, endpointOf(b)?.uid_hash);
+}

@@ -1,0 +1,123 @@
+import { compareStrings, must } from "@bulrush/base";
+import {
+  formatKey,
+  hasUnconfirmedAddresses,
+  type PeerGroup,
+  sameValue,
+  uidHash,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import { hashValue, type KV } from "@bulrush/proto";
+import { workloadNets } from "../sets/nets.ts";
+import { count } from "./topics.ts";
+
+/** Maximum number of workloads in a peer group. A change to one workload resends its whole group. */
+const MAX_GROUP_SIZE = 32;
+const HASH_BITS = 32;
+
+/** Everything that the graph reads of a remote workload, except its addresses and node. */
+export type PeerIdentity = Omit<PeerGroup, "nets" | "hosts">;
+
+interface Group {
+  readonly identity: PeerIdentity;
+  readonly workloads: readonly KV[];
+  readonly revision: string;
+  /** Built on first use, because most groups are in no scope. */
+  kv?: KV;
+}
+
+/**
+ * Combines workloads with the same identity into peer groups. A group's name is the hash of the identity, a dot, and
+ * the leading bits that the hashes of its workloads' paths share.
+ *
+ * Invariant: a name is in `#splitSizes` exactly while it covers too many workloads for one group. The groups therefore
+ * depend only on the current workloads, and are the same on every replica.
+ */
+export class PeerGrouper {
+  readonly #groups = new Map<string, Group>();
+  readonly #splitSizes = new Map<string, number>();
+  readonly #maxSize: number;
+
+  constructor(maxSize: number = MAX_GROUP_SIZE) {
+    this.#maxSize = maxSize;
+  }
+
+  identityAt(path: string): PeerIdentity | undefined {
+    return this.#groups.get(path)?.identity;
+  }
+
+  kvAt(path: string): KV | undefined {
+    const group = this.#groups.get(path);
+    return group && (group.kv ??= { path, value: valueOf(group), revision: group.revision, updateType: "updated" });
+  }
+
+  /** Replaces the KV of a workload endpoint. Returns the paths of the groups that were created, changed or deleted. */
+  update(old: KV | undefined, next: KV): string[] {
+    const [before, after] = [identityOf(old), identityOf(next)];
+    if (sameValue(before, after) && sameValue(netsOf(old), netsOf(next))) return [];
+    const changed = new Set<string>();
+    if (before !== undefined) this.#count(before, next, -1, changed);
+    if (after !== undefined) this.#count(after, next, 1, changed);
+    return [...changed];
+  }
+
+  #count(identity: PeerIdentity, workload: KV, change: 1 | -1, changed: Set<string>): void {
+    const take = (path: string): readonly KV[] => {
+      if (this.#splitSizes.delete(path)) return [...take(`${path}0`), ...take(`${path}1`)];
+      const workloads = this.#groups.get(path)?.workloads ?? [];
+      if (this.#groups.delete(path)) changed.add(path);
+      return workloads;
+    };
+    const put = (path: string, depth: number, workloads: readonly KV[]): void => {
+      if (workloads.length === 0) return;
+      if (workloads.length <= this.#maxSize || depth === HASH_BITS) {
+        this.#groups.set(path, { identity, workloads, revision: workload.revision });
+        changed.add(path);
+        return;
+      }
+      this.#splitSizes.set(path, workloads.length);
+      for (const [bit, half] of Map.groupBy(workloads, (each) => bitOf(each, depth))) put(path + bit, depth + 1, half);
+    };
+
+    const hash = btoa(hashValue("", identity)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+    let path = formatKey({ type: "PeerGroup", name: `${hash}.` });
+    let depth = 0;
+    for (; (this.#splitSizes.get(path) ?? 0) + change > this.#maxSize; path += bitOf(workload, depth++))
+      count(this.#splitSizes, path, change);
+    const others = take(path).filter((each) => each.path !== workload.path);
+    put(path, depth, change > 0 ? others.concat(workload) : others);
+  }
+}
+
+/** Returns the node in the path of a workload endpoint. */
+export function nodeOf(path: string): string {
+  return must(path.split("/", 5)[4], "the host of a workload");
+}
+
+function bitOf({ path }: KV, depth: number): number {
+  return (uidHash(path) << depth) >>> (HASH_BITS - 1);
+}
+
+function netsOf(kv: KV | undefined): readonly string[] {
+  return workloadNets(kv?.value as WorkloadEndpoint | undefined);
+}
+
+/** Returns undefined for a workload without addresses, which is nobody's peer. */
+function identityOf(kv: KV | undefined): PeerIdentity | undefined {
+  const endpoint = kv?.value as WorkloadEndpoint | undefined;
+  if (!endpoint?.ipv4_nets?.length && !endpoint?.ipv6_nets?.length) return undefined;
+  return {
+    labels: endpoint.labels ?? new Map(),
+    profile_ids: endpoint.profile_ids ?? [],
+    ...(endpoint.ports?.length && { ports: endpoint.ports }),
+    ...(hasUnconfirmedAddresses(endpoint) && { unconfirmed: true }),
+    ...(endpoint.allow_spoofed_source_ips?.length && { spoofs: true }),
+  };
+}
+
+function valueOf({ identity, workloads }: Group): PeerGroup {
+  const entries = workloads
+    .toSorted((a, b) => compareStrings(a.path, b.path))
+    .flatMap((workload) => netsOf(workload).map((net) => ({ net, host: nodeOf(workload.path) })));
+  return { ...identity, nets: entries.map(({ net }) => net), hosts: entries.map(({ host }) => host) };
+}

@@ -1,0 +1,200 @@
+import { must, setOrDelete } from "@bulrush/base";
+import {
+  formatKey,
+  type Key,
+  NAMESPACE_PROFILE_PREFIX,
+  parseKey,
+  type Policy,
+  type ProfileResource,
+} from "@bulrush/model";
+import type { KV, ScopeRequest } from "@bulrush/proto";
+import { makeLabelSet } from "../labels/label-set.ts";
+import { ProfileLabels } from "../labels/profile-labels.ts";
+import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
+import { Dependencies } from "./dependencies.ts";
+import { PeerGrouper } from "./peer-grouper.ts";
+import { PeerIndex, type Selectable } from "./peer-index.ts";
+import { PolicyIndex } from "./policy-index.ts";
+import { TAGS, tagsOf } from "./tags.ts";
+import { type Subscriber, type Topic, Topics, type TopicSpec } from "./topics.ts";
+
+/** Maximum number of policy selectors, and of rule selectors, that are matched exactly for one namespace. */
+const MAX_EXACT_SELECTORS = 128;
+const SCOPE_PATH = formatKey({ type: "Scope" });
+
+export interface ScopeIndexOptions {
+  /** Called with the previous and the new KV of each workload endpoint that changes. */
+  readonly onWorkload?: (old: KV | undefined, next: KV) => void;
+  /** Lower limits, with which tests reach them in a small cluster. */
+  readonly maxExactSelectors?: number;
+  readonly maxGroupSize?: number;
+}
+
+/** One node's subscription. It receives nothing before the first `request`. */
+export interface Subscription {
+  /** Sends what the request adds to the scope, then a Scope KV that confirms it, and then deletes what it removes. */
+  request(request: ScopeRequest): void;
+  /** Ends the subscription. Call once. */
+  close(): void;
+}
+
+/**
+ * Turns the full `felix` stream into a scoped stream for each connected node.
+ *
+ * ```
+ *  root --+--> every node: Nodes, blocks, pools, tiers, settings
+ *         +--> the node's endpoints --PolicyIndex--> policies --+--PeerIndex--> peer groups, network sets, host endpoints
+ *                       +--------------------------> profiles --+-------------> EndpointSlices, Services
+ * ```
+ *
+ * Invariant: after every KV that follows the first Scope KV, a node's graph has the same rules, sets, endpoints and
+ * routes as on the full stream before or after the current update. A scope may have more keys than the node needs.
+ */
+export class ScopeIndex {
+  readonly #options: ScopeIndexOptions;
+  readonly #kvs = new Map<string, KV>();
+  readonly #pathsByTag = new Map<string, Set<string>>();
+  readonly #profiles = new ProfileLabels();
+  readonly #stats = new StatsCollector(this.#profiles);
+  readonly #groups: PeerGrouper;
+  readonly #topics = new Topics((path) => this.#kvs.get(path) ?? this.#groups.kvAt(path));
+  readonly #peers: PeerIndex;
+  readonly #policies: PolicyIndex;
+  readonly #dependencies: Dependencies;
+
+  constructor(options: ScopeIndexOptions = {}) {
+    const { maxExactSelectors = MAX_EXACT_SELECTORS } = options;
+    this.#options = options;
+    this.#groups = new PeerGrouper(options.maxGroupSize);
+    this.#peers = new PeerIndex(this.#topics, this.#profiles, maxExactSelectors);
+    this.#policies = new PolicyIndex(this.#topics, this.#profiles, this.#topicOf, maxExactSelectors);
+    this.#dependencies = new Dependencies(this.#topicOf, this.#peers);
+  }
+
+  /** Cluster-wide object counts, which a node cannot derive from its scope. */
+  get stats(): GraphStats {
+    return this.#stats.stats;
+  }
+
+  /** The topics, for pruning and for leak checks. */
+  get topics(): Pick<Topics, "canPrune" | "prune" | "size"> {
+    return this.#topics;
+  }
+
+  subscribe(node: string, subscriber: Subscriber): Subscription {
+    const root = this.#topics.connect(subscriber);
+    const request = ({ allPeers, namespaces }: ScopeRequest): void => {
+      // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
+      const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
+      const profile_ids = namespaces.map((name) => NAMESPACE_PROFILE_PREFIX + name);
+      this.#topics.include(root, SCOPE_PATH, [
+        ...[TAGS.everyNode, ...(allPeers ? [TAGS.peerGroups] : []), ...policies].map(this.#topicOf),
+        ...this.#dependencies.ofLocalEndpoint({ profile_ids }),
+        this.#nodeTopic(node),
+      ]);
+      subscriber({ path: SCOPE_PATH, value: { namespaces }, revision: "", updateType: "updated" });
+      this.#topics.settle();
+    };
+    return { request, close: () => this.#topics.disconnect(subscriber, root) };
+  }
+
+  /** Applies one valid KV of the full stream, and calls the subscribers that it affects. The KV is not copied. */
+  apply(kv: KV): void {
+    const { path, value, revision } = kv;
+    const key = parseKey(path);
+    const old = this.#kvs.get(path);
+    // The graph takes a profile's labels from its resource.
+    if (key === undefined || key.type === "ProfileLabels" || (old === undefined && value === undefined)) return;
+    if (old === undefined || value === undefined) this.#count(key, path, value !== undefined);
+    if (key.type === "WorkloadEndpoint") this.#regroup(old, kv);
+    // This precedes the change, so that a node gets a new peer together with the profile's old labels.
+    if (key.type === "Resource" && key.kind === "Profile")
+      this.#relabel(key.name, value as ProfileResource | undefined);
+    this.#topics.change([path], revision, () => {
+      const oldTags = [...tagsOf(key, old?.value), ...this.#policies.tagsOf(path)];
+      setOrDelete(this.#kvs, path, value === undefined ? undefined : kv);
+      this.#match(key, path, value);
+      this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
+    });
+  }
+
+  #match(key: Key, path: string, value: unknown): void {
+    if (key.type === "Policy") this.#policies.setPolicy(path, key.namespace, value as Policy | undefined);
+    if (key.type === "NetworkSet" || key.type === "HostEndpoint")
+      this.#setPeer(path, value as Selectable | undefined, false);
+    if (key.type !== "WorkloadEndpoint" && key.type !== "HostEndpoint") return;
+    const topic = this.#topics.find(TAGS.endpoints(key.hostname));
+    if (topic !== undefined) this.#policies.setEndpoint(topic, path, value as Selectable | undefined);
+  }
+
+  #setPeer(path: string, value: Selectable | undefined, isGroup: boolean): void {
+    this.#peers.set(path, value, isGroup, value === undefined ? [] : this.#dependencies.ofPeer(value));
+  }
+
+  /** The workload's own node ignores it in the groups, so this is a change of its own, which only other nodes notice. */
+  #regroup(old: KV | undefined, next: KV): void {
+    this.#options.onWorkload?.(old, next);
+    const paths = this.#groups.update(old, next);
+    this.#topics.change(paths, next.revision, () => {
+      for (const path of paths) {
+        const identity = this.#groups.identityAt(path);
+        if (this.#peers.has(path) === (identity !== undefined)) continue;
+        this.#setPeer(path, identity, true);
+        this.#retag(path, [TAGS.peerGroups], identity === undefined ? [] : [TAGS.peerGroups]);
+      }
+    });
+  }
+
+  #relabel(name: string, profile: ProfileResource | undefined): void {
+    const labels = profile && makeLabelSet(new Map(Object.entries(profile.spec?.labelsToApply ?? {})));
+    if (this.#profiles.set(name, labels) === "none") return;
+    this.#peers.onProfileChanged(name);
+    this.#policies.onProfileChanged(name);
+  }
+
+  #retag(path: string, oldTags: readonly string[], tags: readonly string[]): void {
+    for (const tag of new Set([...tags, ...oldTags])) {
+      const paths = this.#pathsByTag.get(tag) ?? new Set();
+      if (tags.includes(tag)) paths.add(path);
+      else paths.delete(path);
+      setOrDelete(this.#pathsByTag, tag, paths.size === 0 ? undefined : paths);
+      const topic = this.#topics.find(tag);
+      if (topic === undefined) continue;
+      if (tags.includes(tag)) this.#include(topic, path);
+      else this.#topics.exclude(topic, path);
+    }
+  }
+
+  #include(topic: Topic, path: string): void {
+    const value = this.#kvs.get(path)?.value ?? this.#groups.identityAt(path);
+    if (value !== undefined)
+      this.#topics.include(topic, path, this.#dependencies.of(must(parseKey(path), path), value, topic.name));
+  }
+
+  readonly #topicOf = (tag: string): TopicSpec => ({ name: tag, open: this.#fill });
+
+  readonly #fill = (topic: Topic): undefined => {
+    for (const path of this.#pathsByTag.get(topic.name) ?? []) this.#include(topic, path);
+  };
+
+  #nodeTopic(node: string): TopicSpec {
+    const open = (topic: Topic): (() => void) => {
+      this.#fill(topic);
+      for (const path of topic.members.keys())
+        this.#policies.setEndpoint(topic, path, this.#kvs.get(path)?.value as Selectable);
+      return () => {
+        for (const path of topic.members.keys()) this.#policies.setEndpoint(topic, path, undefined);
+      };
+    };
+    return { name: TAGS.endpoints(node), open };
+  }
+
+  #count(key: Key, path: string, exists: boolean): void {
+    if (key.type === "WorkloadEndpoint") this.#stats.onWorkload(key.hostname, exists ? 1 : -1);
+    else if (key.type === "HostEndpoint") this.#stats.onHostEndpoint(key.hostname, exists ? 1 : -1);
+    else if (key.type === "HostConfig") this.#stats.setHostConfig(key.hostname, key.name, exists);
+    else if (key.type === "Policy") this.#stats.setPolicy(path, exists);
+    else if (key.type === "Tier") this.#stats.setTier(key.name, exists);
+    else if (key.type === "Resource" && key.kind === "Node") this.#stats.setNode(key.name, exists);
+  }
+}

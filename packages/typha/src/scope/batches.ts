@@ -1,0 +1,41 @@
+import type { StreamPart } from "@bulrush/calc";
+import type { KV } from "@bulrush/proto";
+
+/** Estimated heap size of the KVs that are encoded together. */
+const BATCH_BYTES = 1.5 * 1024 * 1024;
+/** A larger KV, such as a blocklist, is encoded alone, so that streams share it whatever else they carry. */
+const LARGE_KV_BYTES = 64 * 1024;
+/** The assumed heap size of a KV that is not from the cache, such as a peer group. */
+const DERIVED_KV_BYTES = 2048;
+
+/** KVs that are encoded together. */
+export type Batch = readonly KV[];
+
+const sharedBatches = new WeakMap<StreamPart, readonly Batch[]>();
+
+/** Cuts a stream into batches. A shared list or a large KV gives the same batch objects on every call. */
+export function toBatches(parts: readonly StreamPart[]): Batch[] {
+  const batches: Batch[] = [];
+  let open: KV[] = [];
+  let room = 0;
+  for (const part of parts) {
+    if ("path" in part && bytesOf(part) <= LARGE_KV_BYTES) {
+      if (room < bytesOf(part)) {
+        batches.push((open = []));
+        room = BATCH_BYTES;
+      }
+      open.push(part);
+      room -= bytesOf(part);
+      continue;
+    }
+    const shared = sharedBatches.get(part) ?? ("path" in part ? [[part]] : toBatches(part));
+    sharedBatches.set(part, shared);
+    batches.push(...shared);
+    room = 0;
+  }
+  return batches;
+}
+
+function bytesOf(kv: KV & { readonly bytes?: number }): number {
+  return kv.bytes ?? DERIVED_KV_BYTES;
+}

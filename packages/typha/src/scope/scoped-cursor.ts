@@ -1,0 +1,91 @@
+import type { ScopeRequest } from "@bulrush/proto";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { type Cursor, MAX_WRITE_BYTES } from "../server/stream-cursor.ts";
+
+/** Number of unacknowledged changes that are tracked separately. Later ones are merged into the last. */
+const TRACKED_CHANGES = 1024;
+/** Estimated memory that a queued frame needs besides its bytes. */
+const QUEUE_ENTRY_BYTES = 200;
+
+/** The part of the breadcrumb chain that some frames cover. */
+export interface Span {
+  readonly fromSequence: number;
+  readonly sequence: number;
+  /** Unix time at which the frames were queued. */
+  readonly atMs: number;
+}
+
+/**
+ * The unsent frames of one scoped stream. A breadcrumb that has nothing for the node queues no frame, and counts as
+ * sent and applied as soon as everything before it is.
+ */
+export class ScopedCursor implements Cursor {
+  backlogBytes = 0;
+  readonly setScope: (request: ScopeRequest) => void;
+  readonly close: () => void;
+  readonly #cache: SnapshotCache;
+  #opening: Buffer[] = [];
+  readonly #queue: { readonly frame: Buffer; readonly span: Span }[] = [];
+  readonly #unacked: Span[] = [];
+  readonly #snapshotSequence: number;
+
+  constructor(cache: SnapshotCache, setScope: (request: ScopeRequest) => void, close: () => void) {
+    this.#cache = cache;
+    this.#snapshotSequence = cache.head.sequence;
+    this.setScope = setScope;
+    this.close = close;
+  }
+
+  get sequence(): number {
+    return this.#queue[0]?.span.fromSequence ?? this.#cache.head.sequence;
+  }
+
+  get inSnapshot(): boolean {
+    return this.#opening.length > 0;
+  }
+
+  get atHead(): boolean {
+    return !this.inSnapshot && this.#queue.length === 0;
+  }
+
+  get oldestUnsentMs(): number | undefined {
+    return this.#queue[0]?.span.atMs;
+  }
+
+  start(frames: readonly Buffer[]): void {
+    this.#opening = [...frames];
+  }
+
+  push(frames: readonly Buffer[], span: Span): void {
+    for (const frame of frames) {
+      this.#queue.push({ frame, span });
+      this.backlogBytes += frame.length + QUEUE_ENTRY_BYTES;
+    }
+    const last = this.#unacked.length < TRACKED_CHANGES ? undefined : this.#unacked.pop();
+    this.#unacked.push(last === undefined ? span : { ...last, sequence: span.sequence });
+  }
+
+  read(): Buffer[] {
+    const frames: Buffer[] = [];
+    for (let bytes = 0; ; ) {
+      const frame = this.#opening[0] ?? this.#queue[0]?.frame;
+      if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;
+      frames.push(frame);
+      bytes += frame.length;
+      if (this.#opening.shift() !== undefined) continue;
+      this.#queue.shift();
+      this.backlogBytes -= frame.length + QUEUE_ENTRY_BYTES;
+    }
+  }
+
+  onAck(acked: number): number | undefined {
+    const covered = this.#unacked.splice(0, this.#unacked.findLastIndex(({ sequence }) => sequence <= acked) + 1);
+    return covered.findLast(({ fromSequence, sequence }) => sequence > fromSequence)?.sequence;
+  }
+
+  appliedSequence(acked: number): number {
+    if (acked < this.#snapshotSequence) return acked;
+    const first = this.#unacked.find(({ sequence }) => sequence > acked);
+    return first === undefined ? this.#cache.head.sequence : Math.max(acked, first.fromSequence);
+  }
+}

@@ -1,0 +1,240 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
+import { formatKey, NAMESPACE_LABEL, parseKey, type PeerGroup, type Update } from "@bulrush/model";
+import type { Hello } from "@bulrush/proto";
+import { createMetrics, silentLogger } from "@bulrush/service";
+import { ManualClock } from "@bulrush/testkit";
+import { createServerMetrics } from "../server/server-metrics.ts";
+import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
+import { SyncServer } from "../server/sync-server.ts";
+import { FakeTransport } from "../testing/fake-transport.ts";
+import { testPipeline } from "../testing/pipeline.ts";
+import { testHello } from "../testing/websocket-client.ts";
+
+const SCOPE = { allPeers: false, namespaces: [] };
+const set = ({ key, value }: KV): Update => update(key, value);
+const drop = ({ key }: KV): Update => update(key, undefined);
+const pod = (name: string, node: string, app: string, address: string): KV =>
+  workload(name, { labels: labelMap({ app, [NAMESPACE_LABEL]: "shop" }), ipv4_nets: [`${address}/32`] }, node);
+const admit = (app: string, peers: string): KV =>
+  policy(
+    app,
+    { selector: `app == '${app}' && ${NAMESPACE_LABEL} == 'shop'`, inbound_rules: [{ src_selector: peers }] },
+    "NetworkPolicy",
+    "shop",
+  );
+
+const WEB = pod("web", "c", "web", "10.0.3.1");
+const BATCH = pod("batch", "c", "batch", "10.0.3.2");
+const CLUSTER = [
+  pod("db-a", "a", "db", "10.0.1.1"),
+  pod("db-b", "b", "db", "10.0.2.1"),
+  WEB,
+  BATCH,
+  admit("db", "app == 'web'"),
+  admit("batch", "app == 'none'"),
+];
+
+/** Lets the server finish its queued snapshots and writes. */
+async function settle(): Promise<void> {
+  for (let i = 0; i < 10; i++) await turn();
+}
+
+class Node extends FakeTransport {
+  node: string | undefined;
+  /** The buffers as written, to compare their identity. */
+  readonly buffers: Buffer[] = [];
+
+  override write(frames: readonly Buffer[], done: () => void): void {
+    this.buffers.push(...frames);
+    super.write(frames, done);
+  }
+
+  /** Returns the keys of one type that the node holds. */
+  held(type: string): Map<string, unknown> {
+    const all = new Map(
+      this.messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).map(({ path, value }) => [path, value]),
+    );
+    return new Map([...all].filter(([path, value]) => value !== undefined && parseKey(path)?.type === type));
+  }
+
+  get peers(): string[] {
+    return [...this.held("PeerGroup").values()].flatMap((group) => (group as PeerGroup).nets).sort();
+  }
+
+  get addresses(): unknown[] {
+    return this.messages.flatMap((message) => (message.type === "delta" && message.addresses) || []);
+  }
+}
+
+function start(contents: readonly Update[] | undefined, settings: Partial<SyncServerSettings> = {}) {
+  const clock = new ManualClock(1e9);
+  const { cache, stream } = testPipeline({ clock });
+  const server = new SyncServer({
+    settings: { ...DEFAULT_SERVER_SETTINGS, ...settings },
+    streams: [stream],
+    clock,
+    random: () => 0.5,
+    defer: setImmediate,
+    logger: silentLogger,
+    metrics: createServerMetrics(createMetrics()),
+  });
+  const publish = (...updates: Update[]): Promise<void> => {
+    stream.scopes?.onUpdates(updates);
+    cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
+    return settle();
+  };
+  const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<Node> => {
+    const node = Object.assign(new Node(name), { node: name });
+    server.accept(node);
+    node.send({ ...testHello(name), ...hello });
+    await settle();
+    return node;
+  };
+  const advance = async (ms: number): Promise<void> => {
+    await clock.advance(ms);
+    await settle();
+  };
+  if (contents !== undefined) void publish(...contents);
+  return { advance, cache, clock, connect, publish, server };
+}
+
+test("sends a node its own endpoints, their policies and those policies' peers, and nothing else", async () => {
+  const a = await start([...CLUSTER, networkSet("blocked", ["1.0.0.0/8"], {})].map(set)).connect("a");
+  assert.deepEqual([...a.held("WorkloadEndpoint").keys()], ["/calico/v1/host/a/workload/orch/db-a/endpoint/ep"]);
+  assert.deepEqual([...a.held("Policy").keys()], ["/calico/v1/policy/NetworkPolicy/shop/db"]);
+  assert.deepEqual([a.peers, a.held("NetworkSet").size], [["10.0.3.1/32"], 0]);
+  assert.deepEqual(
+    [...a.held("ClusterCounts").values()],
+    [{ hosts: 3, workloadEndpoints: 4, hostEndpoints: 0, policies: 2, profiles: 0, tiers: 0 }],
+  );
+});
+
+test("sends no peers for a named port of an ingress rule", async () => {
+  const named = policy("named", { inbound_rules: [{ protocol: "tcp", dst_ports: ["http"] }] });
+  const c = await start([...CLUSTER, named].map(set)).connect("c");
+  assert.deepEqual([c.held("Policy").size, c.peers], [2, []]);
+});
+
+test("sends the scope before the in-sync status to a node that connected during the initial sync", async () => {
+  const typha = start(undefined);
+  const a = await typha.connect("a");
+  await typha.publish(...CLUSTER.map(set));
+  assert.deepEqual([a.peers, a.messages.at(-1)], [["10.0.3.1/32"], { type: "status", sequence: 1, status: "in-sync" }]);
+});
+
+test("gives nodes with equal updates the same buffer, and counts the others as current", async () => {
+  const typha = start(CLUSTER.map(set));
+  const nodes = [await typha.connect("a"), await typha.connect("b"), await typha.connect("c")] as const;
+  const applied = (): unknown[] => typha.server.sessions().map(({ stream }) => stream?.progress().appliedSequence);
+  assert.deepEqual(applied(), [undefined, undefined, undefined]);
+  for (const node of nodes) {
+    node.send({ type: "ack", sequence: 1 });
+    node.buffers.length = 0;
+  }
+  await typha.publish(set(admit("db", "app == 'batch'")));
+  assert.deepEqual(
+    nodes.map(({ buffers }) => buffers.length),
+    [1, 1, 0],
+  );
+  assert.equal(nodes[0].buffers[0], nodes[1].buffers[0]);
+  assert.deepEqual([nodes[0].peers, applied()], [["10.0.3.2/32"], [1, 1, 2]]);
+  nodes[0].send({ type: "ack", sequence: 2 });
+  assert.deepEqual(applied(), [2, 1, 2]);
+});
+
+test("reports released addresses outside the scope once a second under churn, and a handover at once", async () => {
+  const typha = start(CLUSTER.map(set));
+  const a = await typha.connect("a");
+  for (let i = 0; i < 10; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
+  a.messages.length = 0;
+  await typha.publish(drop(pod("job-0", "c", "", "")));
+  assert.deepEqual(a.addresses, []);
+  await typha.advance(1000);
+  assert.deepEqual(a.addresses, [{ address: "10.0.4.0", isOwned: false, releasedBy: "c" }]);
+  await typha.publish(drop(BATCH));
+  await typha.publish(set(pod("heir", "b", "job", "10.0.3.2")));
+  assert.deepEqual(a.addresses.slice(1), [{ address: "10.0.3.2", isOwned: true, releasedBy: "c" }]);
+});
+
+test("releases no address when a pod changes its labels, or returns before the broadcast", async () => {
+  const typha = start(CLUSTER.map(set));
+  const a = await typha.connect("a");
+  await typha.publish(set(pod("web", "c", "other", "10.0.3.1")), drop(BATCH), set(BATCH));
+  assert.deepEqual([a.peers, a.addresses], [[], [{ address: "10.0.3.2", isOwned: true }]]);
+});
+
+test("repeats the releases that a node missed, including those that it infers for the time before its start", async () => {
+  const typha = start([...CLUSTER.map(set), { ...set(pod("new", "c", "job", "10.0.3.9")), createdAtMs: 1e9 - 10_000 }]);
+  await typha.publish(drop(WEB));
+  await typha.advance(5000);
+  await typha.publish(drop(BATCH));
+  const missed = async (addressesSinceMs: number) =>
+    (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
+  const [web, batch] = ["10.0.3.1", "10.0.3.2"].map((address) => ({ address, isOwned: false, releasedBy: "c" }));
+  assert.deepEqual(await missed(1e9 + 4000), [batch]);
+  assert.deepEqual(await missed(1e9 - 20_000), [{ address: "10.0.3.9", isOwned: true, releasedBy: "" }, web, batch]);
+  assert.deepEqual((await typha.connect("b")).addresses, []);
+});
+
+test("deletes the peers of a node that is no longer wide in the background", async () => {
+  const pods = Array.from({ length: 200 }, (_, i) => pod(`p${i}`, "c", `app-${i}`, `10.0.5.${i}`));
+  const typha = start([...CLUSTER, ...pods, admit("db", "all()")].map(set));
+  const a = await typha.connect("a");
+  await typha.publish(set(admit("db", "app == 'web'")));
+  assert.equal(a.peers.length, 204);
+  await typha.advance(100);
+  assert.deepEqual(a.peers, ["10.0.3.1/32"]);
+});
+
+test("sends all policies of a namespace with too many selectors, but only to the nodes of its pods", async () => {
+  const policies = Array.from({ length: 200 }, (_, i) => admit(`app-${i}`, "app == 'none'"));
+  const typha = start([...CLUSTER, ...policies, workload("other", {}, "d")].map(set));
+  const [a, d] = [await typha.connect("a"), await typha.connect("d")];
+  assert.deepEqual([a.held("Policy").size, d.held("Policy").size], [202, 0]);
+  await typha.publish(...policies.map(drop));
+  await typha.advance(100);
+  assert.equal(a.held("Policy").size, 1);
+});
+
+test("sends a static pod's policies before it confirms the namespace", async () => {
+  const typha = start(CLUSTER.map(set));
+  const d = await typha.connect("d");
+  d.send({ type: "scope", scope: { ...SCOPE, namespaces: ["shop"] } });
+  await typha.advance(100);
+  const last = d.messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).at(-1);
+  assert.deepEqual(
+    [d.held("Policy").size, last?.path, last?.value],
+    [2, formatKey({ type: "Scope" }), { namespaces: ["shop"] }],
+  );
+});
+
+test("sends every peer once the datastore routes by workload address", async () => {
+  const typha = start(CLUSTER.map(set));
+  const d = await typha.connect("d");
+  await typha.publish(update({ type: "GlobalConfig", name: "RouteSource" }, "WorkloadIPs"));
+  assert.equal(d.peers.length, 4);
+});
+
+test("refuses the full stream to an authenticated node, unless it speaks an allowed version without scopes", async () => {
+  const typha = start(CLUSTER.map(set));
+  assert.match(
+    (await typha.connect("a", {})).takeReceived().join(),
+    /^reject identity: Node a may read only its own scope/,
+  );
+  assert.equal((await typha.connect("a", { version: 1 })).held("WorkloadEndpoint").size, 4);
+  const old = await start(CLUSTER.map(set), { minProtocolVersion: 2 }).connect("a", { version: 1 });
+  assert.match(old.takeReceived().join(), /^reject unsupported-version/);
+});
+
+test("disconnects a node whose unsent frames exceed the limit", async () => {
+  const typha = start(CLUSTER.map(set), { maxBacklogBytes: 2000 });
+  const a = await typha.connect("a");
+  a.reading = false;
+  for (let i = 0; i < 20; i++) await typha.publish(set(pod(`web-${i}`, "c", "web", `10.0.6.${i}`)));
+  await typha.advance(1000);
+  a.read();
+  assert.match(a.takeReceived().join(), /goodbye fell-behind/);
+});

@@ -1,0 +1,258 @@
+import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
+import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
+import { formatKey, sameValue, type Update } from "@bulrush/model";
+import { type AddressChange, frameMessage, type KV, type ScopeRequest, type ServerMessage } from "@bulrush/proto";
+import type { Breadcrumb } from "../cache/breadcrumb.ts";
+import { encodeInFrames, encodeSnapshotFrames } from "../cache/frames.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import type { Opening } from "../server/opening.ts";
+import { type Batch, toBatches } from "./batches.ts";
+import { ScopedCursor, type Span } from "./scoped-cursor.ts";
+
+/** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
+const BROADCAST_BURST = 10;
+const BROADCAST_INTERVAL_MS = 1000;
+/** Interval of the work that no breadcrumb triggers: delayed broadcasts, changed requests and pruning. */
+const TICK_MS = 100;
+const PRUNED_KEYS_PER_TICK = 2000;
+/** A node's changes to its request are costly, so after a burst one is applied per interval. */
+const REQUEST_BURST = 5;
+const REQUEST_INTERVAL_MS = 2000;
+const ADDRESSES_PER_FRAME = 10_000;
+/** Covers the delay of a broadcast, and the clock difference between replicas. */
+const REPLAY_MARGIN_MS = 2000;
+/** How long before its start Typha assumes that new pods reused an address, for the nodes that were disconnected. */
+const ASSUMED_HISTORY_MS = 3_600_000;
+const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
+
+interface Client {
+  readonly cursor: ScopedCursor;
+  readonly subscription: Subscription;
+  readonly requests: Throttle;
+}
+
+/**
+ * Follows the breadcrumb chain of the `felix` cache, and queues for each connected node the frames of its scope.
+ *
+ * ```
+ *  breadcrumbs --> ScopeIndex --KVs per node--> one frame per distinct batch --+--> ScopedCursor, per connection
+ *                      +--> AddressLog, counts --> one frame for all nodes ----+
+ * ```
+ * Invariant: between calls, `#crumb` is the cache's head and `#parts` is empty. Until the cache has been in sync, every
+ * scope is empty, so that the initial sync does not send each peer group once per pod.
+ */
+export class ScopedStreams {
+  /** Called when frames were queued without a new breadcrumb. */
+  onQueued: () => void = () => {};
+  readonly #cache: SnapshotCache;
+  readonly #clock: Clock;
+  readonly #yieldToEventLoop: () => Promise<void>;
+  readonly #addresses = new AddressLog();
+  readonly #index = new ScopeIndex({
+    onWorkload: (old, next) => this.#addresses.onWorkload(old, next, !this.#wasInSync),
+  });
+  readonly #clients = new Set<Client>();
+  readonly #parts = new Map<Client, StreamPart[]>();
+  /** The requests that have not been applied. */
+  readonly #requests = new Map<Client, ScopeRequest>();
+  readonly #snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
+  readonly #broadcasts: Throttle;
+  #crumb: Breadcrumb;
+  #wasInSync = false;
+  /** The cluster counts as last broadcast. */
+  #counts: KV | undefined;
+  /** Settles when the last requested snapshot has been encoded. */
+  #encoding: Promise<unknown> = Promise.resolve();
+  #cancelTick: CancelTimer | undefined;
+
+  /** `cache` must be empty, and must have no other listener that reads the cursors. */
+  constructor(cache: SnapshotCache, clock: Clock, yieldToEventLoop: () => Promise<void>) {
+    this.#cache = cache;
+    this.#clock = clock;
+    this.#yieldToEventLoop = yieldToEventLoop;
+    this.#crumb = cache.head;
+    this.#broadcasts = new Throttle(clock.monotonicMs(), BROADCAST_BURST, BROADCAST_INTERVAL_MS, BROADCAST_BURST);
+    cache.onPublish(() => this.#flush());
+  }
+
+  /** Receives the syncer's updates, which unlike the cache's KVs have creation times. */
+  onUpdates(updates: readonly Update[]): void {
+    if (this.#wasInSync) return;
+    const sinceMs = this.#clock.nowMs() - ASSUMED_HISTORY_MS;
+    for (const update of updates) {
+      const { key, createdAtMs = 0 } = update;
+      if (key.type === "WorkloadEndpoint" && createdAtMs > sinceMs) this.#addresses.assumeHandover(update, createdAtMs);
+    }
+  }
+
+  /**
+   * Starts a node's stream with a snapshot of its scope. The caller must close the cursor.
+   *
+   * @param isAbandoned Returns true if the client has left while it waited. The result is then undefined.
+   * @param addressesSinceMs The Unix time from which address changes are repeated.
+   */
+  open(
+    node: string,
+    request: ScopeRequest,
+    isAbandoned: () => boolean,
+    addressesSinceMs = Infinity,
+  ): Promise<Opening | undefined> {
+    // One at a time, so that a burst of connections does not delay the updates of connected nodes.
+    const opening = this.#encoding.then(() =>
+      isAbandoned() ? undefined : this.#open(node, request, addressesSinceMs),
+    );
+    this.#encoding = opening.then(
+      () => this.#yieldToEventLoop(),
+      () => {},
+    );
+    return opening;
+  }
+
+  stop(): void {
+    this.#cancelTick?.();
+  }
+
+  async #open(node: string, request: ScopeRequest, addressesSinceMs: number): Promise<Opening> {
+    const client = this.#connect(node);
+    const { cursor } = client;
+    const { sequence, status, seenAtMs } = this.#crumb;
+    if (this.#wasInSync) client.subscription.request(request);
+    else this.#requests.set(client, request);
+    const batches = toBatches([...(this.#parts.get(client) ?? []), ...(this.#counts ? [this.#counts] : [])]);
+    this.#parts.clear();
+    const missed = this.#addresses.since(addressesSinceMs - REPLAY_MARGIN_MS);
+    const frames: Buffer[] = [];
+    try {
+      for (const batch of batches) {
+        if (!this.#snapshotFrames.has(batch)) {
+          this.#snapshotFrames.set(batch, encodeSnapshotFrames(batch, encode));
+          await this.#yieldToEventLoop();
+        }
+        pushAll(frames, this.#snapshotFrames.get(batch) ?? []);
+      }
+    } catch (error) {
+      cursor.close();
+      throw error;
+    }
+    frames.push(
+      encode({ type: "snapshot-end", sequence, count: batches.reduce((sum, { length }) => sum + length, 0) }),
+      ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
+      encode({ type: "status", sequence, status }),
+    );
+    return { resume: "snapshot", sequence, frames, cursor };
+  }
+
+  #connect(node: string): Client {
+    const setScope = (request: ScopeRequest): void => {
+      this.#requests.set(client, request);
+      this.#scheduleTick();
+    };
+    const close = (): void => {
+      this.#requests.delete(client);
+      if (this.#clients.delete(client)) client.subscription.close();
+    };
+    const client: Client = {
+      cursor: new ScopedCursor(this.#cache, setScope, close),
+      subscription: this.#index.subscribe(
+        node,
+        (part) => void (this.#parts.get(client)?.push(part) ?? this.#parts.set(client, [part])),
+      ),
+      requests: new Throttle(this.#clock.monotonicMs(), REQUEST_BURST, REQUEST_INTERVAL_MS, REQUEST_BURST),
+    };
+    this.#clients.add(client);
+    return client;
+  }
+
+  /** Applies the new breadcrumbs and requests, and queues the resulting frames. */
+  #flush(): void {
+    const previous = this.#crumb;
+    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next)
+      for (const kv of crumb.deltas) this.#index.apply(kv);
+    const { sequence, status, seenAtMs } = (this.#crumb = this.#cache.head);
+    this.#wasInSync = this.#cache.wasInSync;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#wasInSync)
+      for (const [client, request] of this.#requests)
+        if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
+
+    const header = { fromSequence: previous.sequence, sequence, seenAtMs };
+    const isUrgent = status !== previous.status || this.#addresses.hasHandover;
+    const broadcast =
+      isUrgent || (this.#hasNews && this.#broadcasts.take(nowMs) === 0) ? this.#takeBroadcast(header) : [];
+    if (status !== previous.status) broadcast.push(encode({ type: "status", sequence, status }));
+    const span: Span = { ...header, atMs: this.#clock.nowMs() };
+    const framesOf = deltaEncoder(header);
+    for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
+      const batches = toBatches(this.#parts.get(client) ?? []);
+      const frames = batches.flatMap((batch, i) => framesOf(batch, broadcast.length === 0 && i === batches.length - 1));
+      client.cursor.push([...frames, ...broadcast], span);
+    }
+    this.#parts.clear();
+    if (this.#hasNews || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))
+      this.#scheduleTick();
+  }
+
+  get #hasNews(): boolean {
+    return this.#wasInSync && (this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats));
+  }
+
+  #takeBroadcast(header: DeltaHeader): Buffer[] {
+    const { stats } = this.#index;
+    const kvs: KV[] = [];
+    if (this.#wasInSync && !sameValue(this.#counts?.value, stats))
+      kvs.push((this.#counts = { path: COUNTS_PATH, value: stats, revision: "", updateType: "updated" }));
+    return broadcastFrames(header, kvs, this.#addresses.take(this.#clock.nowMs()));
+  }
+
+  #scheduleTick(): void {
+    this.#cancelTick ??= this.#clock.after(TICK_MS, () => {
+      this.#cancelTick = undefined;
+      this.#index.topics.prune(PRUNED_KEYS_PER_TICK);
+      this.#flush();
+      this.onQueued();
+    });
+  }
+}
+
+interface DeltaHeader {
+  readonly fromSequence: number;
+  readonly sequence: number;
+  readonly seenAtMs: number;
+}
+
+function encode(message: ServerMessage): Buffer {
+  return frameMessage(message, { compressFromBytes: 4096 });
+}
+
+/** Only the last frame of a change advances the client's position, so that it cannot acknowledge a part. */
+function deltaFrame(
+  header: DeltaHeader,
+  isLast: boolean,
+  kvs: readonly KV[],
+  addresses: readonly AddressChange[] = [],
+): Buffer {
+  const sequence = isLast ? header.sequence : header.fromSequence;
+  return encode({ type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) });
+}
+
+/** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */
+function deltaEncoder(header: DeltaHeader): (batch: Batch, isLast: boolean) => readonly Buffer[] {
+  const ids = new Map<KV, number>();
+  const keys = new Map<Batch, string>();
+  const encoded = new Map<string, readonly Buffer[]>();
+  const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
+  return (batch, isLast) => {
+    if (!keys.has(batch)) keys.set(batch, batch.map(idOf).join());
+    const key = `${isLast} ${keys.get(batch)}`;
+    const frames = encoded.get(key) ?? encodeInFrames(batch, (kvs, isEnd) => deltaFrame(header, isLast && isEnd, kvs));
+    encoded.set(key, frames);
+    return frames;
+  };
+}
+
+/** Encodes the end of a change, in at least one frame. */
+function broadcastFrames(header: DeltaHeader, kvs: readonly KV[], addresses: readonly AddressChange[]): Buffer[] {
+  if (addresses.length <= ADDRESSES_PER_FRAME) return [deltaFrame(header, true, kvs, addresses)];
+  const first = deltaFrame(header, false, [], addresses.slice(0, ADDRESSES_PER_FRAME));
+  return [first, ...broadcastFrames(header, kvs, addresses.slice(ADDRESSES_PER_FRAME))];
+}

@@ -1,0 +1,225 @@
+/** Compares a graph on a scoped stream with a graph on the full stream, after every KV of the scoped stream. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must, seededRandom } from "@bulrush/base";
+import { type CalcGraphConfig, ScopeIndex, type Subscription } from "@bulrush/calc";
+import {
+  actualState,
+  GraphHarness,
+  HOSTS,
+  networkSet,
+  parametersOf,
+  randomSequence,
+  update,
+  V4,
+  V6,
+  workload,
+} from "@bulrush/calc/testing";
+import { AddressOwnership } from "@bulrush/convert";
+import {
+  NAMESPACE_LABEL,
+  type NetworkSet,
+  OVER_BUDGET_LABEL,
+  parseKey,
+  type Policy,
+  type Resource,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  UNKNOWN_ORDER,
+  type Update,
+  updateInEffect,
+  type Value,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import type { KV } from "@bulrush/proto";
+import { Choices } from "@bulrush/testkit";
+
+const SEQUENCES = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3000 : 150;
+const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const DEADLINE_MS = 1000;
+
+/** Adds what the graph's own random sequences lack: replicas, fallbacks, unconfirmed changes and Service selectors. */
+function vary(d: Choices, next: Update, earlier: readonly Update[]): Update[] {
+  const { key, value } = next;
+  if (value === undefined) return [next];
+  const withFields = (fields: object): Update[] => [{ ...next, value: { ...(value as object), ...fields } as Value }];
+  if (key.type === "WorkloadEndpoint") {
+    const endpoint = value as WorkloadEndpoint;
+    if (endpoint.ipv4_nets.length + endpoint.ipv6_nets.length === 0 || d.chance(0.1))
+      return withFields({ annotations: new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]) });
+    const replicas = d.many(4, () => {
+      const nets = {
+        ipv4_nets: [d.chance(0.3) ? `${d.pick(V4)}/32` : `10.0.2.${d.below(50)}/32`],
+        ipv6_nets: d.subset(V6, 1).map((ip) => `${ip}/128`),
+      };
+      const replica = workload(`replica-${d.below(4)}`, { ...endpoint, ...nets }, d.pick(HOSTS));
+      return update(replica.key, d.chance(0.8) ? replica.value : undefined);
+    });
+    return [next, ...replicas];
+  }
+  if (key.type === "Policy") {
+    const inNamespace = `(${(value as Policy).selector || "all()"}) && ${NAMESPACE_LABEL} == '${key.namespace}'`;
+    const previous = earlier.findLast((each) => each.path === next.path)?.value as Policy | undefined;
+    return withFields({
+      ...(key.namespace !== "" && { selector: inNamespace }),
+      ...(!previous?.rollback && d.chance(0.2) && { rollback: { deadlineMs: DEADLINE_MS, previous } }),
+    });
+  }
+  if (key.type === "Tier" && d.chance(0.1)) return withFields({ order: UNKNOWN_ORDER });
+  if (key.type === "NetworkSet") {
+    const { labels = [], nets } = value as NetworkSet;
+    if (key.name.includes("/") && d.chance(0.3))
+      return withFields({
+        nets: [],
+        labels: new Map([...labels, [OVER_BUDGET_LABEL, d.pick(["contents", "labels"])]]),
+      });
+    // Enough sets for a large topic.
+    const copies = Array.from({ length: d.chance(0.02) ? 70 : 0 }, (_, i) =>
+      networkSet(`copy-${i}`, nets, Object.fromEntries(labels)),
+    );
+    // Domain names make a node need every peer, which would hide a missing one.
+    return [
+      ...withFields(d.chance(0.8) ? { allowedEgressDomains: [] } : {}),
+      ...copies.map((copy) => update(copy.key, copy.value)),
+    ];
+  }
+  if (key.type === "Resource" && key.kind === "KubernetesService")
+    return withFields({
+      spec: {
+        ...((value as Resource).spec as object),
+        ports: [{ port: 53 }],
+        selector: { app: d.pick(["web", "db"]) },
+      },
+    });
+  return [next];
+}
+
+/** A graph whose clock is before or after the deadline of every unconfirmed change. */
+class Graph {
+  readonly harness: GraphHarness;
+  readonly #nowMs: number;
+
+  constructor(node: string, config: CalcGraphConfig, nowMs: number) {
+    this.harness = new GraphHarness(node, config, parametersOf);
+    this.#nowMs = nowMs;
+  }
+
+  /** Returns the output as JSON, without the lists of Services and namespaces, which no kernel object depends on. */
+  apply(kvs: readonly Pick<KV, "path" | "value">[]): string {
+    const { harness } = this;
+    harness.graph.onUpdates(
+      kvs.map(({ path, value }) => updateInEffect(update(must(parseKey(path), path), value as Value), this.#nowMs)),
+    );
+    harness.inSync();
+    harness.flush();
+    const replaced = [...harness.graph.replacedByStaged()].filter((id) => harness.state.policies.has(id)).sort();
+    return JSON.stringify({
+      ...actualState(harness.state, true),
+      services: undefined,
+      namespaces: undefined,
+      replaced,
+    });
+  }
+}
+
+/** Runs one random sequence, and adds the features that it exercised to `seen`. */
+function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>()): void {
+  const d = new Choices(seededRandom(seed));
+  const { steps, view } = randomSequence(d);
+  const config = {
+    ...view.config,
+    limits: { ...view.config.limits, ...(d.chance(0.4) && { members: d.below(4), serviceMembers: 2, setDomains: 4 }) },
+  };
+  const stored: Update[] = [];
+  for (const step of steps.slice(0, 100))
+    if ("set" in step) stored.push(...vary(d, update(step.set.key, step.set.value), stored));
+    else if ("drop" in step) stored.push(update(step.drop, undefined));
+  const ownership = new AddressOwnership();
+  const stream = d.chance(0.5) ? stored : stored.flatMap((each) => ownership.filter([each]));
+  if (ownership.conflicts().length > 0) seen.add("conflicting claims");
+
+  const index = new ScopeIndex({ maxGroupSize: d.pick([1, 2, 32]), maxExactSelectors: d.pick([0, 1, 3, 128]) });
+  const request = { allPeers: config.routeSource === "WorkloadIPs", namespaces: [] };
+  const nodes = HOSTS.slice(0, 2).map((name) => {
+    const nowMs = d.pick([0, DEADLINE_MS]);
+    const createGraph = (): Graph => new Graph(name, config, nowMs);
+    const full = createGraph();
+    const received: KV[] = [];
+    return {
+      name,
+      createGraph,
+      full,
+      expected: full.apply([]),
+      received,
+      scoped: createGraph(),
+      subscription: undefined as Subscription | undefined,
+    };
+  });
+  for (const { path, value, revision } of stream) {
+    for (const node of nodes) {
+      if (node.subscription !== undefined && d.chance(0.97)) continue;
+      node.subscription?.close();
+      node.subscription = index.subscribe(node.name, (part) => void node.received.push(...[part].flat()));
+      node.subscription.request(request);
+      node.scoped = node.createGraph();
+      assertSame(node.scoped.apply(node.received.splice(0)), node.expected, `seed ${seed}: snapshot of ${node.name}`);
+    }
+    index.apply({ path, value, revision, updateType: "unknown" });
+    if (d.chance(0.3)) index.topics.prune(1);
+    if (d.chance(0.03)) d.pick(nodes).subscription?.request({ ...request, namespaces: d.subset(["ns1"]) });
+    for (const node of nodes) {
+      let current = node.expected;
+      node.expected = node.full.apply([{ path, value }]);
+      for (const kv of order(node.received.splice(0))) {
+        const key = must(parseKey(kv.path), kv.path);
+        seen.add(key.type === "Resource" ? key.kind : key.type);
+        assert.ok(
+          key.type !== "WorkloadEndpoint" || key.hostname === node.name,
+          `seed ${seed}: received a remote endpoint`,
+        );
+        const actual = node.scoped.apply([kv]);
+        if (actual !== current)
+          assertSame(actual, node.expected, `seed ${seed}: ${node.name} after ${kv.path}, caused by ${path}`);
+        current = actual;
+      }
+      assertSame(current, node.expected, `seed ${seed}: ${node.name} after all KVs caused by ${path}`);
+      if (node.full.harness.graph.rejections().length > 0) seen.add("shed policies");
+      if (/"fd00[\da-f:]+,tcp:/.test(current)) seen.add("IPv6 ports");
+    }
+  }
+  for (const { subscription } of nodes) subscription?.close();
+  assert.equal(index.topics.size, 0, `seed ${seed}: topics outlive their subscribers`);
+}
+
+function assertSame(actual: string, expected: string, where: string): void {
+  if (actual !== expected)
+    assert.deepEqual({ [where]: JSON.parse(actual) as unknown }, { [where]: JSON.parse(expected) as unknown });
+}
+
+test("a scoped stream gives the full stream's rules, sets, endpoints and routes after every KV", (t) => {
+  const seen = new Set<string>();
+  t.diagnostic(`${SEQUENCES} sequences from seed ${SEED}`);
+  for (let seed = SEED; seed < SEED + SEQUENCES; seed++) check(seed, (kvs) => kvs, seen);
+  const kinds = [
+    "PeerGroup",
+    "Regrouping",
+    "NetworkSet",
+    "HostEndpoint",
+    "KubernetesService",
+    "KubernetesEndpointSlice",
+  ];
+  const required = new Set([...kinds, "conflicting claims", "shed policies", "IPv6 ports"]);
+  assert.deepEqual([...required.difference(seen)], [], "the random sequences did not cover these features");
+});
+
+// Each control still ends every update in the right state, so only the check after each KV can catch it.
+for (const [fault, order] of Object.entries({
+  "the order is reversed": (kvs: KV[]) =>
+    new Set(kvs.map(({ path }) => path)).size === kvs.length ? kvs.toReversed() : kvs,
+  "a workload changes its group in two steps": (kvs: KV[]) =>
+    kvs.filter(({ path }) => parseKey(path)?.type !== "Regrouping"),
+}))
+  test(`the comparison fails if ${fault}`, () => {
+    assert.throws(() => {
+      for (let seed = 1; seed <= 100; seed++) check(seed, order);
+    }, /, caused by/);
+  });
