@@ -159,6 +159,22 @@ test("counts received updates and resumes from the last sequence number after re
   await second.closed;
 });
 
+test("accepts skipped sequence numbers on a scoped stream, but not repeated ones", async () => {
+  const { client, record } = startClient(primary.port);
+  const accepted = primary.accept();
+  client.tick(Date.now(), true);
+  const peer = await accepted;
+  peer.send(
+    { ...welcome("snapshot", 5), scoped: true } as ServerMessage,
+    { type: "snapshot-end", sequence: 5, count: 0 },
+    delta(8, 9, 1),
+    delta(8, 9, 1),
+  );
+  await peer.closed;
+  assert.deepEqual([record.kvs, record.gaps], [1, 1]);
+  client.stop();
+});
+
 test("records a sequence gap and requests a snapshot from the next server", async () => {
   const { client, record } = startClient(primary.port, secondary.port);
   const accepted = primary.accept();

@@ -104,6 +104,7 @@ class Client implements SyncClient {
     this.#options = options;
     this.#log = options.logger;
     this.#stream.scope = options.scope;
+    if (options.addressesSinceMs !== undefined) this.#stream.addressesSinceMs = options.addressesSinceMs;
     const { servers, clock, random } = options;
     this.#servers = new ServerList({
       servers,
@@ -158,7 +159,7 @@ class Client implements SyncClient {
     }
     if (stream.buffer.keyCount === 0) return;
     this.#freshness.onRestored(atMs);
-    stream.addressesSinceMs = Math.max(0, atMs);
+    stream.addressesSinceMs ??= Math.max(0, atMs);
   }
 
   start(): void {
@@ -182,6 +183,10 @@ class Client implements SyncClient {
 
   state(): SyncClientState {
     return this.#state.read();
+  }
+
+  get addressesSinceMs(): number | undefined {
+    return this.#stream.buffer.backlog === 0 ? this.#stream.addressesSinceMs : undefined;
   }
 
   setScope(scope: ScopeRequest): void {

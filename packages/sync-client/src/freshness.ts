@@ -33,7 +33,7 @@ export class Freshness {
   }
 
   onDelta({ seenAtMs, kvs }: Delta): void {
-    // The empty delta that opens a scoped stream has the current time, even if the server is stale.
+    // The empty delta that opens a scoped stream may have the current time, even if the server is stale.
     if (kvs.length > 0 || this.#staleSinceMs === undefined) this.#advance(seenAtMs);
   }
 

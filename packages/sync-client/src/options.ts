@@ -49,6 +49,8 @@ export interface SyncClientOptions {
   readonly syncer: SyncerType;
   /** Requests only the `felix` keys that the node needs. A version 1 server sends the full stream regardless. */
   readonly scope?: ScopeRequest;
+  /** An earlier client's {@link SyncClient.addressesSinceMs}. Defaults to the time of the restored state. */
+  readonly addressesSinceMs?: number | undefined;
   readonly callbacks: SyncClientCallbacks;
   readonly clock: Clock;
   /** Returns a random number in [0, 1). Used for server selection, jitter and the client ID. */
@@ -134,6 +136,8 @@ export interface RestoredState {
 
 /** A sync protocol client. It streams from one server at a time and reconnects until the caller stops it. */
 export interface SyncClient {
+  /** The time up to which address changes were delivered, in Unix milliseconds by the servers' clocks. Undefined during a backlog. */
+  readonly addressesSinceMs: number | undefined;
   /**
    * Treats `state` as already delivered, so that the client delivers only differences. Keys that the
    * server lacks are deleted once the server is in sync. Must be called before `start`.

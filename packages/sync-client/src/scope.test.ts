@@ -82,7 +82,7 @@ const SINCE: readonly [string, ServerMessage[], number][] = [
   ["part of the replay", [...OPENING, delta({ addresses: Array(10_000).fill(RELEASE) }), ping(10)], 100],
   ["part of a change", [...OPENING, delta(), delta({ kvs: [kv("a")], seenAtMs: 250 })], 200],
   ["a ping that may have overtaken a delta", [...OPENING, delta(), ping(11)], 200],
-  ["a ping at the client's position", [...OPENING, delta(), ping(10)], 300],
+  ["a ping at the client's position", [...OPENING, delta(), delta({ kvs: [kv("a")] }), ping(10)], 300],
   ["the replay of a stale server", [{ ...SCOPED, staleSinceMs: 150 }, ...snapshotOf(10, []), delta()], 150],
   ["a ping on a full stream", [welcome(), ...snapshotOf(10, []), ping(10)], 300],
 ];

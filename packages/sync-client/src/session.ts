@@ -244,8 +244,8 @@ export class Session {
     this.#onKVs(kvs);
     buffer.onAddressChanges(addresses);
     // The remaining parts of a split change have the same timestamp.
-    this.#expectsAddresses = sequence === fromSequence && (kvs.length > 0 || addresses.length === MAX_ADDRESS_CHANGES);
-    this.#confirmAddresses(delta.seenAtMs);
+    this.#expectsAddresses = sequence === fromSequence && addresses.length === MAX_ADDRESS_CHANGES;
+    if (sequence > fromSequence || kvs.length === 0 || addresses.length > 0) this.#confirmAddresses(delta.seenAtMs);
     this.#advanceTo(delta.sequence);
     this.#options.onDelta(delta);
   }

@@ -1,7 +1,8 @@
 /**
  * Replays the recorded session of each protocol version into the current client and server. A session has three
- * connections: the first receives a full snapshot, the second only the deltas that it missed, and the third a partial
- * snapshot from another server. See "Versions" in proto/README.md for how to record a new version.
+ * connections: the first receives a full snapshot, the second only the deltas that it missed, and the third a scoped
+ * stream from another server (in version 1, a partial snapshot). See "Versions" in proto/README.md for how to record
+ * a new version.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -10,7 +11,14 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { must, systemClock } from "@bulrush/base";
 import { parseKey, type Update, validateV1, valueFromPlain } from "@bulrush/model";
-import { decodeClientMessage, decodeServerMessage, PROTOCOL_VERSION, type ServerMessage } from "@bulrush/proto";
+import {
+  decodeClientMessage,
+  decodeServerMessage,
+  type Hello,
+  type KV,
+  PROTOCOL_VERSION,
+  type ServerMessage,
+} from "@bulrush/proto";
 import { createSyncClient } from "@bulrush/sync-client";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { WebSocketServer } from "ws";
@@ -19,9 +27,11 @@ import { memoryServer } from "./testing/memory-server.ts";
 
 const VERSIONS = new URL("../../../proto/testdata/versions/", import.meta.url);
 const EPOCHS = ["first", "first", "second"];
-/** The recording has keys of a kind that clients do not know. A client must skip them, and still count them in its digests. */
+/** The recording has keys of a kind that clients do not know. A client must skip them. */
 const RETIRED_PATH = /\/livemigrations\//;
 const RETIRED_KEY = { type: "Resource", kind: "BGPFilter", namespace: "", name: "stand-in" } as const;
+/** The index of the connection to the second server. */
+const MOVED = 2;
 const PROTECTION = { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 };
 
 /** The frames that each side sent on one connection, in base64. */
@@ -49,7 +59,7 @@ const bytesOf = (frame: string): Buffer => Buffer.from(frame, "base64");
 /** Feeds the client frames of one connection to a real server, and returns the server's frames. */
 async function runServer(batches: Batches, index: number, [hello = "", ...replies]: readonly string[]) {
   const clock = new ManualClock(1_000_000);
-  const { cache, server } = memoryServer(clock, { epoch: must(EPOCHS[index], "an epoch") });
+  const { cache, server } = memoryServer(clock, { epoch: must(EPOCHS[index], "an epoch"), hasScopes: index === MOVED });
   for (const updates of batches.slice(0, index + 1))
     cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
   const transport = new FakeTransport("10.0.0.1:4000");
@@ -96,7 +106,7 @@ async function runClient(batches: Batches, respond: (index: number, hello: strin
   client.reportProtection(PROTECTION);
   client.start();
   try {
-    for (const index of EPOCHS.keys()) {
+    for (const index of batches.keys()) {
       await waitFor("a hello", () => connections[index]?.client[0] !== undefined);
       const connection = must(connections[index], "the connection");
       const socket = must([...server.clients].at(-1), "the socket");
@@ -104,11 +114,13 @@ async function runClient(batches: Batches, respond: (index: number, hello: strin
       for (const frame of connection.server) socket.send(bytesOf(frame));
       await waitFor(`the state and the replies of connection ${index}`, () => {
         const sent = batches.slice(0, index + 1).flat();
-        assert.deepEqual(stateAfter(delivered), stateAfter(sent.filter(({ key }) => key !== RETIRED_KEY)));
+        const expected = index === MOVED ? kvsOf(connection.server) : sent;
+        assert.deepEqual(stateAfter(delivered), stateAfter(expected.filter(({ path }) => !RETIRED_PATH.test(path))));
         const replies = connection.client.map((frame) => decodeClientMessage(bytesOf(frame)));
         const isAcknowledged = replies.some((reply) => reply.type === "ack" && reply.sequence === index + 1);
         return isAcknowledged && replies.some(({ type }) => type === "pong") && client.state().status === "in-sync";
       });
+      if (index + 1 === MOVED) client.setScope({ allPeers: true, namespaces: ["shop"] });
       socket.close();
     }
     for (const { key, path, value } of delivered)
@@ -120,7 +132,13 @@ async function runClient(batches: Batches, respond: (index: number, hello: strin
   }
 }
 
-function stateAfter(updates: readonly Update[]): Map<string, unknown> {
+function kvsOf(frames: readonly string[]): KV[] {
+  return frames
+    .map((frame) => decodeServerMessage(bytesOf(frame)))
+    .flatMap((message) => ("kvs" in message ? message.kvs : []));
+}
+
+function stateAfter(updates: readonly Pick<KV, "path" | "value">[]): Map<string, unknown> {
   const latest = new Map(updates.map(({ path, value }) => [path, value]));
   return new Map([...latest].filter(([, value]) => value !== undefined));
 }
@@ -144,16 +162,20 @@ test("the current protocol version has a recording of every way to start a strea
   }
   assert.partialDeepStrictEqual(
     readSession(version).map(({ server: [welcome = ""] }) => decodeServerMessage(bytesOf(welcome))),
-    ["snapshot", "deltas", "buckets"].map((resume) => ({ version: PROTOCOL_VERSION, resume })),
+    [{ resume: "snapshot" }, { resume: "deltas" }, { scoped: true }].map((start) => ({
+      version: PROTOCOL_VERSION,
+      ...start,
+    })),
   );
 });
 
 for (const version of readdirSync(VERSIONS)) {
   test(`the client follows a recorded server of protocol version ${version}`, async () => {
     const session = readSession(version);
-    await runClient(readBatches(version), async (index, hello) => {
+    // A version 1 server sends a partial snapshot only in response to digests, which clients no longer send.
+    await runClient(readBatches(version).slice(0, version === "1" ? MOVED : undefined), async (index, hello) => {
       const { client, server } = must(session[index], "a recorded connection");
-      const recorded = decodeClientMessage(bytesOf(must(client[0], "the recorded hello")));
+      const { digests: _, ...recorded } = decodeClientMessage(bytesOf(must(client[0], "the recorded hello"))) as Hello;
       assert.partialDeepStrictEqual(decodeClientMessage(bytesOf(hello)), { ...recorded, version: PROTOCOL_VERSION });
       return server;
     });
@@ -162,7 +184,13 @@ for (const version of readdirSync(VERSIONS)) {
   test(`the server serves a recorded client of protocol version ${version}`, async () => {
     for (const [index, { client, server }] of readSession(version).entries()) {
       const { frames, progress } = await runServer(readBatches(version), index, client);
-      assert.deepEqual(normalize(frames), normalize(server));
+      if (version === "1" && index === MOVED) {
+        assert.partialDeepStrictEqual(decodeServerMessage(bytesOf(frames[0] ?? "")), {
+          version: 1,
+          resume: "snapshot",
+        });
+        assert.deepEqual(stateAfter(kvsOf(frames)), stateAfter(readBatches(version).flat()));
+      } else assert.deepEqual(normalize(frames), normalize(server));
       assert.partialDeepStrictEqual(progress, { appliedSequence: index + 1, protection: PROTECTION });
     }
   });

@@ -329,7 +329,6 @@ export interface HostMetadataUpdate {
   readonly other_addrs?: readonly string[];
   /** The node's BGP AS number, or "" to use the cluster default. */
   readonly asnumber: string;
-  readonly labels: ReadonlyMap<string, string>;
   /** Canonical CIDRs from the Kubernetes Node's `spec.podCIDRs`. Absent if the Node has none. */
   readonly pod_cidrs?: readonly string[];
   /** Set if the node runs Bulrush's networking in CrossSubnet mode. Nodes differ while a change of the mode rolls out. */

@@ -43,7 +43,7 @@ export async function expectAuthentication(cluster: Cluster): Promise<void> {
     "--output=jsonpath={.items[0].status.podIP}",
   );
   const watch = `bulrushctl watch --syncer felix --once --addr ${typha}:5473`;
-  assert.match(await exec("daemonset/bulrush-agent", watch), /kns\.kube-system/);
+  assert.match(await exec("daemonset/bulrush-agent", watch), /\/bulrush\/v1\/scope/);
   assert.match(await exec("daemonset/bulrush-agent", `${watch} --hostname other --timeout 10`), /hostname must be/);
 }
 

@@ -128,7 +128,7 @@ function formatReceived(message: ServerMessage): string {
   switch (message.type) {
     case "welcome":
       return `welcome ${message.resume} from ${message.sequence}, epoch ${message.epoch}, ${message.syncer}${
-        message.buckets === undefined ? "" : `, buckets ${message.buckets.join() || "none"}`
+        message.scoped === true ? ", scoped" : ""
       }${message.staleSinceMs === undefined ? "" : `, stale since ${message.staleSinceMs}`}${
         message.pingIntervalMs === DEFAULT_SERVER_SETTINGS.pingIntervalMs
           ? ""

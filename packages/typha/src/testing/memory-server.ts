@@ -2,6 +2,7 @@ import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
 import type { ManualClock } from "@bulrush/testkit";
 import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { SessionContext } from "../server/client-session.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
@@ -12,6 +13,7 @@ export function memoryServer(
   clock: ManualClock,
   {
     epoch = "e",
+    hasScopes = false,
     metrics = createMetrics(),
     yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve)),
     upstreamAgeMs = () => 0,
@@ -19,6 +21,7 @@ export function memoryServer(
     onShed = () => {},
   }: {
     readonly epoch?: string;
+    readonly hasScopes?: boolean;
     readonly metrics?: Metrics;
     readonly yieldToEventLoop?: () => Promise<void>;
     readonly upstreamAgeMs?: () => number;
@@ -35,7 +38,9 @@ export function memoryServer(
   });
   const server = new SyncServer({
     settings: DEFAULT_SERVER_SETTINGS,
-    streams: [{ cache, upstreamAgeMs }],
+    streams: [
+      { cache, upstreamAgeMs, scopes: hasScopes ? new ScopedStreams(cache, clock, yieldToEventLoop) : undefined },
+    ],
     suggestPeers,
     onShed,
     clock,
