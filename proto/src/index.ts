@@ -76,7 +76,6 @@ export {
   type Reject,
   type RejectCode,
   type ScopeRequest,
-  type ScopeUpdate,
   type ServerMessage,
   type SnapshotChunk,
   type SnapshotEnd,

@@ -38,7 +38,8 @@ export class AddressLog {
     for (const net of before) count(this.#holders, net, -1);
     if (isInitial) return;
     for (const net of new Set([...before, ...after])) {
-      const [had, has] = [old !== undefined && before.includes(net), after.includes(net)];
+      const had = old !== undefined && before.includes(net);
+      const has = after.includes(net);
       if (had && has && isSameWorkload(old, next)) continue;
       const losers = [...(this.#pending.get(net) ?? []), ...(had ? [old] : [])].filter(
         (kv) => !(has && isSameWorkload(kv, next)),

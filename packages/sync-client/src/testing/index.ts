@@ -4,7 +4,8 @@ import { createSyncClient, type SyncClient, type SyncClientOptions } from "../in
 
 export { AckTracker } from "../ack-tracker.ts";
 export { DedupeBuffer } from "../dedupe-buffer.ts";
-export { Session, type SessionStream } from "../session.ts";
+export { Session } from "../session.ts";
+export { ScriptedServer } from "./scripted-server.ts";
 
 type Options = Partial<Omit<SyncClientOptions, "callbacks">> & Pick<SyncClientOptions, "servers">;
 

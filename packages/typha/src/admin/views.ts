@@ -119,11 +119,7 @@ function clientView(
   const { hello, stream, nodeReport } = session;
   if (hello === undefined || stream === undefined) return undefined;
   const progress = stream.progress();
-  // If the next change has left the resume buffer, the oldest retained change gives a lower bound.
-  const unappliedSinceMs =
-    progress.appliedSequence === undefined
-      ? session.connectedAtMs
-      : cache.at(Math.max(progress.appliedSequence + 1, cache.history.oldestSequence))?.timestampMs;
+  const unappliedSinceMs = progress.appliedSequence === undefined ? session.connectedAtMs : progress.unappliedSinceMs;
   return {
     connectionId: session.id,
     hostname: hello.hostname,

@@ -46,8 +46,8 @@ export const TYPHA_TABLE = {
   SnapshotCacheMaxBatchSize: { type: int({ min: 1 }), default: 100, doc: "Maximum number of KVs per breadcrumb." },
   ResumeMaxBytes: {
     type: int({ min: 0 }),
-    default: 64 * 1024 * 1024,
-    doc: "Size of the resume buffer per syncer type, in bytes. It retains recent changes for reconnecting clients.",
+    default: 8 * 1024 * 1024,
+    doc: "Size of the resume buffer per syncer type, in bytes. It retains recent changes for reconnecting clients of a full stream.",
   },
   ServerMaxMessageSize: {
     type: int({ min: 1 }),

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { StreamPart } from "@bulrush/calc";
 import type { KV } from "@bulrush/proto";
 
@@ -30,7 +31,7 @@ export function toBatches(parts: readonly StreamPart[]): Batch[] {
     }
     const shared = sharedBatches.get(part) ?? ("path" in part ? [[part]] : toBatches(part));
     sharedBatches.set(part, shared);
-    batches.push(...shared);
+    pushAll(batches, shared);
     room = 0;
   }
   return batches;

@@ -1,4 +1,4 @@
-import type { ScopeRequest } from "@bulrush/proto";
+import { frameMessage, type ScopeRequest } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { type Cursor, MAX_WRITE_BYTES } from "../server/stream-cursor.ts";
 
@@ -27,11 +27,13 @@ export class ScopedCursor implements Cursor {
   #opening: Buffer[] = [];
   readonly #queue: { readonly frame: Buffer; readonly span: Span }[] = [];
   readonly #unacked: Span[] = [];
-  readonly #snapshotSequence: number;
+  /** The sequence number of the last queued frame. */
+  #queuedSequence = 0;
 
-  constructor(cache: SnapshotCache, setScope: (request: ScopeRequest) => void, close: () => void) {
+  constructor(cache: SnapshotCache, nowMs: number, setScope: (request: ScopeRequest) => void, close: () => void) {
     this.#cache = cache;
-    this.#snapshotSequence = cache.head.sequence;
+    // The snapshot is the first change that the node must acknowledge.
+    this.push([], { fromSequence: 0, sequence: cache.head.sequence, atMs: nowMs });
     this.setScope = setScope;
     this.close = close;
   }
@@ -61,8 +63,16 @@ export class ScopedCursor implements Cursor {
       this.#queue.push({ frame, span });
       this.backlogBytes += frame.length + QUEUE_ENTRY_BYTES;
     }
+    this.#queuedSequence = span.sequence;
     const last = this.#unacked.length < TRACKED_CHANGES ? undefined : this.#unacked.pop();
     this.#unacked.push(last === undefined ? span : { ...last, sequence: span.sequence });
+  }
+
+  catchUp(atMs: number): void {
+    const { sequence, seenAtMs } = this.#cache.head;
+    if (sequence === this.#queuedSequence) return;
+    const span = { fromSequence: sequence, sequence };
+    this.push([frameMessage({ type: "delta", ...span, kvs: [], seenAtMs })], { ...span, atMs });
   }
 
   read(): Buffer[] {
@@ -83,8 +93,11 @@ export class ScopedCursor implements Cursor {
     return covered.findLast(({ fromSequence, sequence }) => sequence > fromSequence)?.sequence;
   }
 
+  unappliedSinceMs(acked: number): number | undefined {
+    return this.#unacked.find(({ sequence }) => sequence > acked)?.atMs;
+  }
+
   appliedSequence(acked: number): number {
-    if (acked < this.#snapshotSequence) return acked;
     const first = this.#unacked.find(({ sequence }) => sequence > acked);
     return first === undefined ? this.#cache.head.sequence : Math.max(acked, first.fromSequence);
   }

@@ -143,6 +143,9 @@ test("gives nodes with equal updates the same buffer, and counts the others as c
   assert.deepEqual([nodes[0].peers, applied()], [["10.0.3.2/32"], [1, 1, 2]]);
   nodes[0].send({ type: "ack", sequence: 2 });
   assert.deepEqual(applied(), [2, 1, 2]);
+  nodes[2].takeReceived();
+  await typha.advance(11_000);
+  assert.match(nodes[2].takeReceived().join(), /^delta to 2: ,ping at 2/);
 });
 
 test("reports released addresses outside the scope once a second under churn, and a handover at once", async () => {

@@ -134,11 +134,11 @@ export class ScopedStreams {
       cursor.close();
       throw error;
     }
-    frames.push(
+    pushAll(frames, [
       encode({ type: "snapshot-end", sequence, count: batches.reduce((sum, { length }) => sum + length, 0) }),
       ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
       encode({ type: "status", sequence, status }),
-    );
+    ]);
     return { resume: "snapshot", sequence, frames, cursor };
   }
 
@@ -152,7 +152,7 @@ export class ScopedStreams {
       if (this.#clients.delete(client)) client.subscription.close();
     };
     const client: Client = {
-      cursor: new ScopedCursor(this.#cache, setScope, close),
+      cursor: new ScopedCursor(this.#cache, this.#clock.nowMs(), setScope, close),
       subscription: this.#index.subscribe(
         node,
         (part) => void (this.#parts.get(client)?.push(part) ?? this.#parts.set(client, [part])),

@@ -66,7 +66,7 @@ function vary(d: Choices, next: Update, earlier: readonly Update[]): Update[] {
   }
   if (key.type === "Tier" && d.chance(0.1)) return withFields({ order: UNKNOWN_ORDER });
   if (key.type === "NetworkSet") {
-    const { labels = [], nets } = value as NetworkSet;
+    const { labels, nets } = value as NetworkSet;
     if (key.name.includes("/") && d.chance(0.3))
       return withFields({
         nets: [],

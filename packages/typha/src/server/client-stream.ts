@@ -50,6 +50,8 @@ export interface StreamProgress {
   readonly sentSequence: number;
   /** The last sequence number that the client has acknowledged, or that has nothing new in its scope. */
   readonly appliedSequence: number | undefined;
+  /** Unix time of the oldest change after `appliedSequence`, if there is one. */
+  readonly unappliedSinceMs: number | undefined;
   readonly protection: ProtectionReport | undefined;
   /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
   readonly lagMs: number;
@@ -232,6 +234,7 @@ export class ClientStream {
       sentSequence: state.type === "deltas" ? state.cursor.sequence : 0,
       appliedSequence:
         this.#lastAck && (this.#cursor?.appliedSequence(this.#lastAck.sequence) ?? this.#lastAck.sequence),
+      unappliedSinceMs: this.#lastAck && this.#cursor?.unappliedSinceMs(this.#lastAck.sequence),
       protection: this.#lastAck?.protection,
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
@@ -299,6 +302,8 @@ export class ClientStream {
       return { abort: false, code: "pong-timeout", reason: `No pong received within ${pongTimeoutMs} ms` };
     if (type === "scheduled" && nowMs >= atMs) {
       state.ping = { type: "due", atMs };
+      // A client counts itself as current only if it has reached the ping's sequence number.
+      state.cursor.catchUp?.(this.#context.clock.nowMs());
       this.pump();
     }
     return undefined;

@@ -28,8 +28,12 @@ export interface Cursor {
   onAck(acked: number): number | undefined;
   /** Returns the newest sequence number whose state a client has, given its last acknowledgment. */
   appliedSequence(acked: number): number;
+  /** Returns the Unix time of the oldest change that a client lacks, given its last acknowledgment. */
+  unappliedSinceMs(acked: number): number | undefined;
   /** Changes what a node asks for. Only a scoped stream has it. */
   readonly setScope?: (request: ScopeRequest) => void;
+  /** Tells the client of the sequence numbers that its stream has skipped. */
+  catchUp?(nowMs: number): void;
   readonly close?: () => void;
 }
 
@@ -85,6 +89,11 @@ export class StreamCursor implements Cursor {
 
   appliedSequence(acked: number): number {
     return acked;
+  }
+
+  /** If the next change has left the resume buffer, the oldest retained change gives a lower bound. */
+  unappliedSinceMs(acked: number): number | undefined {
+    return this.#cache.at(Math.max(acked + 1, this.#cache.history.oldestSequence))?.timestampMs;
   }
 
   read(): Buffer[] {
