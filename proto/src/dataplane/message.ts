@@ -256,7 +256,7 @@ export type DomainTarget =
 /**
  * Changes the cluster's own addresses, by canonical address or, for a pod network, by canonical CIDR. `undefined`
  * removes an entry. The entries exist only while an active rule has domain names: all of them are sent no later than
- * the batch with the first such rule, and removed after the last.
+ * the batch with the first such rule, and removed after the last. A pod inside a pod network has no entry of its own.
  */
 export interface DomainTargetsUpdate {
   readonly msg: "DomainTargetsUpdate";

@@ -185,3 +185,23 @@ test("in a namespace of many ordinary Services, a new pod changes only its own a
     },
   );
 });
+
+test("a pod's address is a target only while no pod network covers it", () => {
+  for (const [network, address] of [
+    ["10.70.0.0/23", "10.70.1.9"],
+    ["fd00:1:2:10::/60", "fd00:1:2:1f::9"],
+    ["fd00:0:0:1::/64", "fd00::1:2:3:4:5"],
+    ["fd00::/64", "fd00::1:2:3:4"],
+  ] as const) {
+    const base = [BY_NAME, workload("x", { [address.includes(":") ? "ipv6_nets" : "ipv4_nets"]: [address] }, "remote")];
+    const pool = { key: { type: "IPPool", cidr: network }, value: { cidr: network } } as KV;
+    const { apply, state } = start([]);
+    for (const isCovered of [true, false, true]) {
+      apply(isCovered ? [...base, pool] : base);
+      assert.deepEqual(
+        [network, address, "10.65.0.1"].map((key) => state.domainTargets.has(key)),
+        [isCovered, !isCovered, true],
+      );
+    }
+  }
+});

@@ -1,15 +1,14 @@
 import { setOrDelete } from "@bulrush/base";
 import { familyOf } from "@bulrush/ip";
-import { hasUnconfirmedAddresses, parseKey, sameValue, type WorkloadEndpoint } from "@bulrush/model";
+import { sameValue } from "@bulrush/model";
 import type { DataplaneProfile, DomainTarget, ResolversUpdate } from "@bulrush/proto";
-import type { AddressReleases } from "../graph/address-releases.ts";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { MemberIndex } from "../sets/member-index.ts";
-import { addressOf, workloadNets } from "../sets/nets.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import { canonicalAddresses, type Claims, PRECEDENCE } from "./claims.ts";
+import { PodAddresses } from "./pod-addresses.ts";
 import { mergeBackends, ServiceBackends } from "./service-backends.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
@@ -18,17 +17,9 @@ const NODE: DomainTarget = { kind: "node" };
 
 interface Inputs {
   readonly members: MemberIndex;
-  readonly releases: AddressReleases;
   readonly services: ServiceIndex;
   /** The value of `DNSTrustedServers`. */
   readonly servers: readonly string[];
-}
-
-/** The workloads whose addresses come from an annotation. */
-interface Unconfirmed {
-  readonly paths: Set<string>;
-  /** The number of these workloads that have each CIDR. */
-  readonly holders: Map<string, number>;
 }
 
 /**
@@ -44,7 +35,8 @@ export class DomainTargets {
   readonly #claims = new Map<string, Claims>();
   /** The policies and profiles whose rules in the dataplane have domain names. */
   readonly #users = new Set<string>();
-  readonly #unconfirmed: Unconfirmed = { paths: new Set(), holders: new Map() };
+  /** The key paths of the workloads and peer groups whose addresses come from an annotation. */
+  readonly #unconfirmed = new Set<string>();
   #index: TargetIndex | undefined;
 
   constructor(sequencer: EventSequencer, inputs: Inputs) {
@@ -61,19 +53,12 @@ export class DomainTargets {
   }
 
   /**
-   * Records a change of a workload. Call it before the member index reflects the change. Addresses from a pod's
-   * annotation are ignored: with them, a tenant could close any address, or make it a backend of its Service.
+   * Records a change of a workload or peer group. Unconfirmed addresses, which come from a pod's annotation, are
+   * ignored: with them, a tenant could close any address, or make it a backend of its Service.
    */
-  onWorkloadChanged(path: string, endpoint: WorkloadEndpoint | undefined): void {
-    const { holders, paths } = this.#unconfirmed;
-    const count = (nets: readonly string[], change: 1 | -1): void => {
-      for (const net of nets) setOrDelete(holders, net, (holders.get(net) ?? 0) + change || undefined);
-    };
-    if (paths.delete(path)) count(this.#inputs.members.items.get(path)?.nets ?? [], -1);
-    if (endpoint !== undefined && hasUnconfirmedAddresses(endpoint)) {
-      paths.add(path);
-      count(workloadNets(endpoint), 1);
-    }
+  onWorkloadChanged(path: string, isUnconfirmed: boolean): void {
+    if (isUnconfirmed) this.#unconfirmed.add(path);
+    else this.#unconfirmed.delete(path);
     this.#index?.onWorkloadChanged(path);
   }
 
@@ -98,7 +83,8 @@ export class DomainTargets {
 /** Computes the targets and resolvers incrementally. Invariant: `#sent` has the targets that the dataplane holds. */
 class TargetIndex {
   readonly #inputs: Inputs;
-  readonly #unconfirmed: Unconfirmed;
+  readonly #unconfirmed: ReadonlySet<string>;
+  readonly #pods = new PodAddresses((address) => this.#dirtyKeys.add(address));
   readonly #backends = new ServiceBackends<Claims>();
   /** For each kind of claim, the claims to each address or network. */
   readonly #claimants = PRECEDENCE.map((kind) => ({ kind, byKey: new Map<string, Bag<Claims>>() }));
@@ -115,13 +101,12 @@ class TargetIndex {
   #resolverLists: unknown;
   #resolvers: ResolversUpdate | undefined;
 
-  constructor(claims: ReadonlyMap<string, Claims>, unconfirmed: Unconfirmed, inputs: Inputs) {
+  constructor(claims: ReadonlyMap<string, Claims>, unconfirmed: ReadonlySet<string>, inputs: Inputs) {
     this.#unconfirmed = unconfirmed;
     this.#inputs = inputs;
     this.#literals = canonicalAddresses(inputs.servers);
     for (const [id, each] of claims) this.count(id, each, 1);
-    for (const path of inputs.members.items.keys())
-      if (parseKey(path)?.type === "WorkloadEndpoint") this.#dirtyWorkloads.add(path);
+    for (const [path, { kind }] of inputs.members.items) if (kind === "workloads") this.#dirtyWorkloads.add(path);
   }
 
   count(id: string, claims: Claims, change: 1 | -1): void {
@@ -139,14 +124,16 @@ class TargetIndex {
 
   onWorkloadChanged(path: string): void {
     this.#dirtyWorkloads.add(path);
-    for (const net of this.#inputs.members.items.get(path)?.nets ?? []) this.#dirtyKeys.add(addressOf(net));
   }
 
   flush(sequencer: EventSequencer): void {
+    const exists = (network: string): boolean => this.#targetOf(network) !== undefined;
+    const networks = [...this.#dirtyKeys].filter((key) => key.includes("/") && exists(key) !== this.#sent.has(key));
+    this.#pods.setNetworks(networks, exists);
     for (const path of this.#dirtyWorkloads) {
-      const item = this.#inputs.members.items.get(path);
-      this.#backends.setPod(path, this.#unconfirmed.paths.has(path) ? undefined : item);
-      for (const net of item?.nets ?? []) this.#dirtyKeys.add(addressOf(net));
+      const item = this.#unconfirmed.has(path) ? undefined : this.#inputs.members.items.get(path);
+      this.#backends.setPod(path, item);
+      this.#pods.setPod(path, item?.nets);
     }
     for (const { clusterIps = [], loadBalancerIps = [] } of this.#backends.flush())
       for (const key of [...clusterIps, ...loadBalancerIps]) this.#dirtyKeys.add(key);
@@ -174,10 +161,7 @@ class TargetIndex {
 
   #targetOf(key: string): DomainTarget | undefined {
     const claim = this.#claimants.find(({ byKey }) => byKey.has(key));
-    if (claim === undefined) {
-      const net = `${key}/${familyOf(key) === 4 ? 32 : 128}`;
-      return this.#inputs.releases.holdersOf(net) > (this.#unconfirmed.holders.get(net) ?? 0) ? POD : undefined;
-    }
+    if (claim === undefined) return this.#pods.isUncovered(key) ? POD : undefined;
     if (claim.kind === "podNetworks") return POD;
     if (claim.kind === "nodeAddresses") return NODE;
     const lists = new Set<readonly string[]>();

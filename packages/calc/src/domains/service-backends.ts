@@ -119,7 +119,7 @@ export class ServiceBackends<Service extends Selecting> {
     setOrDelete(groups, service.selector, isUsed ? group : undefined);
   }
 
-  /** Sets the workload with this key path, or removes it if `item` is undefined. */
+  /** Sets the workload or peer group with this key path, or removes it if `item` is undefined. */
   setPod(path: string, item: { readonly labels: LabelSet; readonly nets: readonly string[] } | undefined): void {
     const old = this.#pods.get(path);
     if (old !== undefined) {

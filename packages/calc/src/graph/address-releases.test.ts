@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { WorkloadEndpoint } from "@bulrush/model";
-import { labelMap, workload } from "../testing/fixtures.ts";
+import type { AddressChange } from "@bulrush/proto";
+import { labelMap, peerGroup, scope, workload } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV, type State } from "../testing/harness.ts";
 
 const [X, Y, X6] = ["10.65.0.1", "10.65.0.2", "fd65::1"];
@@ -68,5 +69,47 @@ describe("released addresses", () => {
     assert.deepEqual(flush(harness), [[], [X]]);
     harness.setState([pod("b", X, { labels: labelMap({ app: "x" }) })]);
     assert.deepEqual(flush(harness), []);
+  });
+});
+
+describe("released addresses on a scoped stream", () => {
+  const LOCAL = [pod("a", X, {}, HOST)];
+  const ASSIGNED = { address: X, isOwned: true };
+  const by = (releasedBy: string, isOwned = false): AddressChange => ({ address: X, isOwned, releasedBy });
+  const CASES: readonly (readonly [string, before: State, after: State, AddressChange[], expected: string[][]])[] = [
+    ["remote endpoints that leave the stream", [pod("a", X), pod("b", X), pod("c", Y)], [], [], []],
+    ["a deleted peer group", [peerGroup("g", [`${X}/32`])], [], [], []],
+    ["a local pod that shared its address", [pod("b", X), ...LOCAL], [], [], [[X], []]],
+    ["a remote release", [], [], [by("far")], [[X], []]],
+    ["a remote handover", [], [], [by("far", true)], [[X], [X]]],
+    ["a release and then an assignment", [], [], [by("far"), ASSIGNED], [[X], [X]]],
+    ["an assignment and then a release", [], [], [ASSIGNED, by("far")], [[X], []]],
+    ["a remote release of a local pod's address", LOCAL, LOCAL, [by("far"), by("")], [[X], [X]]],
+    ["the echo of a local release", [], [], [by(HOST)], []],
+    ["the echo of a local handover", LOCAL, LOCAL, [by(HOST, true)], []],
+    ["a handover from this host to another", LOCAL, [], [by(HOST, true)], [[X], [X]]],
+    ["a release by an unknown node", [], [], [by("")], [[X], []]],
+    ["an unknown node's release of a local pod's address", LOCAL, LOCAL, [by("", true)], []],
+    ["a remote assignment", [], [], [ASSIGNED], [[], [X]]],
+    ["a local assignment", [], LOCAL, [ASSIGNED], []],
+    ["a malformed address", [], [], [{ ...by("far"), address: "x" }], []],
+  ];
+  for (const [title, before, after, changes, expected] of CASES)
+    it(`reports ${expected.length === 0 ? "nothing for " : ""}${title}, also in a graph that replaces it`, () => {
+      const harness = start(before);
+      flush(harness);
+      harness.setState([...after, scope()]);
+      harness.graph.onAddressChanges(changes);
+      const next = start([...after, scope()]);
+      next.graph.inheritAddressHolders(harness.graph.addressHolders());
+      assert.deepEqual([flush(harness), flush(next), flush(harness)], [expected, expected, []]);
+    });
+
+  it("reports a local pod as the next owner of an address that another host released", () => {
+    const harness = start([scope()]);
+    harness.graph.onAddressChanges([by("far")]);
+    flush(harness);
+    harness.setState([scope(), ...LOCAL]);
+    assert.deepEqual(flush(harness), [[], [X]]);
   });
 });

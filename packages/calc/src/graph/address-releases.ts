@@ -1,7 +1,7 @@
-import { copyString, putRecent } from "@bulrush/base";
-import type { Update, WorkloadEndpoint } from "@bulrush/model";
-import type { AddressesReleased } from "@bulrush/proto";
-import { addressOf, NO_NETS, workloadNets } from "../sets/nets.ts";
+import { copyString, putRecent, setOrDelete } from "@bulrush/base";
+import { parseKey, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import type { AddressChange, AddressesReleased } from "@bulrush/proto";
+import { addressOf, hostNets, NO_NETS, workloadNets } from "../sets/nets.ts";
 
 /** Number of lists in the index of addresses. A Map would need five times the memory per address. */
 const BUCKETS = 8191;
@@ -19,6 +19,8 @@ interface Holding {
 /** A workload that has or had addresses. */
 export interface AddressHolder extends Holding {
   readonly path: string;
+  /** Set instead of `path` and `nets` if the workload is known only from a change that Typha reported. */
+  readonly reported?: AddressChange;
 }
 
 /** Returns the holder that a datastore update describes. The update must be for a workload endpoint. */
@@ -33,26 +35,40 @@ export function holderOf({ path, value }: Pick<Update, "path" | "value">): Addre
  * Finds the addresses that have stopped belonging to a workload between two flushes. An address that the same workload
  * has again by the flush is not released.
  *
- * Invariant: `#held` has each address once for every workload that has it.
+ * On a scoped stream, another host's workload can leave the stream and keep its address. Only local workloads count
+ * there, and Typha reports the changes of the others.
+ *
+ * Invariant: `#held` has each address once for every workload endpoint that has it.
  */
 export class AddressReleases {
+  readonly #hostname: string;
   readonly #holdingAt: (path: string) => Holding | undefined;
   readonly #held: (string[] | undefined)[] = Array.from({ length: BUCKETS });
-  /** The workload that lost each address since the last flush, or "several". */
-  readonly #lost = new Map<string, AddressHolder | "several">();
+  /** The number of local workloads that have each address. */
+  readonly #heldLocally = new Map<string, number>();
+  /** The distinct workloads that lost each address since the last flush. */
+  readonly #lost = new Map<string, readonly AddressHolder[]>();
+  /** The changes that Typha reported since the last flush, merged by address. `releasedBy` is never this host. */
+  readonly #reported = new Map<string, AddressChange>();
   /** Released addresses that have had no holder since. */
   readonly #recent = new Map<string, true>();
   readonly #reassigned = new Set<string>();
 
   /** @param holdingAt Returns what the graph has for a workload. */
-  constructor(holdingAt: (path: string) => Holding | undefined) {
+  constructor(hostname: string, holdingAt: (path: string) => Holding | undefined) {
+    this.#hostname = hostname;
     this.#holdingAt = holdingAt;
   }
 
   /** Records a change of a workload. Call it before `holdingAt` reflects the change. */
-  onChange({ nets, path, uidHash }: AddressHolder): void {
+  onChange({ nets, path, uidHash }: AddressHolder, hostname: string): void {
     const old = this.#holdingAt(path);
     const oldNets = old?.nets ?? NO_NETS;
+    if (hostname === this.#hostname) {
+      const held = this.#heldLocally;
+      for (const net of nets) held.set(net, (held.get(net) ?? 0) + 1);
+      for (const net of oldNets) setOrDelete(held, net, (held.get(net) ?? 0) - 1 || undefined);
+    }
     for (const net of oldNets) {
       const bucket = this.#bucketOf(net);
       if (!nets.includes(net)) bucket.splice(bucket.indexOf(net), 1);
@@ -65,45 +81,68 @@ export class AddressReleases {
     }
   }
 
-  /** Returns the number of workloads that have this canonical /32 or /128 CIDR. */
-  holdersOf(net: string): number {
-    return this.#bucketOf(net).filter((held) => held === net).length;
+  /** Records a change that Typha reported. Ignores a malformed address. */
+  onReported({ address, isOwned, releasedBy }: AddressChange): void {
+    const [net] = hostNets([address]);
+    if (net === undefined) return;
+    const earlier = this.#reported.get(net)?.releasedBy;
+    // `onChange` finds this host's releases. Repeating one later would delete the flows of the next owner.
+    const node = releasedBy === this.#hostname ? earlier : earlier || (releasedBy ?? earlier);
+    this.#reported.set(net, { address, isOwned, ...(node !== undefined && { releasedBy: node }) });
   }
 
   /** Records holders from before this graph existed. The next flush releases the addresses that they no longer have. */
   inherit(holders: Iterable<AddressHolder>): void {
-    for (const holder of holders)
+    for (const holder of holders) {
+      if (holder.reported !== undefined) this.onReported(holder.reported);
       for (const net of holder.nets) if (!this.#stillHas(holder, net)) this.#lose(net, { ...holder, nets: [net] });
+    }
   }
 
   /** Lists the holders whose loss of an address has not been flushed. */
   *unflushed(): Generator<AddressHolder> {
-    for (const [net, holder] of this.#lost)
-      yield holder === "several" ? { path: "", uidHash: undefined, nets: [net] } : holder;
+    for (const holders of this.#lost.values()) yield* holders;
+    for (const reported of this.#reported.values()) yield { path: "", uidHash: undefined, nets: NO_NETS, reported };
   }
 
   /** Returns the message for the changes since the last flush, if there is anything to report. */
-  flush(): AddressesReleased | undefined {
-    const released: string[] = [];
-    for (const [net, holder] of this.#lost) {
-      if (holder !== "several" && this.#stillHas(holder, net)) continue;
-      released.push(net);
-      if (this.holdersOf(net) > 0) this.#reassigned.add(net);
+  flush(isScoped: boolean): AddressesReleased | undefined {
+    const released = new Set<string>();
+    for (const [net, holders] of this.#lost)
+      if (holders.some((holder) => !this.#stillHas(holder, net) && (!isScoped || this.#isLocal(holder))))
+        released.add(net);
+    for (const [net, { isOwned, releasedBy }] of this.#reported) {
+      // An unknown node may be this one.
+      if (!releasedBy && this.#heldLocally.has(net)) continue;
+      if (releasedBy !== undefined) released.add(net);
+      if (!isOwned) continue;
+      this.#recent.delete(net);
+      this.#reassigned.add(net);
+    }
+    for (const net of released) {
+      const isHeld = isScoped ? this.#heldLocally.has(net) : this.#bucketOf(net).includes(net);
+      if (isHeld || this.#reported.get(net)?.isOwned) this.#reassigned.add(net);
       else {
         this.#reassigned.delete(net);
         putRecent(this.#recent, copyString(net), true, MAX_RECENT);
       }
     }
-    const [addresses = [], reassigned = []] = [released, [...this.#reassigned]].map((nets) => nets.map(addressOf));
+    const [addresses = [], reassigned = []] = [released, this.#reassigned].map((nets) => [...nets].map(addressOf));
     this.#lost.clear();
+    this.#reported.clear();
     this.#reassigned.clear();
     return addresses.length + reassigned.length === 0 ? undefined : { msg: "AddressesReleased", addresses, reassigned };
   }
 
   #lose(net: string, holder: AddressHolder): void {
-    const first = this.#lost.get(net) ?? holder;
-    const isSame = first !== "several" && first.path === holder.path && isSameUid(first.uidHash, holder.uidHash);
-    this.#lost.set(net, isSame ? first : "several");
+    const holders = this.#lost.get(net) ?? [];
+    if (!holders.some(({ path, uidHash }) => path === holder.path && isSameUid(uidHash, holder.uidHash)))
+      this.#lost.set(net, holders.concat(holder));
+  }
+
+  #isLocal({ path }: AddressHolder): boolean {
+    const key = parseKey(path);
+    return key?.type === "WorkloadEndpoint" && key.hostname === this.#hostname;
   }
 
   #stillHas({ path, uidHash }: AddressHolder, net: string): boolean {
@@ -118,6 +157,7 @@ export class AddressReleases {
   }
 }
 
-function isSameUid(a: number | undefined, b: number | undefined): boolean {
+/** Whether two hashes of pod UIDs may belong to the same pod. */
+export function isSameUid(a: number | undefined, b: number | undefined): boolean {
   return a === undefined || b === undefined || a === b;
 }

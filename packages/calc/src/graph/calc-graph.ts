@@ -4,9 +4,11 @@ import {
   type BGPConfigurationResource,
   type EndpointSliceResource,
   type FelixConfigurationResource,
+  hasUnconfirmedAddresses,
   type LabelMap,
   type NodeResource,
   parseKey,
+  type PeerGroup,
   type ProfileResource,
   type Resource,
   type ResourceKey,
@@ -15,10 +17,10 @@ import {
   type Update,
 } from "@bulrush/model";
 import type { Address } from "@bulrush/ip";
-import type { Sandbox } from "@bulrush/proto";
+import type { AddressChange, Sandbox } from "@bulrush/proto";
 import { nodeClaims, poolClaims, serviceClaims } from "../domains/claims.ts";
 import { DomainTargets } from "../domains/domain-targets.ts";
-import { makeLabelSet } from "../labels/label-set.ts";
+import { makeLabelSet, NO_LABELS } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
@@ -33,8 +35,8 @@ import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { NO_LOCAL_ENDS } from "../rules/compile-rules.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { IpSetRegistry } from "../sets/ip-set-registry.ts";
-import { type LabeledItem, MemberIndex, NO_PORTS } from "../sets/member-index.ts";
-import { hostNets, maskedNets, nodeNets, workloadNets } from "../sets/nets.ts";
+import { type LabeledItem, type Member, MemberIndex, NO_PORTS } from "../sets/member-index.ts";
+import { hostNets, maskedNets, NO_NETS, nodeNets, workloadNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { domainSet, SetDomains } from "../sets/set-domains.ts";
 import { type AddressHolder, AddressReleases, holderOf } from "./address-releases.ts";
@@ -74,7 +76,7 @@ export interface GraphActivity {
   readonly activePolicies: number;
   readonly activeProfiles: number;
   readonly activeIpSets: number;
-  /** Number of endpoints and network sets that IP set selectors are matched against. */
+  /** Number of endpoints, peer groups and network sets that IP set selectors are matched against. */
   readonly indexedItems: number;
   readonly indexedSelectors: number;
   /** Number of selector evaluations since the graph was created. */
@@ -93,6 +95,8 @@ const EMPTY_MAP: LabelMap = new Map();
  * ```
  *   onUpdates                                                           onStatusUpdated
  *       |                                                                      |
+ *   peer groups wait while Regrouping exists                                   |
+ *       |                                                                      |
  *   LocalSandboxes <-- setSandboxes                                            |
  *       |                                                                      |
  *   Dispatcher, by type of key                                          first in-sync: gate
@@ -102,9 +106,9 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |        rules in use, |            endpoints             |            |
  *       |        sets in use   v                                  |            |
  *       |                  IpSetRegistry                          |            |
- *       |  endpoints,       |      |                              |            |
+ *       |  endpoints, peers,|      |                              |            |
  *       |  sets, Nodes      v      v                              |            |
- *       +------------> MemberIndex ServiceIndex <-- slices        |            |
+ *       +----------> MemberIndexes ServiceIndex <-- slices        |            |
  *       |                   |      |                              |            |
  *       |          members  v      v  rules, profiles   endpoints v            |
  *       |                ======================================================|=====
@@ -116,9 +120,9 @@ const EMPTY_MAP: LabelMap = new Map();
  *       +--> Passthrough -----------------+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
- *       +--> AddressReleases (gated) --> EventSequencer
+ *       +--> AddressReleases (gated), also fed by onAddressChanges --> EventSequencer
  *       +--> DomainTargets, while a queued rule has domain names --> EventSequencer
- *       +--> StatsCollector
+ *       +--> StatsCollector, unless the stream has ClusterCounts
  *
  *   EventSequencer --- flush, in dependency order ---> sink
  * ```
@@ -138,9 +142,9 @@ export class CalcGraph {
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
-  /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
+  readonly #local = new MemberIndex(this.#profileLabels);
   readonly #nodes = new MemberIndex(new ProfileLabels());
-  readonly #releases = new AddressReleases((path) => this.#members.items.get(path));
+  readonly #releases: AddressReleases;
   readonly #services: ServiceIndex;
   /** Updates whose processing threw an error, by key path. */
   readonly #failures = new Map<string, Rejection>();
@@ -156,6 +160,10 @@ export class CalcGraph {
   readonly #routes: L3RouteResolver | undefined;
   readonly #vteps: VxlanResolver | undefined;
   readonly #stats = new StatsCollector(this.#profileLabels);
+  #clusterCounts: GraphStats | undefined;
+  /** While the Regrouping key exists, the latest update of each peer group that waits for its deletion, by key path. */
+  #heldGroups: Map<string, Update> | undefined;
+  #isScoped = false;
   #inSync = false;
   #inSyncSent = false;
 
@@ -165,8 +173,9 @@ export class CalcGraph {
     this.#hostname = options.hostname;
     this.#sequencer = new EventSequencer(options.sink);
     this.#members = new MemberIndex(this.#profileLabels);
+    this.#releases = new AddressReleases(options.hostname, (path) => this.#members.items.get(path));
     this.#services = new ServiceIndex(config.limits.serviceMembers);
-    const indexes = { members: this.#members, nodes: this.#nodes, services: this.#services };
+    const indexes = { members: this.#members, local: this.#local, nodes: this.#nodes, services: this.#services };
     this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
@@ -177,11 +186,11 @@ export class CalcGraph {
       this.#sequencer,
       this.#resolver,
       // The guard protects one node, so skip it when the graph covers all hosts ("*").
-      options.hostname === "*" ? undefined : { limits: config.limits, members: this.#members },
+      options.hostname === "*" ? undefined : { limits: config.limits, indexes },
       options.hostname === "*" ? NO_LOCAL_ENDS : { ingress: true, egress: !config.allowSpoofedSources },
     );
     const servers = config.dnsTrustedServers;
-    this.#domains = new DomainTargets(this.#sequencer, { ...indexes, releases: this.#releases, servers });
+    this.#domains = new DomainTargets(this.#sequencer, { ...indexes, servers });
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
     this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
@@ -202,11 +211,16 @@ export class CalcGraph {
     this.#wirePassthrough();
     this.#wireRoutes(config.routeSource === "WorkloadIPs");
     this.#wireConfig();
+    this.#wireScope();
   }
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) {
+      if (update.key.type === "PeerGroup" && this.#inSync && this.#heldGroups !== undefined) {
+        this.#heldGroups.set(update.path, update);
+        continue;
+      }
       if (this.#failures.size > 0) this.#failures.delete(update.path);
       try {
         this.#unorderedTiers.onUpdate(update);
@@ -217,6 +231,16 @@ export class CalcGraph {
         this.#failures.set(path, { kind: key.type, namespace: "", name: path, reason: messageOf(error) });
       }
     }
+  }
+
+  /** Records the changes of address ownership that a scoped stream reports, for the next `AddressesReleased` message. */
+  onAddressChanges(changes: readonly AddressChange[]): void {
+    for (const change of changes) this.#releases.onReported(change);
+  }
+
+  /** Whether the updates come from a scoped stream, which has only what this host needs. */
+  get isScoped(): boolean {
+    return this.#isScoped;
   }
 
   /** Replaces the host's pod sandboxes. No two may have the same interface, address, or workload and UID. */
@@ -256,7 +280,7 @@ export class CalcGraph {
       this.#resolver.flush(this.#rules);
       this.#encapsulation.flush();
       this.#config.flush();
-      this.#sequencer.onReleased(this.#releases.flush());
+      this.#sequencer.onReleased(this.#releases.flush(this.#isScoped));
     }
     this.#domains.flush();
     this.#sequencer.flush();
@@ -300,7 +324,7 @@ export class CalcGraph {
     }
   }
 
-  /** Returns up to three endpoints and network sets, or Nodes, that have an address. Scans all of them. */
+  /** Returns up to three endpoints, peer groups and network sets, or Nodes, that have an address. Scans all of them. */
   itemsAt(address: Address, kind: "endpoint" | "node"): readonly LabeledItem[] {
     return (kind === "node" ? this.#nodes : this.#members).itemsAt(address, 3);
   }
@@ -318,14 +342,14 @@ export class CalcGraph {
       activeProfiles: this.#sequencer.profiles.sentCount,
       activeIpSets: this.#sets.size,
       indexedItems: this.#members.itemCount,
-      indexedSelectors: this.#members.selectorCount,
-      selectorEvaluations: this.#members.evaluations + this.#rules.evaluations,
+      indexedSelectors: this.#members.selectorCount + this.#local.selectorCount,
+      selectorEvaluations: this.#members.evaluations + this.#local.evaluations + this.#rules.evaluations,
     };
   }
 
   /** Cluster-wide object counts. */
   get stats(): GraphStats {
-    return this.#stats.stats;
+    return this.#clusterCounts ?? this.#stats.stats;
   }
 
   /** Returns the objects that this host does not enforce as written, as of the last flush. */
@@ -338,7 +362,7 @@ export class CalcGraph {
    * messages are still sent only by `flush`.
    */
   #limitPending(): void {
-    if (!this.#members.isFull && !this.#nodes.isFull) return;
+    if (!this.#members.isFull && !this.#local.isFull && !this.#nodes.isFull) return;
     this.#rules.flush(0);
     this.#sets.flush();
   }
@@ -351,60 +375,46 @@ export class CalcGraph {
     const rules = this.#rules;
     this.#dispatcher.on("Policy", (key, value, path) => {
       rules.setPolicy(key, path, value);
-      this.#services.setRules(path, value);
       this.#stats.setPolicy(path, value !== undefined);
     });
-    this.#dispatcher.on("ProfileRules", (key, value, path) => {
-      rules.setProfileRules(key.name, value);
-      this.#services.setRules(path, value);
-    });
+    this.#dispatcher.on("ProfileRules", (key, value) => rules.setProfileRules(key.name, value));
     this.#dispatcher.on("Tier", (key, value) => {
       this.#resolver.setTier(key.name, value);
       this.#stats.setTier(key.name, value !== undefined);
     });
   }
 
+  /** Sets or removes an item that IP sets can contain. Returns true if that adds or removes it. */
+  #setMember(path: string, member: Member | undefined, isRemoteWorkload = false): boolean {
+    const set = (index: MemberIndex): boolean => (member ? index.setItem(path, member) : index.removeItem(path));
+    // A graph of all hosts has no local sets.
+    if (!isRemoteWorkload && this.#hostname !== "*") set(this.#local);
+    return set(this.#members);
+  }
+
   #wireMembers(): void {
-    const members = this.#members;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
-      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
+      const isLocal = this.#isLocal(key.hostname);
       const holder = holderOf({ path, value });
-      this.#releases.onChange(holder);
-      this.#domains.onWorkloadChanged(path, value);
-      if (value === undefined) {
-        if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
-        return;
-      }
-      const { nets, uidHash } = holder;
-      const workload = { uidHash, isRemote: !this.#isLocal(key.hostname) };
-      if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS, workload))
-        this.#stats.onWorkload(key.hostname, 1);
+      const member = value && memberOf("workloads", value, holder.nets, holder.uidHash);
+      if (isLocal) this.#rules.setEndpoint(path, key, value, member?.labels ?? NO_LABELS);
+      this.#releases.onChange(holder, key.hostname);
+      this.#domains.onWorkloadChanged(path, value !== undefined && hasUnconfirmedAddresses(value));
+      if (this.#setMember(path, member, !isLocal)) this.#stats.onWorkload(key.hostname, value ? 1 : -1);
+    });
+    this.#dispatcher.on("PeerGroup", (_key, value, path) => {
+      this.#domains.onWorkloadChanged(path, value?.unconfirmed === true);
+      this.#setMember(path, value && memberOf("workloads", value, remoteNets(value, this.#hostname)), true);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
-      const labels = makeLabelSet(value?.labels ?? EMPTY_MAP);
-      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, labels);
-      if (value === undefined) {
-        if (members.removeItem(path)) this.#stats.onHostEndpoint(key.hostname, -1);
-        return;
-      }
-      const nets = hostNets(value.expected_ipv4_addrs ?? [], value.expected_ipv6_addrs ?? []);
-      if (members.setItem(path, labels, value.profile_ids ?? NO_PROFILES, nets, value.ports ?? NO_PORTS))
-        this.#stats.onHostEndpoint(key.hostname, 1);
+      const nets = hostNets(value?.expected_ipv4_addrs ?? NO_NETS, value?.expected_ipv6_addrs ?? NO_NETS);
+      const member = value && memberOf("host", value, nets);
+      if (this.#isLocal(key.hostname)) this.#rules.setEndpoint(path, key, value, member?.labels ?? NO_LABELS);
+      if (this.#setMember(path, member)) this.#stats.onHostEndpoint(key.hostname, value ? 1 : -1);
     });
     this.#dispatcher.on("NetworkSet", (key, value, path) => {
-      if (value === undefined) members.removeItem(path);
-      else {
-        const nets = maskedNets(value.nets ?? []);
-        members.setItem(
-          path,
-          makeLabelSet(value.labels ?? EMPTY_MAP),
-          value.profile_ids ?? NO_PROFILES,
-          nets,
-          NO_PORTS,
-        );
-        members.setDomains(path, domainSet(key.name, value.allowedEgressDomains));
-      }
+      this.#setMember(path, value && memberOf("network-set", value, maskedNets(value.nets ?? NO_NETS)));
+      if (value !== undefined) this.#members.setDomains(path, domainSet(key.name, value.allowedEgressDomains));
     });
     this.#dispatcher.on("Resource", (key, value, path) => this.#onResource(key, value, path));
   }
@@ -412,8 +422,8 @@ export class CalcGraph {
   #indexNode(path: string, name: string, node: NodeResource | undefined): void {
     if (node === undefined) this.#nodes.removeItem(path);
     else {
-      const labels = makeLabelSet(new Map(Object.entries(node.metadata.labels ?? {})));
-      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node, name === this.#hostname), NO_PORTS);
+      const labels = new Map(Object.entries(node.metadata.labels ?? {}));
+      this.#nodes.setItem(path, memberOf("host", { labels }, nodeNets(node, name === this.#hostname)));
     }
   }
 
@@ -425,7 +435,7 @@ export class CalcGraph {
         const change = this.#profileLabels.set(name, map && makeLabelSet(map));
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
-        this.#members.onProfileChanged(name, () => this.#limitPending());
+        for (const index of [this.#members, this.#local]) index.onProfileChanged(name, () => this.#limitPending());
         this.#passthrough.setProfile(name, map !== undefined);
         return;
       }
@@ -477,7 +487,23 @@ export class CalcGraph {
       if (!useWorkloadIps && key.hostname !== this.#hostname) return;
       routes.setWorkload(path, key.hostname, workloadNets(value));
     });
-    if (!useWorkloadIps) this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
+    if (useWorkloadIps) this.#dispatcher.on("PeerGroup", (_key, value, path) => routes.setPeers(path, value));
+    else this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
+  }
+
+  #wireScope(): void {
+    this.#dispatcher.on("Scope", (_key, value) => {
+      this.#isScoped = value !== undefined;
+    });
+    this.#dispatcher.on("ClusterCounts", (_key, value) => {
+      this.#clusterCounts = value;
+    });
+    // A workload that is in both groups or in neither could pass a rule that its old and its new labels both fail.
+    this.#dispatcher.on("Regrouping", (_key, value) => {
+      const held = this.#heldGroups ?? new Map<string, Update>();
+      this.#heldGroups = value === undefined ? undefined : held;
+      if (value === undefined) this.onUpdates([...held.values()]);
+    });
   }
 
   #wireConfig(): void {
@@ -488,6 +514,23 @@ export class CalcGraph {
     });
     this.#dispatcher.on("ReadyFlag", (_key, value) => this.#config.setReady(value));
   }
+}
+
+function memberOf(
+  kind: Member["kind"],
+  value: Partial<Pick<PeerGroup, "labels" | "ports" | "profile_ids">>,
+  nets: readonly string[],
+  uidHash?: number,
+): Member {
+  const labels = makeLabelSet(value.labels ?? EMPTY_MAP);
+  // In a network set, `ports` is an unknown field, which validation does not inspect.
+  const ports = kind === "network-set" ? NO_PORTS : (value.ports ?? NO_PORTS);
+  return { kind, labels, profiles: value.profile_ids ?? NO_PROFILES, nets, ports, uidHash };
+}
+
+/** Returns a group's addresses on other hosts. Those of local workloads come from their endpoints and sandboxes. */
+function remoteNets({ hosts, nets }: PeerGroup, hostname: string): readonly string[] {
+  return hosts.includes(hostname) ? nets.filter((_, i) => hosts[i] !== hostname) : nets;
 }
 
 /** Every tunnel needs routes, whoever programs them, because they also carry this node's tunnel addresses. */

@@ -6,7 +6,7 @@ export interface GuardLimits {
   readonly members: number;
   /** Maximum number of (policy, selected local endpoint) pairs. */
   readonly bindings: number;
-  /** Maximum number of (address, port) pairs in the EndpointSlices of a namespace's Services that rules name. */
+  /** Maximum number of (address, port) pairs in the EndpointSlices of a namespace's Services that active rules name. */
   readonly serviceMembers: number;
   /** Maximum number of domain names that rules get from network sets. It also applies to the cluster-scoped policies. */
   readonly setDomains: number;

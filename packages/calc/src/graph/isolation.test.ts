@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Policy, Rule } from "@bulrush/model";
-import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
+import {
+  labelMap,
+  networkSet,
+  peerGroup,
+  policy,
+  profileLabels,
+  profileRules,
+  setId,
+  slice,
+  workload,
+} from "../testing/fixtures.ts";
 import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type GuardLimits } from "./config.ts";
 
@@ -90,19 +100,62 @@ test("fails closed only for the rules that name an oversized Service", () => {
   assert.deepEqual(initialMembers(other?.dst_ip_port_set_ids?.[0]), ["10.9.0.1,tcp:80"]);
 });
 
-test("counts a Service toward its namespace's limit only while a rule names it", () => {
+test("counts a Service toward its namespace's limit only while a rule on this host names it", () => {
   const slices = [wideSlice(4, 1), slice("s", "other", times(4, address))];
-  const other = policy("inactive", {
-    selector: "has(none)",
-    inbound_rules: [{ src_service_ns: "default", src_service: "other" }],
-  });
+  const rules = [{ src_service_ns: "default", src_service: "other" }];
+  const idle = [
+    SERVICE_POLICY,
+    ...slices,
+    policy("other", { selector: "has(x)", inbound_rules: rules }),
+    profileRules("other", rules),
+  ];
   const rejectedAfter = (...steps: State[]): string[] => run(steps, limits({ serviceMembers: 5 })).rejected;
-  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices]), []);
-  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices], [SERVICE_POLICY, ...slices, other]), ["admin"]);
-  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices, other], [SERVICE_POLICY, ...slices]), []);
+  assert.deepEqual(rejectedAfter(idle), []);
+  for (const user of [{ labels: labelMap({ x: "" }) }, { profile_ids: ["other"] }]) {
+    const active = [...idle, workload("user", user)];
+    assert.deepEqual(rejectedAfter(idle, active), ["admin"]);
+    assert.deepEqual(rejectedAfter(active, idle), []);
+  }
 });
 
-test("charges a local set for remote pods only once per selector", () => {
+test("charges remote workloads per address, however they are grouped", () => {
+  const nets = times(100, (i) => `${address(10 + i)}/32`);
+  const shared = { labels: labelMap({ peer: "" }), profile_ids: ["kns.guest"] };
+  const endpoints = (parts: string[][]): State =>
+    parts.map((ipv4_nets, i) => workload(`w${i}`, { ...shared, ipv4_nets }, "remote"));
+  const rules = [...distinctRules(2, "has(peer)"), { src_selector: "has(peer)", protocol: "tcp", src_ports: ["p0"] }];
+  const p = namespaced("guest", "p", rules);
+  for (const peers of [endpoints(nets.map((net) => [net])), endpoints([nets, []]), [peerGroup("g", nets, shared)]])
+    assert.deepEqual(
+      [199, 200].map((members) => run([[p, ...peers]], limits({ members })).rejected),
+      [["p"], []],
+    );
+  const growing = times(101, (size) => [p, peerGroup("g", nets.slice(0, size), shared)]);
+  assert.deepEqual(run(growing, limits({ members: 199 })).rejected, ["p"]);
+});
+
+test("charges a named port for network sets only if it has a selector", () => {
+  const sets = times(50, (i) => networkSet(`s${i}`, [address(1000 + i)], {}));
+  const flood = times(100, (i) => pod("guest", 10 + i, "remote"));
+  const reasons = (rule: Rule, objects: State): string => {
+    const p = policy(
+      "p",
+      { inbound_rules: times(10, (i) => ({ ...rule, protocol: "tcp", src_ports: [`p${i}`] })) },
+      "NetworkPolicy",
+      "other",
+    );
+    const { graph } = run([[p, ...objects]], limits({ members: 50 })).harness;
+    return graph
+      .rejections()
+      .map(({ reason }) => reason)
+      .join();
+  };
+  assert.equal(reasons({}, sets), "");
+  assert.match(reasons({}, [...sets, ...flood]), /omit namespace guest/);
+  assert.match(reasons({ src_selector: "!has(x)" }, sets), /too many selectors/);
+});
+
+test("does not charge a local set for remote pods", () => {
   const names = times(10, (i) => `p${i}`);
   const remote = times(100, (i) => pod("shop", 10 + i, "remote", names));
   const ports = names.map((name) => ({ protocol: "tcp", dst_ports: [name] }));
@@ -112,7 +165,8 @@ test("charges a local set for remote pods only once per selector", () => {
   assert.equal(isShed(ports.slice(0, 8), ports.slice(0, 8), 40), false);
   assert.equal(isShed([], ports, 40), true);
   const selectors = times(20, (i) => ({ dst_selector: `!has(x${i})` }));
-  assert.equal(isShed(selectors, [], 40), true);
+  assert.equal(isShed(selectors, [], 40), false);
+  assert.equal(isShed(selectors, [], 20), true);
 });
 
 test("uses one IP set for a long list of port names", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { uidHash, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpoint } from "@bulrush/model";
 import type { Sandbox } from "@bulrush/proto";
-import { labelMap, policy, profileLabels, profileRules, setId, tier } from "../testing/fixtures.ts";
+import { labelMap, policy, profileLabels, profileRules, scope, setId, tier } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV } from "../testing/harness.ts";
 
 const ADDRESS = "10.0.0.5";
@@ -149,6 +149,27 @@ describe("a local pod", () => {
       harness.flush();
       assert.equal(harness.state.ipSets.get(setId.selector("app == 'web'"))?.members.size, 1);
       assert.equal(harness.state.sandboxes?.sandboxes[0]?.isPublished, mirror.length > 0);
+    }
+  });
+
+  test("has no endpoint without a mirror pod unless the scope covers its namespace, but keeps its labels", () => {
+    const harness = new GraphHarness();
+    const { state } = harness;
+    harness.inSync();
+    harness.graph.setSandboxes([sandbox("web", { isMirrorPodDue: true })]);
+    for (const [kvs, endpoint, admitted] of [
+      [[scope("other")], "none", 0],
+      [[scope("shop")], "synthetic", 0],
+      [[scope(), pod("web")], "datastore", 1],
+      [[scope()], "none", 0],
+      [[scope("other")], "none", 0],
+      [[scope("shop")], "datastore", 1],
+    ] as const) {
+      harness.setState([...BASE, ...kvs]);
+      harness.flush();
+      assert.equal(state.sandboxes?.sandboxes[0]?.endpoint, endpoint);
+      assert.equal(state.endpointsWithAddress(ADDRESS).length, endpoint === "none" ? 0 : 1);
+      assert.equal(state.ipSets.get(setId.selector("app == 'web'"))?.members.size, admitted);
     }
   });
 

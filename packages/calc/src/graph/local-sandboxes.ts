@@ -9,6 +9,7 @@ import {
   ORCHESTRATOR_LABEL,
   parseKey,
   sameValue,
+  type Scope,
   uidHash,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   type Update,
@@ -36,6 +37,7 @@ export function isPodOf({ uid }: Sandbox, { uid_hash }: WorkloadEndpoint): boole
  * - A local endpoint is removed while its address or interface belongs to another pod's sandbox.
  * - A static pod without a mirror pod gets a synthetic endpoint. If its mirror pod was deleted, it keeps that pod's
  *   endpoint instead, so that policies still select it. This is the only dependence on earlier updates.
+ *   On a scoped stream, it has neither until the scope covers its namespace, because its policies may be missing.
  * - The sandbox of a container that is not a Kubernetes pod is ignored.
  * - Any other endpoint without addresses, local or remote, is removed.
  *
@@ -51,6 +53,7 @@ export class LocalSandboxes {
   #lastEndpoints = new Map<string, WorkloadEndpoint>();
   #sandboxes: readonly Sandbox[] = [];
   #matched: readonly MatchedSandbox[] = [];
+  #scope: Scope | undefined;
   #isDirty = false;
 
   constructor(hostname: string, forward: (update: Update) => void) {
@@ -61,6 +64,10 @@ export class LocalSandboxes {
   /** Passes a datastore update on. While the host has sandboxes, updates of local workloads wait for `flush`. */
   onUpdate(update: Update): void {
     const { key, path } = update;
+    if (key.type === "Scope") {
+      this.#scope = update.value as Scope | undefined;
+      this.#isDirty ||= this.#sandboxes.length > 0;
+    }
     if (key.type !== "WorkloadEndpoint") return this.#forward(update);
     const value = update.value as WorkloadEndpoint | undefined;
     const usable = isPendingEndpoint(update) ? undefined : value;
@@ -107,8 +114,10 @@ export class LocalSandboxes {
       bound.add(path);
       const nets = hostNets(sandbox.addresses);
       const value = own?.value ?? lastEndpoints.get(sandbox.uid);
-      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), nets));
       if (value !== undefined) this.#lastEndpoints.set(sandbox.uid, value);
+      if (own === undefined && this.#scope?.namespaces.includes(namespaceOf(sandbox)) === false)
+        return { ...sandbox, endpoint: "none", isPublished: false };
+      desired.set(path, withNets(value ?? syntheticEndpoint(sandbox), nets));
       if (own === undefined && value !== undefined) return { ...sandbox, endpoint: "datastore", isPublished: false };
       // No other node can learn a synthetic endpoint. It is enough that none takes it for a previous pod.
       if (own === undefined)
@@ -175,8 +184,12 @@ function withNets(value: WorkloadEndpoint, nets: readonly string[]): WorkloadEnd
   };
 }
 
+function namespaceOf({ workload }: Sandbox): string {
+  return workload.split("/", 1)[0] ?? "";
+}
+
 function syntheticEndpoint(sandbox: Sandbox): WorkloadEndpoint {
-  const [namespace = ""] = sandbox.workload.split("/");
+  const namespace = namespaceOf(sandbox);
   return {
     state: "active",
     name: sandbox.interface,

@@ -1,12 +1,6 @@
-/** Cluster-wide object counts. */
-export interface GraphStats {
-  readonly hosts: number;
-  readonly workloadEndpoints: number;
-  readonly hostEndpoints: number;
-  readonly policies: number;
-  readonly profiles: number;
-  readonly tiers: number;
-}
+import type { ClusterCounts } from "@bulrush/model";
+
+export type GraphStats = ClusterCounts;
 
 /**
  * Counts cluster objects by key presence, so that an incorrect update type cannot skew the counts.

@@ -24,7 +24,7 @@ import { SpecCache } from "../rules/spec-cache.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
-import type { MemberIndex } from "../sets/member-index.ts";
+import type { MemberIndexes } from "../sets/member-index.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import type { SetDomains } from "../sets/set-domains.ts";
 import { isStaged, policyIdText } from "../state/id-text.ts";
@@ -44,7 +44,7 @@ import {
 
 interface GuardOptions {
   readonly limits: GuardLimits;
-  readonly members: MemberIndex;
+  readonly indexes: MemberIndexes;
 }
 
 interface Restriction {
@@ -214,6 +214,10 @@ export class ActiveRules {
    */
   flush(maxRestoredSets: number): void {
     this.#matcher.flush();
+    for (const { isNeeded, path, value } of this.#dirtyPolicies)
+      this.#services.setRules(path, isNeeded ? value : undefined);
+    for (const { name, refCount } of this.#dirtyProfiles)
+      this.#services.setRules(`profile/${name}`, refCount > 0 ? this.#profileRules.get(name) : undefined);
     this.#invalidateServices(this.#services.review());
     const changed = new Map<PolicyState, CompiledRules | undefined>();
     for (const policy of this.#dirtyPolicies) {
@@ -246,9 +250,9 @@ export class ActiveRules {
 
   #guardOf(namespace: string): OverloadGuard | undefined {
     if (namespace === "" || this.#guardOptions === undefined) return undefined;
-    const { limits, members } = this.#guardOptions;
+    const { limits, indexes } = this.#guardOptions;
     let guard = this.#guards.get(namespace);
-    if (guard === undefined) this.#guards.set(namespace, (guard = new OverloadGuard(namespace, limits, members)));
+    if (guard === undefined) this.#guards.set(namespace, (guard = new OverloadGuard(namespace, limits, indexes)));
     return guard;
   }
 

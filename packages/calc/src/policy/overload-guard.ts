@@ -1,7 +1,9 @@
 import { compareStrings } from "@bulrush/base";
+import { tryParseSelectorCached } from "@bulrush/selector";
 import type { GuardLimits } from "../graph/config.ts";
-import type { IpSetSpec } from "../sets/ip-set-spec.ts";
-import type { MemberIndex, MemberSelector } from "../sets/member-index.ts";
+import { withoutNamespace } from "../rules/compile-rules.ts";
+import { ALL_SELECTOR, type IpSetSpec } from "../sets/ip-set-spec.ts";
+import { indexFor, type MemberIndex, type MemberIndexes, type MemberSelector } from "../sets/member-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
 import { comparePolicies } from "./tier-lists.ts";
@@ -32,13 +34,13 @@ export class OverloadGuard {
   isRestoring = false;
   readonly #namespace: string;
   readonly #limits: GuardLimits;
-  readonly #members: MemberIndex;
+  readonly #indexes: MemberIndexes;
   readonly #policies = new Set<PolicyState>();
   /** The policies that are shed or narrowed in the dataplane. Only they may wait to be restored. */
   #restricted = new Set<PolicyState>();
   #hasUnsentReview = false;
-  /** The selectors that the last review measured, by text. They stay indexed, so that their costs stay current. */
-  #selectors = new Map<string, MemberSelector>();
+  /** The selectors that the last review measured. They stay indexed, so that their costs stay current. */
+  #selectors = new Map<MemberSelector, MemberIndex>();
   /** No cost can cross a limit before the running total of cost changes reaches this value. */
   #reviewAt = 0;
   /** The smallest distance between a cost and its limit in the current review. */
@@ -46,10 +48,10 @@ export class OverloadGuard {
   /** Caches {@link Reviewer.setsWithout}, which is needed after every change while the overload lasts. */
   readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
 
-  constructor(namespace: string, limits: GuardLimits, members: MemberIndex) {
+  constructor(namespace: string, limits: GuardLimits, indexes: MemberIndexes) {
     this.#namespace = namespace;
     this.#limits = limits;
-    this.#members = members;
+    this.#indexes = indexes;
   }
 
   get isEmpty(): boolean {
@@ -70,17 +72,19 @@ export class OverloadGuard {
    * @param maxRestoredSets The number of IP sets after which the other shed policies wait for the next review.
    */
   review(bindingChurn: number, maxRestoredSets: number, reviewer: Reviewer): void {
-    const churn = (): number => bindingChurn + this.#members.matchChurn * FREE_COPIES.otherNamespace;
+    const { local, members, nodes } = this.#indexes;
+    const churn = (): number =>
+      bindingChurn + (members.matchChurn + local.matchChurn + nodes.matchChurn) * FREE_COPIES.otherNamespace;
     if (churn() < this.#reviewAt) return;
     const previous = this.#selectors;
     this.#selectors = new Map();
     this.#slack = Infinity;
     const policies = this.#admitBindings((policy) => reviewer.decide(policy, TOO_MANY_BINDINGS, undefined));
     policies.sort(compareAdmission);
-    const full = this.#admitMembers(policies, ({ sets }) => sets);
+    const full = this.#admitMembers(policies, reviewer);
     // A staged policy must not change what the enforced policies allow.
     const culprit = full.shed.values().every(isIdle) ? undefined : full.culprit;
-    const retried = culprit && this.#admitMembers(policies, (policy) => this.#setsWithout(policy, culprit, reviewer));
+    const retried = culprit && this.#admitMembers(policies, reviewer, culprit);
     const [{ shed }, omitted] = retried && retried.shed.values().every(isIdle) ? [retried, culprit] : [full];
     let allowance = maxRestoredSets;
     this.isRestoring = false;
@@ -91,7 +95,7 @@ export class OverloadGuard {
       else reviewer.decide(policy, shed.has(policy) ? TOO_MANY_MEMBERS : undefined, omitted);
       if (isRestored) allowance -= policy.sets.length;
     }
-    for (const selector of previous.values()) this.#members.release(selector);
+    for (const [selector, index] of previous) index.release(selector);
     this.#reviewAt = this.isRestoring ? 0 : churn() + this.#slack;
     this.#hasUnsentReview = true;
   }
@@ -127,37 +131,38 @@ export class OverloadGuard {
   /**
    * Returns the policies whose IP sets do not fit, and the other namespace that adds the most members. Only the copies
    * beyond {@link FREE_COPIES} count, so neither the size of the cluster nor that of a blocklist matters.
+   *
+   * @param omitted The namespace that allow rules exclude, if any.
    */
   #admitMembers(
     policies: readonly PolicyState[],
-    setsOf: (policy: PolicyState) => readonly IpSetSpec[],
+    reviewer: Reviewer,
+    omitted?: string,
   ): { shed: Set<PolicyState>; culprit: string | undefined } {
     const sources = new Map<string, { sum: number; largest: number; excess: number }>();
     const admitted = new Set<string>();
-    /** The selectors that are charged for remote workloads, by text. True if only a local set has paid so far. */
-    const matched = new Map<string, boolean>();
+    // A scoped stream has no network sets for a named port without a selector, so they must not count for it.
+    const unselective = [ALL_SELECTOR.text];
+    const narrowed =
+      omitted === undefined ? undefined : tryParseSelectorCached(withoutNamespace(ALL_SELECTOR.text, omitted));
+    if (narrowed?.ok) unselective.push(narrowed.selector.text);
     let total = 0;
     const fits = (spec: IpSetSpec): boolean => {
       // ServiceIndex limits the size of a Service's sets.
       if (spec.kind === "service" || admitted.has(spec.id)) return true;
       // Do not even match further selectors.
       if (total > this.#limits.members) return false;
-      const selector = this.#selectors.get(spec.selector.text) ?? this.#members.retain(spec.selector);
-      this.#selectors.set(selector.text, selector);
-      const [isLocal, isPrepaid] = ["isLocal" in spec, matched.get(selector.text)];
-      matched.set(selector.text, isLocal && (isPrepaid ?? true));
+      const index = indexFor(this.#indexes, spec);
+      const selector = index.retain(spec.selector);
+      if (this.#selectors.has(selector)) index.release(selector);
+      else this.#selectors.set(selector, index);
+      const networkSetCost = unselective.includes(selector.text) ? 0 : 1;
       for (const [name, costs] of selector.costs) {
-        const [cost, remote] =
-          spec.kind === "selector" ? [costs.addresses, costs.remoteAddresses] : [costs.ports, costs.remotePorts];
-        // A local set has no remote members, but its selector is matched against remote workloads once.
-        const matching = Math.min(costs.remoteAddresses, costs.remotePorts);
-        let charge = cost - (isLocal ? remote : 0);
-        if (isLocal && isPrepaid === undefined) charge += matching;
-        else if (!isLocal && isPrepaid) charge -= matching;
+        const cost = spec.kind === "named-port" ? costs.ports + networkSetCost * costs.networkSets : costs.addresses;
         const owner = ownerOf(name);
         const copies = FREE_COPIES[owner === "" ? "global" : owner === this.#namespace ? "own" : "otherNamespace"];
         const old = sources.get(name) ?? { sum: 0, largest: 0, excess: 0 };
-        const [sum, largest] = [old.sum + charge, Math.max(old.largest, cost)];
+        const [sum, largest] = [old.sum + cost, Math.max(old.largest, cost)];
         const excess = Math.max(0, sum - copies * largest);
         sources.set(name, { sum, largest, excess });
         total += excess - old.excess;
@@ -166,6 +171,8 @@ export class OverloadGuard {
       admitted.add(spec.id);
       return true;
     };
+    const setsOf = (policy: PolicyState): readonly IpSetSpec[] =>
+      omitted === undefined ? policy.sets : this.#setsWithout(policy, omitted, reviewer);
     const shed = new Set(policies.filter((policy) => !setsOf(policy).every(fits)));
     const [culprit] = [...sources]
       .filter(([name, { excess }]) => excess > 0 && !["", this.#namespace].includes(ownerOf(name)))

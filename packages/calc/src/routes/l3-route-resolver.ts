@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { type Cidr, CidrTrie, containsAddress, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   type Block,
@@ -6,6 +6,7 @@ import {
   type NodeAddresses,
   nodeAddresses,
   type NodeResource,
+  type PeerGroup,
   sameValue,
 } from "@bulrush/model";
 import type { RouteType, RouteUpdate } from "@bulrush/proto";
@@ -19,6 +20,8 @@ interface Claim {
   readonly node: string;
   readonly kind: "block" | "host" | RefKind;
 }
+
+type MainAddresses = Pick<NodeAddresses, "ipv4" | "ipv6">;
 
 /** The order of route types in a RouteUpdate. */
 const TYPES: readonly RouteType[] = [
@@ -46,7 +49,8 @@ export class L3RouteResolver {
   readonly #trie4 = new CidrTrie<RouteInfo>();
   readonly #trie6 = new CidrTrie<RouteInfo>();
   readonly #claims = new Map<string, readonly Claim[]>();
-  readonly #nodes = new Map<string, NodeAddresses>();
+  readonly #nodes = new Map<string, MainAddresses>();
+  #localSubnets: Partial<Record<4 | 6, Cidr | undefined>> = {};
   /** The sorted CIDRs of each node's claims. Their routes are recomputed when the node's address changes. */
   readonly #networksOfNode = new Map<string, readonly string[]>();
   readonly #dirty = new Map<string, Cidr>();
@@ -89,18 +93,28 @@ export class L3RouteResolver {
     this.#replaceClaims(path, claims);
   }
 
+  /** Sets the addresses of a peer group, except for those on this host. */
+  setPeers(path: string, group: PeerGroup | undefined): void {
+    const claims = group?.hosts.flatMap((node, i): Claim | [] => {
+      const cidr = parseCidr(group.nets[i] ?? "");
+      return cidr === undefined || this.#isLocal(node) ? [] : { cidr, node, kind: "workload" };
+    });
+    this.#replaceClaims(path, claims ?? []);
+  }
+
   setNode(path: string, name: string, node: NodeResource | undefined): void {
     const old = this.#nodes.get(name);
     const next = node && nodeAddresses(node);
-    if (sameValue(old, next)) return;
-    if (next === undefined) this.#nodes.delete(name);
-    else this.#nodes.set(name, next);
+    if (old?.ipv4 !== next?.ipv4 || old?.ipv6 !== next?.ipv6)
+      for (const text of this.#networksOfNode.get(name) ?? []) this.#markCidrDirty(text);
+    setOrDelete(this.#nodes, name, next && { ipv4: next.ipv4, ipv6: next.ipv6 });
     const hosts = (next?.hosts ?? []).map((cidr): Claim => ({ cidr, node: name, kind: "host" }));
     const tunnels = (next?.tunnels ?? []).map(({ cidr, kind }): Claim => ({ cidr, node: name, kind }));
     this.#replaceClaims(path, hosts.concat(tunnels));
-    for (const text of this.#networksOfNode.get(name) ?? []) this.#markCidrDirty(text);
-    const subnetsChanged = !sameValue(old?.subnet4, next?.subnet4) || !sameValue(old?.subnet6, next?.subnet6);
-    if (name === this.#hostname && subnetsChanged) this.#markAllDirty();
+    const subnets = { 4: next?.subnet4, 6: next?.subnet6 };
+    if (name !== this.#hostname || sameValue(this.#localSubnets, subnets)) return;
+    this.#localSubnets = subnets;
+    this.#markAllDirty();
   }
 
   /** Queues a dataplane message for each route that changed. */
@@ -194,9 +208,8 @@ export class L3RouteResolver {
     return node === this.#hostname;
   }
 
-  #isInLocalSubnet(family: 4 | 6, node: NodeAddresses | undefined): boolean {
-    const localNode = this.#nodes.get(this.#hostname);
-    const subnet = family === 4 ? localNode?.subnet4 : localNode?.subnet6;
+  #isInLocalSubnet(family: 4 | 6, node: MainAddresses | undefined): boolean {
+    const subnet = this.#localSubnets[family];
     const address = parseAddress((family === 4 ? node?.ipv4 : node?.ipv6) ?? "");
     return subnet !== undefined && address !== undefined && containsAddress(subnet, address);
   }

@@ -95,6 +95,11 @@ export function compileRules(
   return { rules, sets: [...sets.values()], problem };
 }
 
+/** Returns the text of a selector that leaves out the objects of one namespace. */
+export function withoutNamespace(selector: string, namespace: string): string {
+  return `${NAMESPACE_LABEL} != "${namespace}" && (${selector})`;
+}
+
 const POSITIVE_SETS = [
   "src_ip_set_ids",
   "dst_ip_set_ids",
@@ -113,7 +118,7 @@ function omitNamespace(scanned: ScannedRule, namespace: string, cache: SpecCache
     const spec = sets.get(id);
     if (spec === undefined || spec.kind === "service" || spec.kind === "node") return id;
     if (spec.selector.restrictions.get(NAMESPACE_LABEL)?.mustHaveOneOfValues?.includes(namespace) === false) return id;
-    const addresses = cache.selectorSet(`${NAMESPACE_LABEL} != "${namespace}" && (${spec.selector.text})`);
+    const addresses = cache.selectorSet(withoutNamespace(spec.selector.text, namespace));
     const whole =
       spec.kind === "selector" ? addresses : cache.namedPortSet(addresses.selector, spec.protocol, [...spec.names]);
     const next = spec.isLocal ? cache.localSet(whole) : whole;

@@ -2,13 +2,11 @@ import { assert } from "@bulrush/base";
 import type { PendingIpSets } from "../sequencer/pending-ip-sets.ts";
 import { ActiveIpSet } from "./active-ip-set.ts";
 import type { IpSetSpec } from "./ip-set-spec.ts";
-import type { MemberIndex } from "./member-index.ts";
+import { indexFor, type MemberIndex, type MemberIndexes } from "./member-index.ts";
 import type { ServiceIndex } from "./service-index.ts";
 
 /** The indexes that populate IP sets. */
-interface Indexes {
-  readonly members: MemberIndex;
-  readonly nodes: MemberIndex;
+interface Indexes extends MemberIndexes {
   readonly services: ServiceIndex;
 }
 
@@ -28,16 +26,12 @@ export class IpSetRegistry {
   readonly #entries = new Map<string, Entry>();
   readonly #dirty = new Set<Entry>();
   readonly #pending: PendingIpSets;
-  readonly #members: MemberIndex;
-  readonly #nodes: MemberIndex;
-  readonly #services: ServiceIndex;
+  readonly #indexes: Indexes;
   readonly #suppressOverlaps: boolean;
 
-  constructor(pending: PendingIpSets, { members, nodes, services }: Indexes, suppressOverlaps: boolean) {
+  constructor(pending: PendingIpSets, indexes: Indexes, suppressOverlaps: boolean) {
     this.#pending = pending;
-    this.#members = members;
-    this.#nodes = nodes;
-    this.#services = services;
+    this.#indexes = indexes;
     this.#suppressOverlaps = suppressOverlaps;
   }
 
@@ -64,29 +58,26 @@ export class IpSetRegistry {
 
   /** Creates newly referenced IP sets, removes unreferenced sets and updates the members of the others. */
   flush(): void {
-    const fromSelectors: ActiveIpSet[] = [];
-    const fromNodes: ActiveIpSet[] = [];
+    const { local, members, nodes, services } = this.#indexes;
+    const added = new Map<MemberIndex, ActiveIpSet[]>([members, local, nodes].map((index) => [index, []]));
     for (const entry of this.#dirty) {
       const { spec } = entry;
       if (entry.count > 0 && entry.set === undefined) {
         const set = new ActiveIpSet(spec, this.#pending, this.#suppressOverlaps);
         entry.set = set;
         this.#pending.onSetAdded(set);
-        if (spec.kind === "service") this.#services.addSet(set);
-        else if (spec.kind === "node") fromNodes.push(set);
-        else fromSelectors.push(set);
+        if (spec.kind === "service") services.addSet(set);
+        else added.get(indexFor(this.#indexes, spec))?.push(set);
       } else if (entry.count === 0) {
         this.#entries.delete(spec.id);
         if (entry.set === undefined) continue;
-        if (spec.kind === "service") this.#services.removeSet(entry.set);
-        else if (spec.kind === "node") this.#nodes.removeSet(entry.set);
-        else this.#members.removeSet(entry.set);
+        if (spec.kind === "service") services.removeSet(entry.set);
+        else indexFor(this.#indexes, spec).removeSet(entry.set);
         this.#pending.onSetRemoved(entry.set);
       }
     }
     this.#dirty.clear();
-    this.#members.flush(fromSelectors);
-    this.#nodes.flush(fromNodes);
-    this.#services.flush();
+    for (const [index, sets] of added) index.flush(sets);
+    services.flush();
   }
 }

@@ -1,5 +1,5 @@
 import { assert, hashSuffix, InternPool, must } from "@bulrush/base";
-import { type Address, cidrOf, containsAddress, formatAddress, formatCidr, parseCidr } from "@bulrush/ip";
+import { type Address, cidrOf, containsAddress, formatCidr, parseCidr } from "@bulrush/ip";
 import { type EndpointPort, type LabelMap, NAMESPACE_PROFILE_PREFIX, sameValue } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
@@ -7,15 +7,15 @@ import { LabelIndex } from "../labels/label-index.ts";
 import { type LabelSet, mergeLabelSets } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import type { ActiveIpSet } from "./active-ip-set.ts";
-import type { NamedPortSetSpec } from "./ip-set-spec.ts";
-import { NO_NETS } from "./nets.ts";
+import type { IpSetSpec, NamedPortSetSpec, ServiceSetSpec } from "./ip-set-spec.ts";
+import { addressOf, NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
 
 /** Number of pending selector match changes at which the IP set member index requests a flush. */
 const MAX_PENDING = 100_000;
 
-/** An item with more addresses than this is a source of its own in {@link MemberSelector.costs}. */
+/** Except for workloads, an item with more addresses than this is a source of its own in {@link MemberSelector.costs}. */
 const MAX_POOLED_NETS = 64;
 
 /** The addresses and named ports that an endpoint or network set contributes to IP sets. */
@@ -24,7 +24,38 @@ interface Contribution {
   readonly ports: readonly EndpointPort[];
 }
 
-/** An endpoint, network set or Node that selectors can match. */
+/**
+ * An item of the kind "workloads" is a workload endpoint or a peer group. Its costs are a sum over its addresses, so
+ * that they do not depend on how workloads are grouped. A "host" is a host endpoint or a Node.
+ */
+type ItemKind = "workloads" | "host" | "network-set";
+
+/** The input of {@link MemberIndex.setItem}. `nets` must be canonical. */
+export interface Member extends Contribution {
+  /** Must not change for a key path. */
+  readonly kind: ItemKind;
+  readonly labels: LabelSet;
+  readonly profiles: readonly string[];
+  readonly uidHash?: number | undefined;
+}
+
+/** The indexes that populate the IP sets of selectors. */
+export interface MemberIndexes {
+  /** All endpoints, peer groups and network sets. */
+  readonly members: MemberIndex;
+  /** The same without the workloads of other hosts. */
+  readonly local: MemberIndex;
+  /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
+  readonly nodes: MemberIndex;
+}
+
+/** Returns the index that populates an IP set. */
+export function indexFor(indexes: MemberIndexes, spec: Exclude<IpSetSpec, ServiceSetSpec>): MemberIndex {
+  if (spec.kind === "node") return indexes.nodes;
+  return spec.isLocal ? indexes.local : indexes.members;
+}
+
+/** An endpoint, peer group, network set or Node that selectors can match. */
 export interface LabeledItem {
   /** The datastore key path. */
   readonly path: string;
@@ -46,9 +77,8 @@ export interface DomainSet {
 interface SourceCosts {
   addresses: number;
   ports: number;
-  /** The part of `addresses` and of `ports` that is due to the workloads of other hosts. */
-  remoteAddresses: number;
-  remotePorts: number;
+  /** The number of network sets. They add nothing to `ports`, but matching them takes time. */
+  networkSets: number;
 }
 
 /** A selector and the IP sets derived from it, which hold either addresses or named ports. */
@@ -75,18 +105,17 @@ class MemberItem extends IndexedItem<MemberSelector> {
   source = "";
   /** Distinguishes pods with the same name. */
   uidHash: number | undefined;
-  /** Whether this is a workload of another host. It depends only on the key path. */
-  isRemote = false;
+  kind: ItemKind = "host";
   domains: DomainSet | undefined;
 }
 
 /**
- * Populates selector and named port IP sets from all endpoints and network sets in the cluster.
+ * Populates selector and named port IP sets from endpoints, peer groups and network sets.
  *
  * Matches and costs are updated at once, but members only on `flush`. In between, the graph removes the IP sets that
  * have become too expensive, so their members are never expanded.
  *
- * Invariant: after a flush, a member's reference count equals the number of matching items that contribute it.
+ * Invariant: after a flush, a member's reference count equals the number of times that matching items contribute it.
  */
 export class MemberIndex {
   readonly #items = new Map<string, MemberItem>();
@@ -117,7 +146,7 @@ export class MemberIndex {
   }
 
   /** The endpoints and network sets, by key path. */
-  get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "labels" | "nets" | "uidHash">>> {
+  get items(): ReadonlyMap<string, Readonly<Pick<MemberItem, "kind" | "labels" | "nets" | "uidHash">>> {
     return this.#items;
   }
 
@@ -155,33 +184,32 @@ export class MemberIndex {
     return this.#index.evaluations;
   }
 
-  /**
-   * Adds or updates an endpoint or network set, identified by its datastore key path. `nets` must be canonical and free
-   * of duplicates. Returns true if the item is new.
-   */
-  setItem(
-    path: string,
-    labels: LabelSet,
-    profiles: readonly string[],
-    nets: readonly string[],
-    ports: readonly EndpointPort[],
-    workload?: { readonly uidHash: number | undefined; readonly isRemote: boolean },
-  ): boolean {
+  /** Adds or updates the item with this datastore key path. Returns true if the item is new. */
+  setItem(path: string, { kind, labels, nets, ports, profiles, uidHash }: Member): boolean {
     let item = this.#items.get(path);
     const isNew = item === undefined;
     if (item === undefined) this.#items.set(path, (item = new MemberItem()));
-    item.isRemote = workload?.isRemote ?? false;
+    item.kind = kind;
     const profile = profiles.find((name) => name.startsWith(NAMESPACE_PROFILE_PREFIX)) ?? "";
-    const source = profile.slice(NAMESPACE_PROFILE_PREFIX.length) + (nets.length > MAX_POOLED_NETS ? ` ${path}` : "");
-    if (source !== item.source || !sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
+    const isPooled = kind === "workloads" || nets.length <= MAX_POOLED_NETS;
+    const source = profile.slice(NAMESPACE_PROFILE_PREFIX.length) + (isPooled ? "" : ` ${path}`);
+    const isSameButForNets = source === item.source && samePorts(item.ports, ports);
+    if (!isSameButForNets || !sameStrings(item.nets, nets)) {
+      const before = this.matchChurn;
       for (const selector of item.matches) this.#onMatch(selector, item, -1);
+      const removed = this.matchChurn - before;
       item.nets = nets;
       item.source = source;
       item.ports = this.#ports.intern(hashPorts(ports), ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
+      const added = this.matchChurn - before - removed;
+      // Otherwise one new pod would count as the replacement of its whole peer group, and cause needless reviews.
+      if (isSameButForNets) this.matchChurn = before + Math.abs(added - removed);
     }
-    item.uidHash = workload?.uidHash;
-    this.#index.setItem(item, labels, profiles);
+    item.uidHash = uidHash;
+    // A workload without addresses is in no peer group, so it must not add to the costs.
+    if (kind === "workloads" && nets.length === 0) this.#index.removeItem(item);
+    else this.#index.setItem(item, labels, profiles);
     return isNew;
   }
 
@@ -253,21 +281,18 @@ export class MemberIndex {
     this.#index.addSelectors(unindexed);
     for (const [selector, changes] of this.#pending) {
       selector.isNew = false;
-      let local: typeof changes | undefined;
       for (const set of selector.sets) {
-        const own = isLocal(set) ? (local ??= new Map(changes.entries().filter(([item]) => !item.isRemote))) : changes;
         // Add the new members first, so that an unchanged member's reference count never drops to zero.
-        for (const item of own.keys()) if (hasMatch(item.matches, selector)) addMembers(set, item);
-        for (const old of own.values()) if (old !== undefined) removeMembers(set, old);
+        for (const item of changes.keys()) if (hasMatch(item.matches, selector)) addMembers(set, item);
+        for (const old of changes.values()) if (old !== undefined) removeMembers(set, old);
       }
     }
     this.#pending.clear();
     this.#pendingCount = 0;
     for (const [selector, sets] of additions) {
       selector.sets = selector.sets.concat(sets);
-      const whole = sets.filter((set) => !isLocal(set));
       this.#index.forEachMatch(selector, (item) => {
-        for (const set of item.isRemote ? whole : sets) addMembers(set, item);
+        for (const set of sets) addMembers(set, item);
       });
     }
   }
@@ -292,16 +317,10 @@ export class MemberIndex {
     if (selector.refCount === 0) return;
     this.#onDomains(selector, item, sign);
     let costs = selector.costs.get(item.source);
-    if (costs === undefined)
-      selector.costs.set(item.source, (costs = { addresses: 0, ports: 0, remoteAddresses: 0, remotePorts: 0 }));
-    const addresses = sign * (item.nets.length || 1);
-    const ports = item.ports.length === 0 ? sign : sign * itemCost(item);
-    costs.addresses += addresses;
-    costs.ports += ports;
-    if (item.isRemote) {
-      costs.remoteAddresses += addresses;
-      costs.remotePorts += ports;
-    }
+    if (costs === undefined) selector.costs.set(item.source, (costs = { addresses: 0, ports: 0, networkSets: 0 }));
+    costs.addresses += sign * (item.nets.length || 1);
+    if (item.kind === "network-set") costs.networkSets += sign;
+    else costs.ports += item.kind === "host" && item.ports.length === 0 ? sign : sign * itemCost(item);
     if (costs.addresses === 0) selector.costs.delete(item.source);
     if (!selector.isNew) this.matchChurn += itemCost(item) * (selector.sets.length || 1);
     let changes = this.#pending.get(selector);
@@ -323,10 +342,6 @@ function itemCost({ nets, ports }: Contribution): number {
 function selectorOfSet({ spec }: ActiveIpSet): Selector {
   assert(spec.kind !== "service", () => `IP set ${spec.id} is not based on a selector`);
   return spec.selector;
-}
-
-function isLocal({ spec }: ActiveIpSet): boolean {
-  return "isLocal" in spec;
 }
 
 function addMembers(set: ActiveIpSet, { nets, ports }: Contribution): void {
@@ -352,10 +367,7 @@ function portMembers(
     if (!spec.names.has(port.name)) continue;
     const protocol = portProtocol(port.protocol);
     if (protocol === undefined || (spec.protocol !== "any" && spec.protocol !== protocol)) continue;
-    for (const net of nets) {
-      const cidr = parseCidr(net);
-      if (cidr !== undefined) out.add(`${formatAddress(cidr)},${protocol}:${port.port}`);
-    }
+    for (const net of nets) out.add(`${addressOf(net)},${protocol}:${port.port}`);
   }
   return out;
 }

@@ -35,7 +35,7 @@ export class ServiceIndex {
   /**
    * The Services with too many backends, whose address-and-port IP sets are left empty. A Service is listed if its
    * namespace exceeds the backend limit and the Service uses more than an equal share of that limit. Only Services
-   * that a rule names count, so that the result does not depend on whether the source omits the other slices.
+   * that this host's rules name count, because a scoped stream omits the other slices.
    */
   readonly oversized: Set<string> = new Set();
   readonly #maxMembers: number;
@@ -62,9 +62,9 @@ export class ServiceIndex {
     if (old !== undefined) this.#count(old, -1);
   }
 
-  /** Sets the rules of the policy or profile with this key path, whether or not it is active on this host. */
-  setRules(path: string, rules: Partial<ProfileRules> | undefined): void {
-    const { added, removed } = this.#references.set(path, servicesNamedBy(rules));
+  /** Sets the rules of a policy or profile that this host needs. The version that a rollback restores does not count. */
+  setRules(id: string, { inbound_rules = [], outbound_rules = [] }: Partial<ProfileRules> = {}): void {
+    const { added, removed } = this.#references.set(id, servicesNamedBy({ inbound_rules, outbound_rules }));
     for (const name of [...added, ...removed].map(namespaceOf)) {
       const namespace = this.#namespaces.get(name);
       if (namespace !== undefined) this.#dirtyNamespaces.set(name, namespace);

@@ -4,6 +4,7 @@ import type {
   Key,
   LabelMap,
   NetworkSet,
+  PeerGroup,
   Policy,
   PolicyKey,
   ProfileResource,
@@ -40,6 +41,16 @@ export function workload(name: string, value: Partial<WorkloadEndpoint>, hostnam
       ...value,
     },
   };
+}
+
+/** Returns a peer group. By default, its workloads are on the host "remote". */
+export function peerGroup(name: string, nets: readonly string[], value: Partial<PeerGroup> = {}): KV {
+  const defaults = { labels: new Map(), profile_ids: [], nets, hosts: nets.map(() => "remote") };
+  return { key: { type: "PeerGroup", name }, value: { ...defaults, ...value } };
+}
+
+export function scope(...namespaces: string[]): KV {
+  return { key: { type: "Scope" }, value: { namespaces } };
 }
 
 export function hostEndpoint(name: string, value: Partial<HostEndpoint>, hostname: string = HOST): KV {

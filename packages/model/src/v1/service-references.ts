@@ -20,10 +20,7 @@ export function servicesNamedBy(rules: Partial<Policy> | undefined): readonly st
   return [...(services ?? [])];
 }
 
-/**
- * Tracks the Services that any policy or profile names. Only their EndpointSlices, and those of DNS Services, may affect
- * the calculation graph's output, because Typha streams no others.
- */
+/** Tracks the Services that a collection of policies and profiles names. */
 export class ServiceReferences {
   readonly #byPath = new Map<string, readonly string[]>();
   readonly #counts = new Map<string, number>();

@@ -1,6 +1,8 @@
+import { containsCidr } from "@bulrush/ip";
 import type { NodeResource, ServiceResource } from "@bulrush/model";
 import type { DomainTarget, ResolversUpdate } from "@bulrush/proto";
 import { entriesOf, resourcesOf, type View } from "./contents.ts";
+import { mustCidr } from "./items.ts";
 import { addressesOfNode, serviceNets } from "./sets.ts";
 
 const withoutLength = (net: string): string => net.replace(/\/.*/, "");
@@ -37,7 +39,10 @@ export function expectedDomainTargets({ contents, config }: View): {
   for (const [{ cidr }, { disabled, allowed_uses: uses = [] }] of entriesOf(contents, "IPPool"))
     if (!disabled && (uses.length === 0 || uses.includes("Workload"))) domainTargets.set(cidr, { kind: "pod" });
   for (const cidr of nodes.flatMap(({ status }) => status?.podCIDRs ?? [])) domainTargets.set(cidr, { kind: "pod" });
-  for (const address of pods.flatMap(({ addresses }) => addresses)) domainTargets.set(address, { kind: "pod" });
+  const networks = [...domainTargets.keys()].map((text) => mustCidr(text));
+  for (const address of pods.flatMap(({ addresses }) => addresses))
+    if (!networks.some((network) => containsCidr(network, mustCidr(address))))
+      domainTargets.set(address, { kind: "pod" });
   for (const address of nodes.flatMap(addressesOfNode)) domainTargets.set(address, { kind: "node" });
   for (const field of ["ingressIps", "clusterIps"] as const)
     for (const address of services.flatMap((service) => service[field])) {
