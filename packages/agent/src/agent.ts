@@ -18,6 +18,8 @@ import {
   formatIssue,
   isPendingEndpoint,
   type Issue,
+  type PeerGroup,
+  type Scope,
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
@@ -35,6 +37,7 @@ import { ProtectionLog } from "./report/protection-log.ts";
 import { RejectedPolicies } from "./report/rejected-policies.ts";
 import { standaloneReport, withDirectoryProblems } from "./report/standalone-report.ts";
 import { nodeReport, reportedFlow } from "./report/typha-reports.ts";
+import { isStaticUid } from "./sandbox/cni-result.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import { type RestartableSource, restartableSource } from "./source/restartable-source.ts";
 import type { RestoredState, SourceCallbacks, SourceFactory } from "./source/source.ts";
@@ -93,9 +96,12 @@ export interface AgentOptions {
  * A component that observes the agent's updates, settings and dataplane. Callbacks are synchronous and must not throw.
  */
 export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
-  /** Receives datastore updates, beginning with the full datastore contents each time a calculation graph is built. */
+  /**
+   * Receives datastore updates, beginning with all keys each time a calculation graph is built. Typha sends only this
+   * node's scope, which lacks remote workload endpoints and most policies, profiles and Services.
+   */
   onUpdates?(updates: readonly Update[]): void;
-  /** Called after the listener has received the full contents of the datastore. */
+  /** Called after the listener has received all keys. */
   onInSync?(): void;
   /** Receives the effective settings before the first update and after each change. */
   onSettings?(values: FelixConfig): void;
@@ -157,6 +163,8 @@ export class Agent {
    * as failed.
    */
   #startDeadlineMs = Infinity;
+  /** The namespaces of this node's static pods, oldest first. Undefined until sandboxes or saved state show them. */
+  #staticNamespaces: ReadonlySet<string> | undefined;
   #clusterGuid: unknown;
   #hasReadyFlag = false;
   /** True while a running agent waits for a rebuilt datastore to be initialized. */
@@ -231,6 +239,10 @@ export class Agent {
 
   /** Replaces the pod sandboxes that the container runtime has on this host. */
   setSandboxes(sandboxes: readonly Sandbox[]): void {
+    // A static pod needs its namespace's policy as soon as its mirror pod is deleted, so ask for it in advance.
+    this.#setStaticNamespaces(
+      sandboxes.flatMap(({ uid, workload }) => (isStaticUid(uid) ? workload.split("/", 1) : [])),
+    );
     this.#driver.setSandboxes(sandboxes);
   }
 
@@ -290,6 +302,13 @@ export class Agent {
     this.#health.stop();
   }
 
+  #setStaticNamespaces(namespaces: readonly string[]): void {
+    const [previous = new Set<string>(), current] = [this.#staticNamespaces, new Set(namespaces)];
+    // The source's limit must not let a new namespace displace one that is in use.
+    this.#staticNamespaces = new Set([...previous, ...current].filter((name) => current.has(name)));
+    if (!isDeepStrictEqual(previous, current)) this.#source.setStaticNamespaces?.([...this.#staticNamespaces]);
+  }
+
   async #restore(): Promise<RestoredState | undefined> {
     const { clock, hasRules, logger, state } = this.#options;
     const buffer = new SnapshotBuffer();
@@ -299,6 +318,8 @@ export class Agent {
     if (saved === undefined) return undefined;
     const updates = [...buffer.values()];
     this.#driver.restore(updates);
+    const scope = updates.find(({ key }) => key.type === "Scope")?.value as Scope | undefined;
+    if (this.#staticNamespaces === undefined) this.#setStaticNamespaces(scope?.namespaces ?? []);
     const savedAt = new Date(saved.atMs);
     const isCold = hasRules?.() === false;
     logger.info("Restored saved state", { savedAt, keys: updates.length, coldStart: isCold });
@@ -494,11 +515,15 @@ export class Agent {
   }
 
   /**
-   * Turns the update into a deletion if its workload endpoint requests source IP spoofing and WorkloadSourceSpoofing is
+   * Turns the update into a deletion if its workloads request source IP spoofing and WorkloadSourceSpoofing is
    * not "Any".
    */
   #rejectSpoofing(update: Update, values: FelixConfig): Update {
-    if (update.key.type !== "WorkloadEndpoint" || values.WorkloadSourceSpoofing === "Any") return update;
+    if (values.WorkloadSourceSpoofing === "Any") return update;
+    // A group has no pod names to log. The node of each pod reports it.
+    if (update.key.type === "PeerGroup" && (update.value as PeerGroup | undefined)?.spoofs === true)
+      return { ...update, value: undefined };
+    if (update.key.type !== "WorkloadEndpoint") return update;
     if (!(update.value as WorkloadEndpoint | undefined)?.allow_spoofed_source_ips?.length) return update;
     this.#onInvalid(
       update,

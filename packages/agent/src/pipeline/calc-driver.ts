@@ -7,10 +7,17 @@ import {
   holderOf,
   type Rejection,
 } from "@bulrush/calc";
-import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
+import { type CancelTimer, type Clock, putRecent, Throttle } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
-import type { ConfigUpdate, Encapsulation, Sandbox, ToDataplane } from "@bulrush/proto";
+import {
+  type AddressChange,
+  type ConfigUpdate,
+  type Encapsulation,
+  mergeAddressChanges,
+  type Sandbox,
+  type ToDataplane,
+} from "@bulrush/proto";
 import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
@@ -27,6 +34,8 @@ const FLUSH_INTERVAL_MS = 10;
 const RESTORED_SETS_PER_STEP = 200;
 /** Longer than the interval at which a busy dataplane applies changes, so that it does not merge the steps. */
 const RESTORE_INTERVAL_MS = 250;
+/** Maximum number of changed addresses that wait for a flush. Beyond it, the flows of the oldest are left to expire. */
+const MAX_PENDING_ADDRESSES = 262_144;
 
 /** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
 export interface GraphSetup {
@@ -47,7 +56,9 @@ export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flu
       CalcGraph,
       | "describeIpSet"
       | "isRestoring"
+      | "isScoped"
       | "itemsAt"
+      | "onAddressChanges"
       | "rejections"
       | "replacedByStaged"
       | "setSandboxes"
@@ -136,6 +147,8 @@ export class CalcDriver implements SourceCallbacks {
   readonly #queue = new SerialQueue();
   readonly #out: ToDataplane[] = [];
   readonly #rollbacks: RollbackTimer;
+  /** The net change of each address since the last flush. It is kept here so that it outlives a discarded graph. */
+  readonly #addressChanges = new Map<string, AddressChange>();
   #state: Collecting | Running | { readonly phase: "stopped" };
   /** The newest fully loaded calculation graph. It keeps answering queries while a new graph is being built. */
   #graph: DrivenGraph | undefined;
@@ -181,9 +194,12 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   /** The lookups in the current graph that an explanation needs. */
-  get lookups(): Pick<CalcGraph, "describeIpSet" | "itemsAt"> & { readonly replacedByStaged: ReadonlySet<string> } {
+  get lookups(): Pick<CalcGraph, "describeIpSet" | "isScoped" | "itemsAt"> & {
+    readonly replacedByStaged: ReadonlySet<string>;
+  } {
     return {
       describeIpSet: (id) => this.#graph?.describeIpSet?.(id),
+      isScoped: this.#graph?.isScoped ?? false,
       itemsAt: (address, kind) => this.#graph?.itemsAt?.(address, kind) ?? [],
       replacedByStaged: this.#graph?.replacedByStaged?.() ?? new Set(),
     };
@@ -268,6 +284,15 @@ export class CalcDriver implements SourceCallbacks {
       state.isDirty = true;
       this.#maybeFlush();
     });
+  }
+
+  onAddressChanges(changes: readonly AddressChange[]): void {
+    for (const change of changes) {
+      const merged = mergeAddressChanges(this.#addressChanges.get(change.address), change);
+      putRecent(this.#addressChanges, change.address, merged, MAX_PENDING_ADDRESSES);
+    }
+    if (this.#state.phase === "running") this.#state.isDirty = true;
+    this.#maybeFlush();
   }
 
   onStatusUpdated(status: SyncStatus): Promise<void> {
@@ -381,6 +406,8 @@ export class CalcDriver implements SourceCallbacks {
 
   #flush(state: Running): void {
     state.isDirty = false;
+    if (this.#addressChanges.size > 0) state.graph.onAddressChanges?.([...this.#addressChanges.values()]);
+    this.#addressChanges.clear();
     state.graph.flush(this.#cancelRestore === undefined ? RESTORED_SETS_PER_STEP : 0);
     if (state.graph.isRestoring === true)
       this.#cancelRestore ??= this.#options.clock.after(RESTORE_INTERVAL_MS, () => {

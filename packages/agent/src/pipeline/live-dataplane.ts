@@ -1,6 +1,14 @@
 import { must } from "@bulrush/base";
 import { DataplaneState, workloadIdText } from "@bulrush/calc";
-import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow, Services } from "@bulrush/verdict";
+import {
+  explainFlow,
+  FlowError,
+  type FlowTargets,
+  type FlowText,
+  knownEnds,
+  parseFlow,
+  Services,
+} from "@bulrush/verdict";
 import type {
   DataplaneConfig,
   DataplaneCounters,
@@ -14,7 +22,8 @@ import type {
   ProtectionProblem,
   Resolution,
 } from "@bulrush/dataplane";
-import type { Update } from "@bulrush/model";
+import { parseAddress } from "@bulrush/ip";
+import { parseKey, type Update } from "@bulrush/model";
 import { problemText, type ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
 import { explainResolved, isAllowedByName } from "../report/explain-resolved.ts";
@@ -159,7 +168,9 @@ export class LiveDataplane implements DataplaneHandle {
     const state = withQualifiedHostEndpoints(this.#state, settings);
     const ends = knownEnds(state, pending);
     // The agent knows the backends of a Service only as far as a domain name rule needs them.
-    const targets = isAllowedByName(text, resolutions) ? { flows: [text] } : new Services(state, ends).targetsOf(text);
+    const targets: FlowTargets = isAllowedByName(text, resolutions)
+      ? { flows: [text] }
+      : new Services(state, ends, undefined, lookups.isScoped).targetsOf(text);
     if ("problem" in targets) return targets;
     const parsed = parseFlow(targets.flows[0] ?? text, ends);
     const blocked = this.#notices.filter(({ kind }) => kind === "BlockedPod");
@@ -185,7 +196,11 @@ export class LiveDataplane implements DataplaneHandle {
         ({ endpoint, direction, stage }) =>
           direction === "ingress" && stage === "normal" && state.hostEndpoints.get(endpoint)?.forward_tiers.length,
       );
+      const to = parseAddress(String(text.to));
+      const isRemotePod =
+        to && lookups.itemsAt?.(to, "endpoint").some(({ path }) => parseKey(path)?.type === "PeerGroup");
       const notes = [
+        ...(targets.note === undefined || isRemotePod ? [] : [targets.note]),
         ...(verdict.notes ?? []),
         ...(mayBeForwarded ? [PUBLISHED_PORT_NOTE] : []),
         ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),

@@ -107,7 +107,7 @@ export class ControlPath implements ConnectionEvents {
   readonly #options: ControlPathOptions;
   readonly #servers: Map<string, Server>;
   readonly #activity = new WeakMap<Server, Activity>();
-  readonly #save: (value: v.InferOutput<typeof SAVED>) => void;
+  readonly #save: (value: v.InferOutput<typeof SAVED>) => Promise<void>;
   readonly #unwatch: () => void;
   #gateways: string[];
   #usesDns: boolean;
@@ -298,7 +298,7 @@ export class ControlPath implements ConnectionEvents {
       ...others(this.#gateways, "a gateway"),
       ...others(resolvers, "a DNS resolver", true),
     ];
-    this.#save({ servers, gateways: this.#gateways });
+    void this.#save({ servers, gateways: this.#gateways });
     if (isDeepStrictEqual(addresses, this.#published)) return;
     this.#published = addresses;
     for (const dataplane of this.#dataplanes) dataplane.setControlAddresses?.(addresses);

@@ -19,9 +19,11 @@ export function restartableSource(
   let offset = 0;
   let lastSequence = 0;
   let isStopped = false;
+  let staticNamespaces: readonly string[] = [];
   const shifted: SourceCallbacks = {
     onUpdates: (updates) => callbacks.onUpdates(updates),
     onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
+    onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
     onSequence: (sequence) => callbacks.onSequence((lastSequence = offset + sequence)),
     ...observers,
   };
@@ -35,6 +37,10 @@ export function restartableSource(
     ack(sequence) {
       if (sequence >= offset) source.ack(sequence - offset);
     },
+    setStaticNamespaces(namespaces) {
+      staticNamespaces = namespaces;
+      source.setStaticNamespaces?.(namespaces);
+    },
     reportProtection: (report) => source.reportProtection?.(report),
     reportNode: (report) => source.reportNode?.(report),
     reportFlows: (flows, lost) => source.reportFlows?.(flows, lost),
@@ -45,6 +51,7 @@ export function restartableSource(
       if (isStopped) return;
       offset = lastSequence + 1;
       source = create(shifted);
+      source.setStaticNamespaces?.(staticNamespaces);
       await source.start();
     },
   };

@@ -1,5 +1,5 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
-import type { ProtectionReport, NodeReport, ReportedFlow } from "@bulrush/proto";
+import type { AddressChange, ProtectionReport, NodeReport, ReportedFlow } from "@bulrush/proto";
 import type { ServerAddress } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
@@ -15,6 +15,8 @@ export interface RestoredState {
 export interface SourceCallbacks extends SyncerCallbacks {
   /** Called when all updates up to `sequence` have been delivered. Only Typha and a directory have sequence numbers. */
   onSequence(sequence: number): void | Promise<void>;
+  /** Receives the workload addresses that changed owner anywhere in the cluster. Only a scoped stream has them. */
+  onAddressChanges?(changes: readonly AddressChange[]): void | Promise<void>;
   /** Receives all Typha replicas whenever discovery lists them. May be called during another callback. */
   onServers?(servers: readonly ServerAddress[]): void;
   /** Called when the state of a directory may have changed. May be called during another callback. */
@@ -47,6 +49,8 @@ export interface Source {
   stop(): Promise<void>;
   /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
   ack(sequence: number): void;
+  /** Asks Typha for the policy of static pods in these namespaces. May be called before `start`. Absent without Typha. */
+  setStaticNamespaces?(namespaces: readonly string[]): void;
   /**
    * Reports to Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly.
    */

@@ -1,7 +1,7 @@
 import { assert, type Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
-import { SHADOW_AGENT_INFO } from "@bulrush/proto";
+import { MAX_SCOPE_NAMESPACES, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import { type Logger, programVersion } from "@bulrush/service";
 import {
   addressServers,
@@ -11,9 +11,11 @@ import {
   type ServerSource,
   serviceServers,
   sliceFeed,
+  type SyncClient,
   type SyncClientState,
   tlsFromParameters,
 } from "@bulrush/sync-client";
+import { AddressCheckpoint } from "../state/address-checkpoint.ts";
 import type { SourceFactory, SourceReport } from "./source.ts";
 
 /** Name of the sync port in Typha's Service. The agent has no setting to change it. */
@@ -47,9 +49,13 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     serverURISAN: config.TyphaURISAN,
     tokenFile: config.TyphaTokenFile,
   });
+  // Typha sees the datastore's settings, but not the local ones.
+  const allPeers = config.RouteSource === "WorkloadIPs";
+  const felixCheckpoint = new AddressCheckpoint(config.ShadowMode ? "" : config.StateDir, logger);
   return (callbacks, syncer = "felix") => {
+    const checkpoint = syncer === "felix" ? felixCheckpoint : undefined;
     const discovery = startDiscovery();
-    const client = createSyncClient({
+    const client: SyncClient = createSyncClient({
       servers: observed(discovery.servers, (servers) => callbacks.onServers?.(servers)),
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
@@ -57,7 +63,17 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       info: config.ShadowMode ? SHADOW_AGENT_INFO : "bulrush-agent",
       programVersion: programVersion(),
       syncer,
-      callbacks,
+      ...(syncer === "felix" && { scope: { allPeers, namespaces: [] } }),
+      addressesSinceMs: checkpoint?.atMs,
+      callbacks: {
+        onUpdates: (updates) => callbacks.onUpdates(updates),
+        onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
+        onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
+        onSequence(sequence) {
+          checkpoint?.onDelivered(sequence, client.addressesSinceMs);
+          return callbacks.onSequence(sequence);
+        },
+      },
       clock,
       random,
       logger: logger.child({ syncer }),
@@ -72,8 +88,18 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       async stop() {
         await client.stop();
         discovery.close();
+        await checkpoint?.save();
       },
-      ack: (sequence) => client.ack(sequence),
+      ack(sequence) {
+        checkpoint?.onApplied(sequence);
+        client.ack(sequence);
+      },
+      setStaticNamespaces(namespaces) {
+        const omitted = namespaces.slice(MAX_SCOPE_NAMESPACES);
+        if (omitted.length > 0)
+          logger.warn("Too many namespaces have static pods; some pods need a mirror pod to get policy", { omitted });
+        client.setScope({ allPeers, namespaces: namespaces.slice(0, MAX_SCOPE_NAMESPACES) });
+      },
       reportProtection: (report) => client.reportProtection(report),
       reportNode: (report) => client.reportNode(report),
       reportFlows: (flows, lost) => client.reportFlows(flows, lost),

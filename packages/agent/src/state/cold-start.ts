@@ -40,7 +40,7 @@ export function recordWorkloadScope(config: FelixConfig, logger: Logger): AgentL
   const save = jsonFileWriter(StateDir, SCOPE_FILE, scope, (error) =>
     logger.warn("Failed to save the node's pod CIDRs and interface prefixes", { error }),
   );
-  const update = (change: Partial<WorkloadScope>): void => save((scope = { ...scope, ...change }));
+  const update = (change: Partial<WorkloadScope>): void => void save((scope = { ...scope, ...change }));
   return {
     onSettings: ({ InterfacePrefix }) => update({ interfacePrefixes: InterfacePrefix }),
     onUpdates(updates) {

@@ -15,14 +15,14 @@ export function readJsonFile(directory: string, name: string): unknown {
 
 /**
  * Returns a function that saves a value in the background, unless `directory` is "" or the file already has the value.
- * `initial` is the value that needs no write.
+ * `initial` is the value that needs no write. The promise of a save never rejects.
  */
 export function jsonFileWriter<T>(
   directory: string,
   name: string,
   initial: T,
   onError: (error: unknown) => void,
-): (value: T) => void {
+): (value: T) => Promise<void> {
   const writes = new SerialQueue();
   let latest = JSON.stringify(initial);
   let written = latest;
@@ -38,6 +38,6 @@ export function jsonFileWriter<T>(
   };
   return (value) => {
     latest = JSON.stringify(value);
-    writes.run(write).catch(onError);
+    return writes.run(write).catch(onError);
   };
 }

@@ -18,8 +18,11 @@ import { encodeRecord, readRecords } from "./record.ts";
  * Headers are JSON; the other records are sync protocol frames (proto/README.md). Generations order the files. Deltas
  * are numbered consecutively across journals, so that a gap is detected. If a batch of updates needs several records,
  * only the last one advances the sequence number, and the batch is restored only if that record is complete.
+ *
+ * Version 2 has the same layout as version 1, but may hold a scoped stream. An agent that knows only version 1 must
+ * not restore that: it would skip the peer groups, and enforce deny rules without their members.
  */
-const STATE_VERSION = 1;
+export const STATE_VERSION = 2;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
 export const TEMPORARY_FILE = "base.tmp";
@@ -29,6 +32,8 @@ export const STARTING_FILE = "starting";
 export const SCOPE_FILE = "workloads.json";
 /** Name of the file that stores the addresses of the agent's servers as JSON. */
 export const SERVERS_FILE = "servers.json";
+/** Name of the file that stores the `AddressCheckpoint` as JSON. */
+export const ADDRESSES_FILE = "addresses.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
 export const MANIFESTS_DIRECTORY = "manifests";
 /** Returns the name under which a JSON file is written before it replaces the previous version. */
@@ -47,6 +52,8 @@ export interface StatePosition {
   /** Sequence number of the last saved delta. */
   readonly sequence: number;
   readonly baseBytes: number;
+  /** Format version of the base snapshot. */
+  readonly version: number;
 }
 
 interface JournalsEnd extends StateHeader {
@@ -55,6 +62,7 @@ interface JournalsEnd extends StateHeader {
 }
 
 interface StateHeader {
+  readonly version: number;
   readonly hostname: string;
   /** Generation number of the base or journal file that has this header. */
   readonly generation: number;
@@ -71,7 +79,7 @@ export function journalName(generation: number): string {
   return `journal.${generation}`;
 }
 
-export function headerRecord(header: StateHeader): Buffer {
+export function headerRecord(header: Omit<StateHeader, "version">): Buffer {
   return encodeRecord(Buffer.from(JSON.stringify({ magic: MAGIC, version: STATE_VERSION, ...header }), "utf8"));
 }
 
@@ -114,7 +122,7 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     BASE_FILE,
     TEMPORARY_FILE,
     STARTING_FILE,
-    ...[SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryName(name)]),
+    ...[ADDRESSES_FILE, SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryName(name)]),
     ...journals,
     ...(await listSetAside(directory)),
   ];
@@ -241,9 +249,10 @@ function parseHeader(body: Buffer): StateHeader | undefined {
       string,
       unknown
     >;
-    if (magic !== MAGIC || version !== STATE_VERSION || typeof hostname !== "string") return undefined;
+    if (magic !== MAGIC || (version !== 1 && version !== STATE_VERSION) || typeof hostname !== "string")
+      return undefined;
     if (typeof generation !== "number" || typeof sequence !== "number" || typeof atMs !== "number") return undefined;
-    return { hostname, generation, sequence, atMs };
+    return { version, hostname, generation, sequence, atMs };
   } catch {
     return undefined;
   }

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdtempSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -8,7 +17,8 @@ import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } fro
 import fc from "fast-check";
 import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
-import { readState } from "./state-files.ts";
+import { encodeRecord } from "./record.ts";
+import { endRecord, readState, snapshotRecord } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
 const root = tempDirectory();
@@ -249,4 +259,23 @@ test("restores the newest value of each key after any sequence of appends, snaps
     }),
     { numRuns: 30 },
   );
+});
+
+test("restores format 1, and leaves no file of that format for an older agent after the first change", async () => {
+  const directory = newDirectory();
+  const header = { magic: "bulrush agent state", version: 1, hostname: "h", generation: 1, sequence: 0, atMs: 7 };
+  const records = [
+    encodeRecord(Buffer.from(JSON.stringify(header))),
+    snapshotRecord([setting("A", "1")]),
+    endRecord(1),
+  ];
+  mkdirSync(directory);
+  writeFileSync(join(directory, "base"), Buffer.concat(records));
+  const { store } = rig(directory);
+  assert.deepEqual(await store.restore(() => {}), { atMs: 7 });
+  store.append([setting("B", "1")]);
+  await store.close();
+  assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
+  for (const name of readdirSync(directory))
+    assert.match(readFileSync(join(directory, name), "latin1"), /"version":2,/);
 });

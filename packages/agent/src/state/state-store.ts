@@ -15,6 +15,7 @@ import {
   readState,
   setStateAside,
   STARTING_FILE,
+  STATE_VERSION,
   type StatePosition,
   TEMPORARY_FILE,
   type UpdateHandler,
@@ -184,7 +185,8 @@ export class StateStore {
    */
   begin(): { write(updates: readonly Update[]): Promise<void>; done(): Promise<void> } {
     const { directory, logger } = this.#options;
-    if (this.#state.phase !== "saving") this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0 });
+    if (this.#state.phase !== "saving")
+      this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0, version: STATE_VERSION });
     void this.#run((writer) => writer.startBase());
     return {
       write: (updates) => this.#run((writer) => writer.writeBase(updates)),

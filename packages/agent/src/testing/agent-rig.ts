@@ -105,6 +105,8 @@ export interface AgentRig {
   /** The agent's source callbacks, through which a test delivers updates. */
   readonly source: SourceCallbacks;
   readonly acks: number[];
+  /** Each list of static pod namespaces that the agent passed to the fake source. */
+  readonly staticNamespaces: (readonly string[])[];
   readonly requests: { reason: string; exitCode: number }[];
   /** The connection status that the fake source reports. */
   report: { connected: boolean; detail: string };
@@ -152,6 +154,7 @@ export function agentRig(
   const dataplane = new FakeDataplane();
   const requests: { reason: string; exitCode: number }[] = [];
   const acks: number[] = [];
+  const staticNamespaces: (readonly string[])[] = [];
   const controller = new AbortController();
   let callbacks: SourceCallbacks | undefined;
   const state: Pick<AgentRig, "restored" | "report" | "sourceStopped" | "nodeReport"> = {
@@ -177,6 +180,7 @@ export function agentRig(
           return Promise.resolve();
         },
         ack: (sequence) => void acks.push(sequence),
+        setStaticNamespaces: (namespaces) => void staticNamespaces.push(namespaces),
         reportNode: (report) => void (state.nodeReport = report),
         report: () => state.report,
       };
@@ -203,6 +207,7 @@ export function agentRig(
     dataplane,
     source,
     acks,
+    staticNamespaces,
     requests,
     async sync(updates: readonly Update[]) {
       await source.onStatusUpdated("resync");

@@ -21,6 +21,8 @@ export interface ExplainDetails extends Partial<NodeLookup> {
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Looks up labels, usually in the graph. If set, the steps say why each rule does or does not match the peer. */
   readonly itemsAt?: MatchContext["itemsAt"];
+  /** True if the graph has only the scope of one node, so that an unknown address may be a pod. */
+  readonly isScoped?: boolean;
   /** Tells whether the source has resolved the destination address for a rule's domain names. Only an agent knows. */
   readonly isResolved?: MatchContext["isResolved"];
   /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
@@ -143,6 +145,7 @@ function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: Ex
     originalPort: original?.port,
     describeIpSet,
     itemsAt,
+    isScoped: details.isScoped,
     isResolved: details.isResolved,
   });
   const lookup = { ...details, settingsOf: details.settingsOf ?? (() => (defaultSettings ??= nodeSettings())) };

@@ -17,6 +17,8 @@ interface Peer {
   readonly name: string;
   readonly address: Address | undefined;
   readonly pod: LabeledItem | undefined;
+  /** True if the address may belong to a pod outside the node's scope. */
+  readonly isUnknown: boolean;
 }
 
 const VERBS = { allow: "allows", deny: "denies", pass: "passes", log: "logs" } as const;
@@ -34,8 +36,9 @@ export function explainKubernetesRules(
   const address = direction === "ingress" ? packet.source : packet.destination;
   const items = (address && context.itemsAt?.(address, "endpoint")) ?? [];
   const pod = items.find(({ labels }) => labels.get(ORCHESTRATOR_LABEL) === "k8s");
-  const name = pod ? itemName(pod) : address ? formatAddress(address) : (packet.domain ?? "the peer");
-  const peer: Peer = { direction, name, address, pod };
+  const name = address ? (pod ? itemName(pod, address) : formatAddress(address)) : (packet.domain ?? "the peer");
+  const isUnknown = Boolean(context.isScoped && address && !pod && !context.itemsAt?.(address, "node").length);
+  const peer: Peer = { direction, name, address, pod, isUnknown };
   const calicoTiers = new Set(
     verdict.steps.flatMap(({ policy, tier }) => (policy === "" || isKubernetesPolicy(policy) ? [] : tier)),
   );
@@ -61,7 +64,7 @@ export function explainKubernetesRules(
   return {
     steps,
     ...(last && isKubernetesPolicy(verdict.policy) && { why: `the rule ${last.why}` }),
-    ...(verdict.isolatedBy && { missingRule: missingRule(packet, direction, pod) }),
+    ...(verdict.isolatedBy && { missingRule: missingRule(packet, direction, pod, isUnknown) }),
   };
 }
 
@@ -147,10 +150,11 @@ function peerFacts(context: MatchContext, peer: Peer, rules: readonly DataplaneR
   const sets = rules.flatMap((rule) => peerSet(context, peer.direction, rule) ?? []);
   const facts = [...Map.groupBy(sets, ({ kind }) => (kind === "node" ? "node" : "pod"))].flatMap(([kind, group]) => {
     const item = kind === "pod" ? pod : address && context.itemsAt?.(address, "node")[0];
-    if (item === undefined) return `${name} is not a ${kind}`;
+    if (kind === "pod" && peer.isUnknown) return `this node has no labels for ${name} (use --live)`;
+    if (item === undefined || address === undefined) return `${name} is not a ${kind}`;
     return labelFacts(
       group.map(({ selector }) => selector),
-      itemName(item),
+      itemName(item, address),
       item.labels,
     );
   });

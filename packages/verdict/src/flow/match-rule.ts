@@ -46,6 +46,8 @@ export interface RuleContext {
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
   /** Looks up the labels of whatever has an address. If set, reasons name the labels that do not match. */
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
+  /** True if `itemsAt` knows only Nodes, one node's endpoints, and the peers that the rules on that node select. */
+  readonly isScoped?: boolean | undefined;
   /** If set, `nodes` peers also match the destination as if it were this address. */
   readonly destinationAsNode?: Address | undefined;
   /** Returns whether the source has resolved the destination address for any of the patterns. Overrides `packet.domain`. */
@@ -297,8 +299,12 @@ function memberText(id: string, address: Address | undefined, context: RuleConte
   const isNode = description.kind === "node";
   const parts = context
     .itemsAt(address, isNode ? "node" : "endpoint")
-    .map((item) => `${itemName(item)}: ${mismatchText(description.selector, item.labels) || "the selector matches"}`);
-  return ` (${parts.join(", ") || `no ${isNode ? "node" : "endpoint or network set"} has this address`})`;
+    .map(
+      (item) =>
+        `${itemName(item, address)}: ${mismatchText(description.selector, item.labels) || "the selector matches"}`,
+    );
+  const searched = isNode ? "node" : `endpoint or network set${context.isScoped ? " known to this node" : ""}`;
+  return ` (${parts.join(", ") || `no ${searched} has this address`})`;
 }
 
 /** Describes an IP set. `written` replaces its selector, which also has the terms that conversion adds. */

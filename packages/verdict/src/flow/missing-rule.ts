@@ -15,20 +15,28 @@ const VOLATILE = /(?:hash|uid|pod-name|-index|generation|version|chart|job-name)
  * allow more than the peer's application and the packet's port.
  *
  * @param pod The peer, if it is a pod.
+ * @param isUnknown Whether the peer may be a pod whose labels are not known.
  */
-export function missingRule(packet: Packet, direction: Direction, pod: LabeledItem | undefined): string {
+export function missingRule(
+  packet: Packet,
+  direction: Direction,
+  pod: LabeledItem | undefined,
+  isUnknown: boolean,
+): string {
   const comments: string[] = [];
   const address = direction === "ingress" ? packet.source : packet.destination;
   let peer: string;
-  if (pod !== undefined) {
+  if (pod !== undefined && address !== undefined) {
     const own = [...pod.labels].filter(([name]) => scopeOf(name) === "own");
     const choices = [own.filter(([name]) => IDENTITY.test(name)), own.filter(([name]) => !VOLATILE.test(name)), own];
     const labels = choices.find(({ length }) => length > 0) ?? [];
-    if (labels.length === 0) comments.push(`${itemName(pod)} has no labels, so this selects its whole namespace`);
+    if (labels.length === 0)
+      comments.push(`${itemName(pod, address)} has no labels, so this selects its whole namespace`);
     const namespace = selectorYaml([[NAMESPACE_NAME_LABEL, pod.labels.get(NAMESPACE_LABEL) ?? ""]]);
     peer = `namespaceSelector: ${namespace}, podSelector: ${selectorYaml(labels)}`;
   } else {
     if (address === undefined) comments.push("a NetworkPolicy cannot name the peer; narrow the CIDR to its addresses");
+    if (isUnknown) comments.push("if the peer is a pod, use --live for a rule that selects it by label");
     const cidr = address === undefined ? (packet.ipVersion === 4 ? "0.0.0.0/0" : "::/0") : formatCidr(cidrOf(address));
     peer = `ipBlock: {cidr: ${scalar(cidr)}}`;
   }

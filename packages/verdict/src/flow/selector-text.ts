@@ -3,6 +3,7 @@
 
 import { formatList } from "@bulrush/base";
 import type { LabeledItem } from "@bulrush/calc";
+import { type Address, formatAddress } from "@bulrush/ip";
 import {
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
@@ -24,9 +25,19 @@ import {
 export const NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name";
 const NAMESPACE_NAMES = [NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX + NAMESPACE_NAME_LABEL];
 
-/** Returns "namespace/pod", "host endpoint node/name", "network set name" or "node name". */
-export function itemName({ path }: LabeledItem): string {
+/**
+ * Names the item that has `address`: "namespace/pod", "host endpoint node/name", "network set name" or "node name". A
+ * peer group has no pod names, so its member is "pod 10.0.0.1 (namespace shop)".
+ */
+export function itemName({ path, labels }: LabeledItem, address: Address): string {
   const key = parseKey(path);
+  if (key?.type === "PeerGroup") {
+    const [kind, namespace] = [
+      labels.get(ORCHESTRATOR_LABEL) === "k8s" ? "pod" : "workload",
+      labels.get(NAMESPACE_LABEL),
+    ];
+    return `${kind} ${formatAddress(address)}${namespace === undefined ? "" : ` (namespace ${namespace})`}`;
+  }
   if (key?.type === "WorkloadEndpoint") return key.workload;
   if (key?.type === "HostEndpoint") return `host endpoint ${key.hostname}/${key.endpoint}`;
   return key && "name" in key ? `${key.type === "NetworkSet" ? "network set" : "node"} ${key.name}` : path;

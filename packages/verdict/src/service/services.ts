@@ -41,15 +41,19 @@ export class Services {
   readonly #state: DataplaneState;
   readonly #ends: KnownEnds;
   readonly #updates: readonly Update[] | undefined;
+  readonly #isScoped: boolean;
   readonly #services: ReadonlyMap<string, ServiceResource>;
   readonly #slices: ReadonlyMap<string | undefined, readonly EndpointSliceResource[]>;
   /** The Services of each cluster IP, external IP and load balancer IP, and of each node port as `:PORT`. */
   readonly #frontends: ReadonlyMap<string, readonly (Target & { readonly key: string })[]>;
   #pods: ReturnType<typeof selectablePods> | undefined;
 
-  /** @param updates The datastore's contents. An agent has none, so it recognizes a Service but cannot resolve it. */
-  constructor(state: DataplaneState, ends: KnownEnds, updates?: readonly Update[]) {
-    [this.#state, this.#ends, this.#updates] = [state, ends, updates];
+  /**
+   * @param updates The datastore's contents. An agent has none, so it recognizes a Service but cannot resolve it.
+   * @param isScoped Whether the state may lack Services and namespaces.
+   */
+  constructor(state: DataplaneState, ends: KnownEnds, updates?: readonly Update[], isScoped = false) {
+    [this.#state, this.#ends, this.#updates, this.#isScoped] = [state, ends, updates, isScoped];
     const values = (kind: string): unknown[] =>
       (updates ?? []).flatMap(({ key, value }) =>
         key.type === "Resource" && key.kind === kind && value ? [value] : [],
@@ -76,10 +80,18 @@ export class Services {
     if (parseAddress(podAddress ?? "")) return { flows: [{ ...flow, to: podAddress }] };
     const source = this.#resolve(flow.from);
     const target = this.#byAddress(flow, flow.to) ?? this.#byName(flow.to, source);
-    if (target === undefined) return { flows: [flow] };
+    if (target === undefined) {
+      if (!this.#isScoped || !this.#mayBeService(flow.to)) return { flows: [flow] };
+      const note = `the verdict holds only if this flow to ${flow.to} does not go to a Service, which the agent cannot tell; use --live`;
+      return { note, flows: [flow] };
+    }
     const { service } = target;
     const resource = this.#services.get(service);
     if (resource === undefined) {
+      if (this.#isScoped)
+        return {
+          problem: `Cannot look up ${flow.to}: the agent does not receive all Services; use --live, or name a backend`,
+        };
       const suggestion = nearestName(service, [...this.#services.keys()]);
       const hint = suggestion === undefined ? "" : `; did you mean "${suggestion}"?`;
       return { problem: `Unknown service "${service}"${flow.to.startsWith("service:") ? "" : ` (${flow.to})`}${hint}` };
@@ -102,6 +114,12 @@ export class Services {
   #resolve(text: unknown): ResolvedEnd | undefined {
     const end = typeof text === "string" ? this.#ends.find(text, "from") : undefined;
     return end === undefined || "problem" in end ? undefined : resolveEnd(this.#state, end);
+  }
+
+  /** Returns whether a destination could be a DNS name, an address or a node port of a Service. */
+  #mayBeService(to: string): boolean {
+    const end = this.#resolve(to);
+    return end === undefined ? serviceNames(to, undefined).length > 0 : end.workload === undefined;
   }
 
   #byAddress(flow: FlowText, to: string): Target | undefined {
