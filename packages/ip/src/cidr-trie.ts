@@ -1,5 +1,5 @@
 import type { Address } from "./address.ts";
-import { type Cidr, cidrOf, containsCidr, maskCidr } from "./cidr.ts";
+import { type Cidr, cidrOf, containsCidr, isMasked, maskCidr } from "./cidr.ts";
 
 interface Node<V> {
   readonly cidr: Cidr;
@@ -36,8 +36,7 @@ export class CidrTrie<V> {
 
   /** Adds or replaces the value for a CIDR. */
   set(key: Cidr, value: V): void {
-    const cidr = maskCidr(key);
-    this.#root = this.#insert(this.#root, cidr, value);
+    this.#root = this.#insert(this.#root, isMasked(key) ? key : maskCidr(key), value);
   }
 
   #insert(node: Node<V> | undefined, cidr: Cidr, value: V): Node<V> {
@@ -97,8 +96,7 @@ export class CidrTrie<V> {
   }
 
   /** Returns the value for exactly this CIDR, or undefined if it is absent. */
-  get(key: Cidr): V | undefined {
-    const cidr = maskCidr(key);
+  get(cidr: Cidr): V | undefined {
     let node = this.#root;
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.cidr.prefixLength === cidr.prefixLength) return node.value;
@@ -107,9 +105,8 @@ export class CidrTrie<V> {
     return undefined;
   }
 
-  /** Yields the entries whose CIDR contains or equals `key`, shortest prefix first. */
-  *ancestors(key: Cidr): Generator<readonly [Cidr, V]> {
-    const cidr = maskCidr(key);
+  /** Yields the entries whose CIDR contains or equals `cidr`, shortest prefix first. */
+  *ancestors(cidr: Cidr): Generator<readonly [Cidr, V]> {
     let node = this.#root;
     while (node !== undefined && containsCidr(node.cidr, cidr)) {
       if (node.present) yield [node.cidr, node.value as V];
@@ -125,9 +122,8 @@ export class CidrTrie<V> {
     return best;
   }
 
-  /** Yields the entries whose CIDR is within or equal to `key`, sorted by address and then by prefix length. */
-  *descendants(key: Cidr): Generator<readonly [Cidr, V]> {
-    const cidr = maskCidr(key);
+  /** Yields the entries whose CIDR is within or equal to `cidr`, sorted by address and then by prefix length. */
+  *descendants(cidr: Cidr): Generator<readonly [Cidr, V]> {
     let node = this.#root;
     while (node !== undefined && !containsCidr(cidr, node.cidr)) {
       if (!containsCidr(node.cidr, cidr)) return;
@@ -141,9 +137,10 @@ export class CidrTrie<V> {
   }
 }
 
-function* walk<V>(node: Node<V> | undefined): Generator<readonly [Cidr, V]> {
-  if (node === undefined) return;
-  if (node.present) yield [node.cidr, node.value as V];
-  yield* walk(node.zero);
-  yield* walk(node.one);
+function* walk<V>(root: Node<V> | undefined): Generator<readonly [Cidr, V]> {
+  const stack: Node<V>[] = [];
+  for (let node = root; node !== undefined; node = node.zero ?? stack.pop()) {
+    if (node.present) yield [node.cidr, node.value as V];
+    if (node.one !== undefined) stack.push(node.one);
+  }
 }

@@ -76,7 +76,9 @@ export function isHostCidr(cidr: Cidr): boolean {
 /** Returns whether a CIDR contains an address. Returns false if their IP families differ. */
 export function containsAddress(cidr: Cidr, address: Address): boolean {
   if (cidr.family !== address.family) return false;
-  return cidr.words.every((word, i) => ((word ^ (address.words[i] ?? 0)) & wordMask(cidr.prefixLength, i)) === 0);
+  for (let i = 0, bits = cidr.prefixLength; bits > 0; i++, bits -= 32)
+    if (Math.clz32((cidr.words[i] ?? 0) ^ (address.words[i] ?? 0)) < Math.min(bits, 32)) return false;
+  return true;
 }
 
 /** Returns whether the CIDR `outer` contains or equals `inner`. */

@@ -1,12 +1,14 @@
+import { must } from "@bulrush/base";
 import { type ConfigLayer, datastoreLayers, type FelixConfig } from "@bulrush/config";
-import type { Update } from "@bulrush/model";
+import type { IPPool, NodeResource, Update } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
+import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
+import { PodCidrPools } from "../routes/pod-cidr-pools.ts";
 import { CalcGraph } from "./calc-graph.ts";
-import type { CalcGraphConfig } from "./config.ts";
+import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 
 /** The configuration that a datastore holds for one host. */
 interface SettingsProbe {
-  readonly hostname: string;
   /** The updates that affect configuration. */
   readonly inputs: readonly Update[];
   /** The datastore's ready flag. */
@@ -14,19 +16,22 @@ interface SettingsProbe {
   readonly layers: readonly ConfigLayer[];
 }
 
-const NO_ENCAPSULATION: Encapsulation = {
-  msg: "Encapsulation",
-  ipip_enabled: false,
-  vxlan_enabled: false,
-  vxlan_enabled_v6: false,
-  no_encap_needed: false,
-};
-
 /** Extracts a host's settings from the contents of a datastore, before its graph exists. The updates must be valid. */
 export function probeSettings(updates: Iterable<Update>, hostname: string): SettingsProbe {
   const inputs = Iterator.from(updates).filter(affectsConfig).toArray();
-  const { isReady, layers } = runGraph(inputs, hostname, {});
-  return { hostname, inputs, isReady, layers };
+  const probe = { inputs, isReady: true, layers: [] as ConfigLayer[] };
+  // A temporary graph avoids a second implementation of node selectors.
+  const graph = new CalcGraph({
+    hostname,
+    sink(message) {
+      if (message.msg === "DatastoreNotReady") probe.isReady = false;
+      else if (message.msg === "ConfigUpdate") probe.layers = datastoreLayers(message.source_to_raw_config);
+    },
+  });
+  graph.onUpdates(inputs.filter((update) => !isOfOtherHost(update, hostname)));
+  graph.onStatusUpdated("in-sync");
+  graph.flush();
+  return probe;
 }
 
 /**
@@ -34,7 +39,7 @@ export function probeSettings(updates: Iterable<Update>, hostname: string): Sett
  * report.
  */
 export function probeGraphConfig(
-  { inputs, hostname }: SettingsProbe,
+  { inputs }: SettingsProbe,
   settings: FelixConfig,
 ): { readonly graph: Partial<CalcGraphConfig>; readonly encapsulation: Encapsulation } {
   const config: Partial<CalcGraphConfig> = {
@@ -53,7 +58,7 @@ export function probeGraphConfig(
       },
     }),
   };
-  const { encapsulation } = runGraph(inputs, hostname, config);
+  const encapsulation = probeEncapsulation(inputs, { ...DEFAULT_CALC_CONFIG, ...config });
   const graph = {
     ...config,
     ipipEnabled: encapsulation.ipip_enabled,
@@ -64,26 +69,20 @@ export function probeGraphConfig(
   return { graph, encapsulation };
 }
 
-/**
- * Derives the ready flag, settings and encapsulation by running a temporary calculation graph. This avoids duplicating
- * the graph's handling of node selectors and IP pools.
- */
-function runGraph(inputs: readonly Update[], hostname: string, config: Partial<CalcGraphConfig>) {
-  const result = { isReady: true, layers: [] as ConfigLayer[], encapsulation: NO_ENCAPSULATION };
-  const graph = new CalcGraph({
-    hostname,
-    config,
-    sink(message) {
-      if (message.msg === "DatastoreNotReady") result.isReady = false;
-      else if (message.msg === "ConfigUpdate") result.layers = datastoreLayers(message.source_to_raw_config);
-      else if (message.msg === "Encapsulation") result.encapsulation = message;
-    },
-  });
-  graph.onStatusUpdated("resync");
-  graph.onUpdates(inputs);
-  graph.onStatusUpdated("in-sync");
-  graph.flush();
-  return result;
+function probeEncapsulation(inputs: readonly Update[], config: CalcGraphConfig): Encapsulation {
+  const messages: Encapsulation[] = [];
+  const resolver = new EncapsulationResolver({ onEncapsulation: (message) => void messages.push(message) }, config);
+  const pools = new PodCidrPools(config.podCidrPools, (cidr, pool) => resolver.setPool(cidr, pool));
+  for (const { key, value } of inputs)
+    if (key.type === "IPPool") pools.setPool(key.cidr, value as IPPool);
+    else if (key.type === "Resource" && key.kind === "Node") pools.setNode(key.name, value as NodeResource);
+  resolver.flush();
+  return must(messages[0], "the message of the first flush");
+}
+
+function isOfOtherHost({ key }: Update, hostname: string): boolean {
+  if (key.type === "HostConfig") return key.hostname !== hostname;
+  return key.type === "Resource" && key.kind === "Node" && key.name !== hostname;
 }
 
 function affectsConfig({ key, value }: Update): boolean {

@@ -7,13 +7,13 @@ import type { EventSequencer } from "../sequencer/event-sequencer.ts";
  * Derives the required encapsulation types from the IP pools. Reports them on the first flush and after each change.
  */
 export class EncapsulationResolver {
-  readonly #sequencer: EventSequencer;
+  readonly #sequencer: Pick<EventSequencer, "onEncapsulation">;
   readonly #config: CalcGraphConfig;
   readonly #pools = new Map<string, IPPool>();
   #last: Encapsulation | undefined;
   #dirty = true;
 
-  constructor(sequencer: EventSequencer, config: CalcGraphConfig) {
+  constructor(sequencer: Pick<EventSequencer, "onEncapsulation">, config: CalcGraphConfig) {
     this.#sequencer = sequencer;
     this.#config = config;
   }

@@ -22,10 +22,10 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
     hostname,
     ipv4_addr: ipv4,
     ipv6_addr: ipv6,
-    ...(others.length > 0 && { other_addrs: others }),
+    // The copies have no spare capacity, which the message would retain for every node.
+    ...(others.length > 0 && { other_addrs: others.slice() }),
     asnumber: bgp?.asNumber === undefined || bgp.asNumber === null ? "" : String(bgp.asNumber),
-    labels: new Map(Object.entries(node.metadata.labels ?? {})),
-    ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),
+    ...(podCidrs.length > 0 && { pod_cidrs: podCidrs.slice() }),
     ...(node.metadata.annotations?.[NETWORKING_ANNOTATION] === "CrossSubnet" && { cross_subnet: true }),
   };
 }

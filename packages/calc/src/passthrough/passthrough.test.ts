@@ -45,13 +45,7 @@ function syncedHarness(config: ConstructorParameters<typeof GraphHarness>[1] = {
   return harness;
 }
 
-const meta = (
-  ipv4: string,
-  ipv6 = "",
-  asnumber = "",
-  labels: Record<string, string> = {},
-  ...others: string[]
-): unknown => ({
+const meta = (ipv4: string, ipv6 = "", asnumber = "", ...others: string[]): unknown => ({
   h: {
     msg: "HostMetadataUpdate",
     hostname: "h",
@@ -59,7 +53,6 @@ const meta = (
     ipv6_addr: ipv6,
     ...(others.length > 0 && { other_addrs: others }),
     asnumber,
-    labels: new Map(Object.entries(labels)),
   },
 });
 const INTERNAL = { address: "10.1.0.1", type: "InternalIP" } as const;
@@ -72,12 +65,12 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
     kvs: [
       node("h", { bgp: { ipv4Address: "10.0.0.1/24", ipv6Address: "dead:beef:1::2/96", asNumber: 7 } }, { a: "b" }),
     ],
-    expect: { others: { hostMetadata: meta("10.0.0.1/24", "dead:beef:1::2/96", "7", { a: "b" }) } },
+    expect: { others: { hostMetadata: meta("10.0.0.1/24", "dead:beef:1::2/96", "7") } },
   },
   {
     name: "internal before external",
     kvs: [node("h", { addresses: [EXTERNAL, INTERNAL, { address: "fd00::1", type: "InternalIP" }] })],
-    expect: { others: { hostMetadata: meta("10.1.0.1/32", "fd00::1/128", "", {}, "10.2.0.1") } },
+    expect: { others: { hostMetadata: meta("10.1.0.1/32", "fd00::1/128", "", "10.2.0.1") } },
   },
   {
     name: "external only",
@@ -92,17 +85,17 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
   {
     name: "a bare BGP address",
     kvs: [node("h", { bgp: { ipv4Address: "10.0.0.1" } })],
-    expect: { others: { hostMetadata: meta("", "", "", {}, "10.0.0.1") } },
+    expect: { others: { hostMetadata: meta("", "", "", "10.0.0.1") } },
   },
   {
     name: "an address without a type",
     kvs: [node("h", { addresses: [{ address: "10.1.0.1" }] })],
-    expect: { others: { hostMetadata: meta("", "", "", {}, "10.1.0.1") } },
+    expect: { others: { hostMetadata: meta("", "", "", "10.1.0.1") } },
   },
   {
     name: "only a tunnel address in BGP",
     kvs: [node("h", { bgp: { ipv4IPIPTunnelAddr: "10.9.0.1", asNumber: 5 }, addresses: [INTERNAL] })],
-    expect: { others: { hostMetadata: meta("10.1.0.1/32", "", "5", {}, "10.9.0.1") } },
+    expect: { others: { hostMetadata: meta("10.1.0.1/32", "", "5", "10.9.0.1") } },
   },
   {
     name: "an empty BGP spec removes the metadata",

@@ -68,7 +68,6 @@ sequence(
               ipv4_addr: "192.168.0.1/32",
               ipv6_addr: "",
               asnumber: "",
-              labels: new Map(),
             },
           },
         },

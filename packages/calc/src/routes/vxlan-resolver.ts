@@ -9,7 +9,7 @@ type Setting = (typeof SETTINGS)[number];
 interface Node {
   ipv4: string;
   ipv6: string;
-  readonly settings: Map<Setting, string>;
+  readonly settings: Partial<Record<Setting, string | undefined>>;
 }
 
 /**
@@ -41,8 +41,7 @@ export class VxlanResolver {
     const setting = SETTINGS.find((candidate) => candidate === name);
     if (setting === undefined) return;
     const { settings } = this.#node(hostname);
-    if (value) settings.set(setting, value);
-    else settings.delete(setting);
+    settings[setting] = value || undefined;
     this.#dirty.add(hostname);
   }
 
@@ -50,7 +49,7 @@ export class VxlanResolver {
     for (const name of this.#dirty) {
       const node = this.#nodes.get(name);
       const vtep = node && endpointOf(name, node);
-      if (node !== undefined && node.ipv4 === "" && node.ipv6 === "" && node.settings.size === 0)
+      if (node !== undefined && node.ipv4 === "" && node.ipv6 === "" && !Object.values(node.settings).some(Boolean))
         this.#nodes.delete(name);
       const sent = this.#sent.get(name);
       if (vtep === undefined) {
@@ -67,25 +66,25 @@ export class VxlanResolver {
 
   #node(name: string): Node {
     let node = this.#nodes.get(name);
-    if (node === undefined) this.#nodes.set(name, (node = { ipv4: "", ipv6: "", settings: new Map() }));
+    if (node === undefined) this.#nodes.set(name, (node = { ipv4: "", ipv6: "", settings: {} }));
     return node;
   }
 }
 
 /** Returns a node's VTEP, or `undefined` if neither IP family has both a node address and a tunnel address. */
 function endpointOf(name: string, { ipv4, ipv6, settings }: Node): VXLANTunnelEndpointUpdate | undefined {
-  const tunnel4 = settings.get("IPv4VXLANTunnelAddr");
-  const tunnel6 = settings.get("IPv6VXLANTunnelAddr");
+  const tunnel4 = settings.IPv4VXLANTunnelAddr;
+  const tunnel6 = settings.IPv6VXLANTunnelAddr;
   const has4 = ipv4 !== "" && tunnel4 !== undefined;
   const has6 = ipv6 !== "" && tunnel6 !== undefined;
   if (!has4 && !has6) return undefined;
   return {
     msg: "VXLANTunnelEndpointUpdate",
     node: name,
-    mac: has4 ? (settings.get("VXLANTunnelMACAddr") ?? derivedVtepMac(name, 4)) : "",
+    mac: has4 ? (settings.VXLANTunnelMACAddr ?? derivedVtepMac(name, 4)) : "",
     ipv4_addr: has4 ? tunnel4 : "",
     parent_device_ip: has4 ? ipv4 : "",
-    mac_v6: has6 ? (settings.get("VXLANTunnelMACAddrV6") ?? derivedVtepMac(name, 6)) : "",
+    mac_v6: has6 ? (settings.VXLANTunnelMACAddrV6 ?? derivedVtepMac(name, 6)) : "",
     ipv6_addr: has6 ? tunnel6 : "",
     parent_device_ipv6: has6 ? ipv6 : "",
   };

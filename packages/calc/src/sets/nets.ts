@@ -60,5 +60,5 @@ export function maskedNets(list: readonly string[]): readonly string[] {
  */
 export function nodeNets(node: NodeResource, isLocal = false): readonly string[] {
   const nets = hostNets(allNodeAddresses(node)).filter((net) => net !== LOCAL_NODE_MEMBER);
-  return isLocal ? [...nets, LOCAL_NODE_MEMBER] : nets;
+  return isLocal ? [...nets, LOCAL_NODE_MEMBER] : nets.slice();
 }

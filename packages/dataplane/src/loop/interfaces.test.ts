@@ -192,7 +192,6 @@ describe("interfaces, routes and sysctls", () => {
     ipv4_addr: "192.0.2.1/24",
     ipv6_addr: "",
     asnumber: "",
-    labels: new Map(),
     ...more,
   });
   const pool: ToDataplane = {

@@ -82,7 +82,6 @@ const SEED_MESSAGES: readonly ToDataplane[] = [
     ipv4_addr: "192.168.0.2/24",
     ipv6_addr: "fd00::2/64",
     asnumber: "",
-    labels: new Map(),
   },
   {
     msg: "IPAMPoolUpdate",

@@ -17,7 +17,6 @@ export const BASE: readonly ToDataplane[] = [
     ipv4_addr: "192.168.7.1/24",
     ipv6_addr: "",
     asnumber: "",
-    labels: new Map(),
     pod_cidrs: POD_CIDRS,
   },
   profile("open", ALLOW, ALLOW),

@@ -20,7 +20,6 @@ const OTHER_NODE: ToDataplane = {
   ipv4_addr: "192.168.7.9/24",
   ipv6_addr: "",
   asnumber: "",
-  labels: new Map(),
   pod_cidrs: ["10.66.0.0/24"],
 };
 

@@ -105,7 +105,6 @@ export function parseMessage(command: string, rest: string): ToDataplane {
         ipv4_addr: args[0] ?? "",
         ipv6_addr: args[1] ?? "",
         asnumber: "",
-        labels: new Map(),
       };
     case "tunnel":
       return args[0]?.includes(":") === true

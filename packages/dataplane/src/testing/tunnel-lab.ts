@@ -38,7 +38,7 @@ export const IP = {
 
 export function node(hostname: string, ipv4: string, ipv6: string, podCidr: string): HostMetadataUpdate {
   const addresses = { ipv4_addr: `${ipv4}/24`, ipv6_addr: `${ipv6}/64` };
-  return { msg: "HostMetadataUpdate", hostname, ...addresses, asnumber: "", labels: new Map(), pod_cidrs: [podCidr] };
+  return { msg: "HostMetadataUpdate", hostname, ...addresses, asnumber: "", pod_cidrs: [podCidr] };
 }
 
 export const NODES: readonly ToDataplane[] = [

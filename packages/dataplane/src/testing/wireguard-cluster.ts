@@ -37,7 +37,6 @@ export const host = (hostname: string, address: string, address6 = ""): ToDatapl
   ipv4_addr: `${address}/24`,
   ipv6_addr: address6,
   asnumber: "",
-  labels: new Map(),
 });
 export const block = (
   dst: string,

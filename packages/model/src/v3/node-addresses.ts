@@ -33,11 +33,23 @@ export interface NodeAddresses {
   readonly tunnels: readonly TunnelAddress[];
 }
 
+/** Five parts of the calculation graph ask about each Node in turn. They share one result and its strings. */
+let last: { readonly node: NodeResource; readonly addresses: NodeAddresses; all?: readonly string[] } | undefined;
+
+function cacheOf(node: NodeResource): NonNullable<typeof last> {
+  if (last === undefined || last.node !== node) last = { node, addresses: parseNodeAddresses(node) };
+  return last;
+}
+
 /**
  * Extracts a node's addresses, skipping malformed values. The primary addresses come from the BGP spec if it has any.
  * Otherwise each IP family uses the first internal address, or else the first external address.
  */
 export function nodeAddresses(node: NodeResource): NodeAddresses {
+  return cacheOf(node).addresses;
+}
+
+function parseNodeAddresses(node: NodeResource): NodeAddresses {
   const spec = node.spec ?? {};
   const bgp4 = parseNetwork(spec.bgp?.ipv4Address, 4);
   const bgp6 = parseNetwork(spec.bgp?.ipv6Address, 6);
@@ -67,10 +79,12 @@ export function nodeAddresses(node: NodeResource): NodeAddresses {
  * Returns every address that the datastore knows a node to have, in canonical form and without duplicates: its own
  * addresses, its tunnel addresses, and its gateway and overlay addresses on the pod network.
  */
-export function allNodeAddresses(node: NodeResource): string[] {
-  const { hosts, tunnels } = nodeAddresses(node);
+export function allNodeAddresses(node: NodeResource): readonly string[] {
+  const cache = cacheOf(node);
+  if (cache.all !== undefined) return cache.all;
+  const { hosts, tunnels } = cache.addresses;
   const addresses = [...hosts, ...tunnels.map(({ cidr }) => cidr), ...podNetworkAddresses(node)];
-  return [...new Set(addresses.map(formatAddress))];
+  return (cache.all = [...new Set(addresses.map(formatAddress))]);
 }
 
 /** Returns the valid entries of `status.podNetworkAddresses`. A resource's status is not validated on the wire. */

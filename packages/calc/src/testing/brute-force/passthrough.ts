@@ -53,7 +53,7 @@ export function expectedPassthrough(view: View): Sections {
 }
 
 function hostMetadata(node: NodeResource): object | undefined {
-  const { spec, metadata } = node;
+  const { spec } = node;
   const bgp = spec?.bgp;
   const isEmpty = bgp !== undefined && Object.values(bgp).every((value) => value === "" || value === 0);
   if (isEmpty) return undefined;
@@ -70,7 +70,6 @@ function hostMetadata(node: NodeResource): object | undefined {
     ipv6_addr: primary[1],
     ...(others.length > 0 && { other_addrs: others }),
     asnumber: bgp?.asNumber === undefined ? "" : String(bgp.asNumber),
-    labels: new Map(Object.entries(metadata.labels ?? {})),
   };
 }
 

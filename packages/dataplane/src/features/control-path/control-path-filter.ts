@@ -88,6 +88,7 @@ export class ControlPathFilter implements Reconciler {
     if (before !== after) this.#notices = undefined;
     if (!isNew && isDeepStrictEqual(before, after)) return;
     if (message.msg !== "RouteUpdate" && message.msg !== "RouteRemove") return this.#deliver(after?.[0] ?? message);
+    if (before === after && !this.#parts.has(message.dst)) return this.#deliver(message);
 
     const changed = new Set([message.dst]);
     for (const { dst } of (before ?? []) as readonly RouteUpdate[]) {

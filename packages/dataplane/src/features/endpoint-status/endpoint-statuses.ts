@@ -29,8 +29,12 @@ export class EndpointStatuses implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    pushAll(context.messages, [...this.#workloadChanges(), ...this.#hostChanges()]);
-    this.#files?.apply(context, this.#readyWorkloads());
+    const up: LocalWorkload[] = [];
+    pushAll(context.messages, [...this.#workloadChanges(up), ...this.#hostChanges()]);
+    this.#files?.apply(
+      context,
+      up.filter(({ endpoint }) => this.#inputs.routes.hasAttemptedRoutes(endpoint.name)),
+    );
     this.#logInterfaceConflicts(context);
   }
 
@@ -46,15 +50,8 @@ export class EndpointStatuses implements Reconciler {
     this.#losers = new Set(losers.map(({ id }) => workloadKey(id)));
   }
 
-  #readyWorkloads(): LocalWorkload[] {
-    const { endpoints, routes } = this.#inputs;
-    return [...endpoints.all()].filter(
-      ({ id, endpoint }) =>
-        this.#workloads.get(workloadKey(id))?.status === "up" && routes.hasAttemptedRoutes(endpoint.name),
-    );
-  }
-
-  #workloadChanges(): FromDataplane[] {
+  /** Returns the changed statuses, and adds the workloads that are up to `upWorkloads`. */
+  #workloadChanges(upWorkloads: LocalWorkload[]): FromDataplane[] {
     const { endpoints, interfaces, sysctls } = this.#inputs;
     const messages: FromDataplane[] = [];
     const seen = new Set<string>();
@@ -64,6 +61,7 @@ export class EndpointStatuses implements Reconciler {
       const { name, state } = workload.endpoint;
       const owns = endpoints.ownerOf(name) === workload;
       const up = owns && state === "active" && interfaces.get(name)?.up === true && sysctls.isConfigured(name);
+      if (up) upWorkloads.push(workload);
       const status: EndpointStatus = up ? "up" : "down";
       const discovered = workload.attachment === undefined ? {} : { discoveredInterface: name };
       const previous = this.#workloads.get(key);

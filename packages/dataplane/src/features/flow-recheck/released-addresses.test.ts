@@ -72,6 +72,20 @@ describe("released addresses", () => {
     assert.deepEqual([flows.tracked, blockedProtocols()], [[BYSTANDER], []]);
   });
 
+  it("sweeps a small table within one apply, even if the kernel is slow to walk it", async (t) => {
+    const { clock, flows } = host;
+    const [list, now] = [flows.flowsOf.bind(flows), clock.monotonicMs.bind(clock)];
+    flows.flowsOf = function* (addresses) {
+      t.mock.method(clock, "monotonicMs", () => now() + 5);
+      yield* list(addresses);
+    };
+    const applies = (): number => host.status?.counters.applies ?? 0;
+    const before = applies();
+    await host.send(dataplane, released([X]));
+    await host.advance(100);
+    assert.deepEqual([flows.tracked, applies() - before], [[BYSTANDER], 1]);
+  });
+
   it("keeps only the connections that policy allows for the next owner", async () => {
     await host.send(dataplane, released([X], [X]));
     assert.deepEqual(host.flows.tracked, [TCP, BYSTANDER]);

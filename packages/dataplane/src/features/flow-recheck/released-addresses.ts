@@ -38,6 +38,7 @@ interface Sweep {
   readonly addresses: Map<string, Spared>;
   readonly parts: Generator<readonly FlowEntry[]>;
   readonly undecided: FlowEntry[];
+  reads: number;
   busyMs: number;
   isListed: boolean;
   error?: unknown;
@@ -160,7 +161,7 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     const addresses = this.#queued;
     this.#queued = new Map();
     const parts = this.#host.kernel.conntrack.flowsOf(addresses.keys());
-    return (this.#sweep = { addresses, parts, undecided: [], busyMs: 0, isListed: false });
+    return (this.#sweep = { addresses, parts, undecided: [], reads: 0, busyMs: 0, isListed: false });
   }
 
   /** Runs one turn, and the steps that need the rules to be consistent, which they are only during an apply. */
@@ -201,10 +202,14 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
   #read(sweep: Sweep, durationMs: number): void {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();
+    let endMs = startMs + durationMs;
     clearImmediate(this.#turn);
     try {
-      while (isReading(sweep) && clock.monotonicMs() - startMs < durationMs) {
+      while (isReading(sweep) && clock.monotonicMs() < endMs) {
         const part = sweep.parts.next();
+        // With few flows, the first read walks the kernel's whole hash table and little else remains. Ending the turn
+        // here would cost a second apply.
+        if (sweep.reads++ === 0) endMs = clock.monotonicMs() + durationMs;
         if (part.done) sweep.isListed = true;
         else
           for (const entry of part.value)

@@ -79,7 +79,8 @@ export class ClusterRoutes implements Reconciler {
     switch (message.msg) {
       case "RouteUpdate":
         this.#removeRoute(message.dst);
-        this.#addRoute(message);
+        // The underlay already reaches the other nodes' own addresses.
+        if (message.types.some((type) => type !== "REMOTE_HOST")) this.#addRoute(message);
         return;
       case "RouteRemove":
         this.#removeRoute(message.dst);

@@ -164,7 +164,6 @@ describe("IpipDevice", () => {
       ipv4_addr: "192.168.0.1/24",
       ipv6_addr: "",
       asnumber: "",
-      labels: new Map(),
     };
     await host.send(dataplane, node, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(40_000);

@@ -85,7 +85,7 @@ describe("MtuFile", () => {
       const { apply, file, files, interfaces, link, underlay } = setUp({ FelixHostname: "oak", ...settings });
       link("eth0", 1500);
       interfaces.put(holder.name, { ...holder, index: 3, up: true, addresses: new Set(["192.0.2.1"]) });
-      const node = { hostname: "oak", ipv4_addr: "192.0.2.1/24", ipv6_addr: "", asnumber: "", labels: new Map() };
+      const node = { hostname: "oak", ipv4_addr: "192.0.2.1/24", ipv6_addr: "", asnumber: "" };
       underlay.onUpdate({ msg: "HostMetadataUpdate", ...node });
       file.onUpdate(encapsulation({ ipip_enabled: true }));
       apply();

@@ -14,7 +14,6 @@ const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
   ipv4_addr,
   ipv6_addr: "",
   asnumber: "",
-  labels: new Map(),
 });
 const NODE = node("oak", "192.168.7.1/24");
 const plainPool = (cidr: string): ToDataplane => ({

@@ -14,7 +14,7 @@ const DUAL_STACK = encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }
 
 /** Returns the messages that give this node its addresses. */
 const nodeAt = (v4: string, v6 = ""): ToDataplane[] => [
-  { msg: "HostMetadataUpdate", hostname: "oak", ipv4_addr: v4, ipv6_addr: v6, asnumber: "", labels: new Map() },
+  { msg: "HostMetadataUpdate", hostname: "oak", ipv4_addr: v4, ipv6_addr: v6, asnumber: "" },
   tunnelEndpoint("oak", `10.65.0.0, ${MAC_A}, ${v4}`, v6 ? `fd65::1, ${MAC_B}, ${v6}` : undefined),
 ];
 

@@ -73,7 +73,6 @@ kernelTests(import.meta.filename, () => {
         ipv4_addr: "",
         ipv6_addr: "",
         asnumber: "",
-        labels: new Map(),
         pod_cidrs: ["10.77.0.0/24"],
       });
       await assertPaths(lab, { open: [["aws", ["10.77.0.9"]]] });

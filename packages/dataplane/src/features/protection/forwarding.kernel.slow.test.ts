@@ -238,7 +238,6 @@ kernelTests(import.meta.filename, () => {
           ipv4_addr: `${NODES[4].host}/24`,
           ipv6_addr: `${NODES[6].host}/64`,
           asnumber: "",
-          labels: new Map(),
         },
         clusterRoute(block, { dst_node_name: "ext", dst_node_ip: peer }),
         IN_SYNC,

@@ -136,6 +136,7 @@ export class RouteTable {
 
   /** Returns true if every desired route on the interface has been programmed or rejected by the kernel. */
   hasAttemptedRoutes(interfaceName: string): boolean {
+    if (this.#dirty.size === 0) return true;
     for (const key of this.#candidates.keysOf(interfaceName))
       if (this.#dirty.has(key) && !this.#rejected.has(key)) return false;
     return true;

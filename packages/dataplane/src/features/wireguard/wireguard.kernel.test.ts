@@ -49,7 +49,6 @@ kernelTests(import.meta.filename, () => {
     ipv4_addr: `${address}/24`,
     ipv6_addr: "",
     asnumber: "",
-    labels: new Map(),
   });
   const ownKey = (): string => {
     const wireguard = openWireguard();

@@ -125,7 +125,7 @@ export class FixedChainsManager implements Manager {
         else
           this.#tunnelHosts.set(
             message.node,
-            [message.parent_device_ip, message.parent_device_ipv6].flatMap(addressIn),
+            [message.parent_device_ip, message.parent_device_ipv6].flatMap(addressIn).slice(),
           );
         this.#hostsStale = true;
         return;
@@ -141,10 +141,11 @@ export class FixedChainsManager implements Manager {
         this.#trackIpipAddress(message.dst, false);
         return;
       case "HostMetadataUpdate": {
-        const main = [message.ipv4_addr, message.ipv6_addr].flatMap(addressIn);
+        // `slice` and `concat` return arrays without spare capacity, which would be retained for every node.
+        const main = [message.ipv4_addr, message.ipv6_addr].flatMap(addressIn).slice();
         const node = {
           main,
-          all: [...main, ...(message.other_addrs ?? [])],
+          all: main.concat(message.other_addrs ?? []),
           podCidrs: message.pod_cidrs ?? [],
           isCrossSubnet: message.cross_subnet === true,
         };
