@@ -146,10 +146,11 @@ async function measureFanOut(stack: Stack): Promise<Measurement[]> {
   const residentMiB = stack.residentBytes("typha") / 2 ** 20;
   const admissionMs = await measurePodAdmission(testbed, stack, LATENCY_SAMPLES);
   const { disconnects, bytes } = await stopLightClients();
-  // Clients that are connected but not served would cost Typha nothing. Only the agent's count includes headers.
+  // Calico's clients decode nothing, so only their bytes show that they got Felix's stream. Felix's include headers.
   const agentBytes = stack.syncBytes() - bytesBefore;
   const received = `received ${Math.round(bytes)} bytes each, and the agent ${agentBytes}`;
-  if (bytes < agentBytes / 10) throw new Error(`The light clients were not served: they ${received}`);
+  if (stack.name === "calico" && bytes < agentBytes / 2)
+    throw new Error(`The light clients were not served: they ${received}`);
   testbed.progress(`the light clients ${received}`);
   return [
     ["typha CPU per pod event", "ms", cpuMs],

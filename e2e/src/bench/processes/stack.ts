@@ -213,9 +213,9 @@ export class Stack {
     return new RegExp(`\\b${address.replaceAll(".", String.raw`\.`)}\\b`).test(this.#nft("list sets ip"));
   }
 
-  /** True if an nftables rule on the agent's host has the destination port. */
-  hasRuleFor(port: number): boolean {
-    return this.#nft("--terse", "list ruleset").includes(`dport ${port}`);
+  /** True if the agent's host has an nftables table of this name. */
+  hasTable(name: string): boolean {
+    return this.#nft("list tables").includes(` ${name}\n`);
   }
 
   async stop(): Promise<void> {
@@ -245,7 +245,7 @@ export class Stack {
     return program?.pid ?? 0;
   }
 
-  #nft(...args: string[]): string {
-    return this.host.run(() => execFileSync("nft", args, { encoding: "utf8", maxBuffer: 1 << 26 }));
+  #nft(command: string): string {
+    return this.host.run(() => execFileSync("nft", [command], { encoding: "utf8", maxBuffer: 1 << 26 }));
   }
 }

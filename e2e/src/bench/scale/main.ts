@@ -47,8 +47,8 @@ const POLICY_ONLY = {
   FELIX_REMOVEEXTERNALROUTES: "false",
   FELIX_IPFORWARDING: "Disabled",
 };
-/** No other rule has this port. */
-const DOMAIN_PORT = 44_321;
+/** Exists only while a rule with domain names selects a local pod. */
+const DNS_TABLE = "calico-dns";
 
 function report(node: NodeKind, metric: string, unit: string, value: number): void {
   const limit = size === "full" ? TARGETS[node]?.[metric] : undefined;
@@ -115,7 +115,7 @@ async function measureDomainNames(): Promise<void> {
     workload.pods.find(({ node }) => node === 0),
     "a local pod",
   );
-  const rule = { action: "Allow", protocol: "TCP", destination: { domains: ["example.com"], ports: [DOMAIN_PORT] } };
+  const rule = { action: "Allow", protocol: "TCP", destination: { domains: ["example.com"], ports: [443] } };
   const spec = { tier: "default", selector: `app == '${app}'`, types: ["Egress"], egress: [rule] };
   const policy = stored(
     "crd.projectcalico.org/networkpolicies",
@@ -125,7 +125,7 @@ async function measureDomainNames(): Promise<void> {
     { spec },
   );
   await testbed.write([policy]);
-  await waitFor("the kernel has the domain name rule", () => stack.hasRuleFor(DOMAIN_PORT), {
+  await waitFor("the agent observes DNS replies", () => stack.hasTable(DNS_TABLE), {
     timeoutMs: 120_000,
     intervalMs: 1000,
   });
