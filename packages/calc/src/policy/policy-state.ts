@@ -15,13 +15,13 @@ import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import { policyIdText } from "../state/id-text.ts";
 
 /** The performance hint that activates a policy on every host, even if it selects no local endpoint. */
-const NEEDED_EVERYWHERE = "AssumeNeededOnEveryNode";
+export const NEEDED_EVERYWHERE = "AssumeNeededOnEveryNode";
 
 /** The tier of policies that do not specify a tier. */
 const DEFAULT_TIER = "default";
 
 /** Number of label conditions per policy selector that do not count toward the namespace's limit on matching cost. */
-const FREE_TERMS = 16;
+export const FREE_TERMS = 16;
 
 /**
  * A set of policies whose selector matching cost is counted together: a namespace's enforced policies, a namespace's
