@@ -198,7 +198,10 @@ export class DedupeBuffer {
    * keys that the server no longer has.
    */
   onStatus(status: SyncStatus): void {
-    if (status === "in-sync") this.#removeUnseen();
+    // A key that has left the scope must go even during a resync, or an address would keep its previous labels. Typha
+    // sends the Scope key only once it has had the complete state.
+    if (status === "in-sync" || (this.#isScoped && this.#unseen?.has(SCOPE_PATH) === false && !this.#isSwitching))
+      this.#removeUnseen();
     // A first snapshot needs no single batch, because its consumer waits for the in-sync status that follows it.
     if (this.#isInSnapshot && (this.#isLive || this.#hasReceivedInSync)) this.#isReordered = true;
     this.#isSwitching &&= status !== "in-sync";

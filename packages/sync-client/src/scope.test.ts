@@ -121,6 +121,14 @@ test("delivers a switch between scoped and full streams as one batch once the se
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["new scope, new group, deleted pod"]);
 });
 
+test("deletes the keys that have left the scope while the server resyncs, unless it has never been in sync", () => {
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  assert.deepEqual(client.connect(SCOPED, ...snapshotOf(10, []), RESYNC).drain(), []);
+  const regrouped = snapshotOf(10, [SCOPE_KV, kv("other")]);
+  assert.deepEqual(client.connect(SCOPED, ...regrouped, RESYNC).drain(), ["new other, deleted group"]);
+});
+
 test("applies a scoped stream's deletions while the server resyncs", () => {
   const client = new Client().connect(...OPENING, IN_SYNC);
   client.drain();

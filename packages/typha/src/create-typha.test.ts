@@ -300,7 +300,10 @@ test("the admin API's snapshot and comparison include an EndpointSlice that agen
   });
   assert.match(await (await fetch(`${api}/snapshot/felix`)).text(), /endpointslices\/default\/s-80/);
 
-  const client = dial(port, clientTls("client-cn"), testHello("node-1"));
+  const client = dial(port, clientTls("client-cn"), {
+    ...testHello("node-1"),
+    scope: { allPeers: false, namespaces: [] },
+  });
   await client.when((message) => message.type === "status" && message.status === "in-sync");
   assert.ok(!client.messages.some((message) => "kvs" in message && message.kvs.some((kv) => kv.path === path)));
   client.socket.terminate();

@@ -8,6 +8,8 @@ import { count } from "./topics.ts";
 
 /** Maximum number of addresses whose last change is kept for nodes that reconnect. */
 const MAX_LOGGED_ADDRESSES = 32_768;
+/** How long a node may take to delete the flows of a released address. It must spare those of a new owner. */
+const CLEANUP_MS = 10_000;
 
 interface Logged {
   readonly atMs: number;
@@ -24,19 +26,19 @@ export class AddressLog {
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
   readonly #pending = new Map<string, readonly KV[]>();
   readonly #log = new Map<string, Logged>();
-  /** Whether a pending address has a new owner, which can use the previous owner's flows until the nodes hear of it. */
+  /** Whether an address has a new owner while nodes may still have the previous owner's flows. They must hear of it at once. */
   hasHandover = false;
 
   get hasPending(): boolean {
     return this.#pending.size > 0;
   }
 
-  /** Records the change of a workload endpoint. During the initial sync, it only counts the holders. */
-  onWorkload(old: KV | undefined, next: KV, isInitial: boolean): void {
+  /** Records the change of a workload endpoint. Without `nowMs`, as during the initial sync, it only counts the holders. */
+  onWorkload(old: KV | undefined, next: KV, nowMs: number | undefined): void {
     const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
     for (const net of after) count(this.#holders, net, 1);
     for (const net of before) count(this.#holders, net, -1);
-    if (isInitial) return;
+    if (nowMs === undefined) return;
     for (const net of new Set([...before, ...after])) {
       const had = old !== undefined && before.includes(net);
       const has = after.includes(net);
@@ -45,15 +47,19 @@ export class AddressLog {
         (kv) => !(has && isSameWorkload(kv, next)),
       );
       this.#pending.set(net, losers);
-      this.hasHandover ||= losers.length > 0 && this.#holders.has(net);
+      const isCleaningUp = nowMs - (this.#log.get(net)?.release?.atMs ?? -Infinity) < CLEANUP_MS;
+      this.hasHandover ||= (losers.length > 0 || isCleaningUp) && this.#holders.has(net);
     }
   }
 
-  /** Records that a workload of the initial sync may have taken over its addresses when it was created. */
-  assumeHandover({ value }: Update, createdAtMs: number): void {
+  /**
+   * Records that a workload of the initial sync may have taken over its addresses when it was created, and may have got
+   * them at any time since.
+   */
+  assumeHandover({ value }: Update, createdAtMs: number, nowMs: number): void {
     if (this.#log.size >= MAX_LOGGED_ADDRESSES) return;
     for (const net of workloadNets(value as WorkloadEndpoint | undefined))
-      this.#log.set(net, { atMs: createdAtMs, release: { atMs: createdAtMs, node: "" } });
+      this.#log.set(net, { atMs: nowMs, release: { atMs: createdAtMs, node: "" } });
   }
 
   /** Returns the changes since the last call, and logs them. */

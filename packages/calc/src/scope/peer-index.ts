@@ -98,7 +98,8 @@ export class PeerIndex {
 
   /**
    * Returns a topic with at least the peers that a selector matches. Beyond the limit of `namespace`, it has the whole
-   * namespace that the selector names, or else all peers. Link the topic before the next call, which charges it.
+   * namespace that the selector names, and beyond twice the limit all peers.
+   * Link the topic before the next call, which charges it.
    *
    * @param isLocal Whether to leave out the peer groups.
    * @param namespace The namespace of the rule, or "" if it has none and therefore no limit.
@@ -107,7 +108,11 @@ export class PeerIndex {
     const exact = this.#spec(selector, isLocal, namespace);
     const cost = (this.#costs.get(namespace) ?? 0) + termCost(selector);
     if (namespace === "" || cost <= this.#maxSelectors) return exact;
-    return this.#topics.find(exact.name) ? exact : this.#spec(widen(selector), isLocal, "");
+    if (this.#topics.find(exact.name)) return exact;
+    const wide = this.#spec(widen(selector), isLocal, namespace);
+    return cost <= 2 * this.#maxSelectors || this.#topics.find(wide.name)
+      ? wide
+      : this.#spec(ALL_SELECTOR, isLocal, "");
   }
 
   #spec(parsed: Selector, isLocal: boolean, namespace: string): TopicSpec {

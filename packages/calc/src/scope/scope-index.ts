@@ -84,6 +84,7 @@ export class ScopeIndex {
   subscribe(node: string, subscriber: Subscriber): Subscription {
     const root = this.#topics.connect(subscriber);
     const request = ({ allPeers, namespaces }: ScopeRequest): void => {
+      this.#topics.startStep();
       // Typha may have no endpoint for a static pod, so any policy of its namespace or of the cluster may select it.
       const policies = namespaces.length === 0 ? [] : ["", ...namespaces].map(TAGS.policies);
       const profile_ids = namespaces.map((name) => NAMESPACE_PROFILE_PREFIX + name);
@@ -98,8 +99,13 @@ export class ScopeIndex {
     return { request, close: () => this.#topics.disconnect(subscriber, root) };
   }
 
-  /** Applies one valid KV of the full stream, and calls the subscribers that it affects. The KV is not copied. */
-  apply(kv: KV): void {
+  /** Applies valid KVs of the full stream, and calls the subscribers that they affect. The KVs are not copied. */
+  apply(kvs: readonly KV[]): void {
+    this.#topics.startStep();
+    for (const kv of kvs) this.#apply(kv);
+  }
+
+  #apply(kv: KV): void {
     const { path, value, revision } = kv;
     const key = parseKey(path);
     const old = this.#kvs.get(path);

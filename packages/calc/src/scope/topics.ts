@@ -5,6 +5,8 @@ import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 
 /** Number of keys above which a topic's subscribers share one list of its KVs, and leave it only gradually. */
 const LARGE_TOPIC = 64;
+/** Number of keys that one step may compare with what single subscribers have. It then treats every topic as large. */
+const COMPARISONS_PER_STEP = 50_000;
 const PROFILE_PREFIX = formatKey({ type: "Resource", kind: "Profile", namespace: "", name: "" });
 const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 const REGROUPING: KV = { path: REGROUPING_PATH, value: true, revision: "", updateType: "new" };
@@ -65,6 +67,7 @@ export class Topics {
   readonly #removals: (() => void)[] = [];
   /** The deletions of the current change, so that subscribers get the same objects. */
   readonly #deletions = new Map<string, KV>();
+  #comparisons = 0;
 
   constructor(kvAt: (path: string) => KV | undefined) {
     this.#kvAt = kvAt;
@@ -78,6 +81,11 @@ export class Topics {
   /** Whether {@link prune} has work to do. */
   get canPrune(): boolean {
     return this.#unneeded.size > 0;
+  }
+
+  /** Call before each stretch of synchronous work, to renew {@link COMPARISONS_PER_STEP}. */
+  startStep(): void {
+    this.#comparisons = 0;
   }
 
   /** Returns the topic with this name, if it is in use. */
@@ -106,14 +114,12 @@ export class Topics {
     update();
     this.#changing = [];
     const lists = new Map<Subscriber, KV[]>();
-    const add = (subscriber: Subscriber, kv: KV): unknown =>
-      lists.get(subscriber)?.push(kv) ?? lists.set(subscriber, [kv]);
     for (const [i, path] of paths.entries()) {
       const audience = this.#touch(path);
       const kv = audience.size === 0 ? undefined : this.#kvAt(path);
-      if (kv !== undefined) for (const subscriber of audience) add(subscriber, kv);
+      if (kv !== undefined) for (const subscriber of audience) append(lists, subscriber, kv);
       for (const subscriber of audiences[i] ?? [])
-        if (kv === undefined || !audience.has(subscriber)) add(subscriber, this.#deletionOf(path, revision));
+        if (kv === undefined || !audience.has(subscriber)) append(lists, subscriber, this.#deletionOf(path, revision));
     }
     for (const [subscriber, kvs] of lists)
       for (const kv of kvs.length > 1 ? [REGROUPING, ...kvs, REGROUPED] : kvs) subscriber(kv);
@@ -179,6 +185,7 @@ export class Topics {
   /** Deletes about `maxKeys` keys of large topics from the subscribers that no longer need them. */
   prune(maxKeys: number): void {
     let keys = 0;
+    this.startStep();
     for (const [subscriber, topics] of this.#unneeded) {
       if (keys >= maxKeys) break;
       this.#unneeded.delete(subscriber);
@@ -252,9 +259,9 @@ export class Topics {
     if (!topic.subscribers.has(subscriber)) {
       for (const child of topic.children.keys()) this.#subscribe(subscriber, child);
       const kvs = this.#kvsOf(topic);
-      const missing = kvs.filter(({ path }) => !this.#has(subscriber, path));
+      const missing = this.#mayCompare(topic) ? kvs.filter(({ path }) => !this.#has(subscriber, path)) : undefined;
       // Repeating some KVs is cheaper than encoding a long list for each subscriber.
-      if (missing.length > Math.max(LARGE_TOPIC, kvs.length / 2)) subscriber(kvs);
+      if (missing === undefined || missing.length > Math.max(LARGE_TOPIC, kvs.length / 2)) subscriber(kvs);
       else for (const kv of missing) subscriber(kv);
     }
     count(topic.subscribers, subscriber, 1);
@@ -262,9 +269,15 @@ export class Topics {
 
   /** Deleting a large topic from every node at once would delay other updates, and unneeded keys have no effect. */
   #leave(subscriber: Subscriber, topic: Topic): void {
-    if (topic.paths.size <= LARGE_TOPIC || topic.subscribers.get(subscriber) !== 1)
+    if (topic.subscribers.get(subscriber) !== 1 || (topic.paths.size <= LARGE_TOPIC && this.#mayCompare(topic)))
       this.#unsubscribe(subscriber, topic, false);
-    else this.#unneeded.set(subscriber, [...(this.#unneeded.get(subscriber) ?? []), topic]);
+    else append(this.#unneeded, subscriber, topic);
+  }
+
+  #mayCompare({ paths }: Topic): boolean {
+    if (this.#comparisons >= COMPARISONS_PER_STEP) return false;
+    this.#comparisons += paths.size;
+    return true;
   }
 
   #unsubscribe(subscriber: Subscriber, topic: Topic, isDisconnected: boolean): void {
@@ -296,6 +309,12 @@ export function count<K>(counts: Map<K, number>, key: K, change: number): number
   const next = (counts.get(key) ?? 0) + change;
   setOrDelete(counts, key, next || undefined);
   return next;
+}
+
+function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [value]);
+  else list.push(value);
 }
 
 function deletion(path: string, revision: string): KV {

@@ -160,6 +160,8 @@ test("reports released addresses outside the scope once a second under churn, an
   await typha.publish(drop(BATCH));
   await typha.publish(set(pod("heir", "b", "job", "10.0.3.2")));
   assert.deepEqual(a.addresses.slice(1), [{ address: "10.0.3.2", isOwned: true, releasedBy: "c" }]);
+  await typha.publish(set(pod("late-heir", "b", "job", "10.0.4.0")));
+  assert.deepEqual(a.addresses.slice(2), [{ address: "10.0.4.0", isOwned: true }]);
 });
 
 test("releases no address when a pod changes its labels, or returns before the broadcast", async () => {
@@ -178,6 +180,7 @@ test("repeats the releases that a node missed, including those that it infers fo
     (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
   const [web, batch] = ["10.0.3.1", "10.0.3.2"].map((address) => ({ address, isOwned: false, releasedBy: "c" }));
   assert.deepEqual(await missed(1e9 + 4000), [batch]);
+  assert.deepEqual(await missed(1e9 - 5000), [{ address: "10.0.3.9", isOwned: true }, web, batch]);
   assert.deepEqual(await missed(1e9 - 20_000), [{ address: "10.0.3.9", isOwned: true, releasedBy: "" }, web, batch]);
   assert.deepEqual((await typha.connect("b")).addresses, []);
 });
@@ -230,6 +233,13 @@ test("refuses the full stream to an authenticated node, unless it speaks an allo
   assert.equal((await typha.connect("a", { version: 1 })).held("WorkloadEndpoint").size, 4);
   const old = await start(CLUSTER.map(set), { minProtocolVersion: 2 }).connect("a", { version: 1 });
   assert.match(old.takeReceived().join(), /^reject unsupported-version/);
+});
+
+test("refuses a node that opens its scope too often, and no other node", async () => {
+  const typha = start(CLUSTER.map(set));
+  for (let i = 0; i < 32; i++) (await typha.connect("a")).hangUp();
+  assert.match((await typha.connect("a")).takeReceived().join(), /Node a reconnects too often/);
+  assert.equal((await typha.connect("b")).peers.length, 1);
 });
 
 test("disconnects a node whose unsent frames exceed the limit", async () => {

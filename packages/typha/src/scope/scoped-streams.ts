@@ -49,7 +49,7 @@ export class ScopedStreams {
   readonly #yieldToEventLoop: () => Promise<void>;
   readonly #addresses = new AddressLog();
   readonly #index = new ScopeIndex({
-    onWorkload: (old, next) => this.#addresses.onWorkload(old, next, !this.#wasInSync),
+    onWorkload: (old, next) => this.#addresses.onWorkload(old, next, this.#wasInSync ? this.#clock.nowMs() : undefined),
   });
   readonly #clients = new Set<Client>();
   readonly #parts = new Map<Client, StreamPart[]>();
@@ -81,7 +81,8 @@ export class ScopedStreams {
     const sinceMs = this.#clock.nowMs() - ASSUMED_HISTORY_MS;
     for (const update of updates) {
       const { key, createdAtMs = 0 } = update;
-      if (key.type === "WorkloadEndpoint" && createdAtMs > sinceMs) this.#addresses.assumeHandover(update, createdAtMs);
+      if (key.type === "WorkloadEndpoint" && createdAtMs > sinceMs)
+        this.#addresses.assumeHandover(update, createdAtMs, this.#clock.nowMs());
     }
   }
 
@@ -166,8 +167,7 @@ export class ScopedStreams {
   /** Applies the new breadcrumbs and requests, and queues the resulting frames. */
   #flush(): void {
     const previous = this.#crumb;
-    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next)
-      for (const kv of crumb.deltas) this.#index.apply(kv);
+    for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) this.#index.apply(crumb.deltas);
     const { sequence, status, seenAtMs } = (this.#crumb = this.#cache.head);
     this.#wasInSync = this.#cache.wasInSync;
     const nowMs = this.#clock.monotonicMs();

@@ -163,7 +163,7 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
       node.scoped = node.createGraph();
       assertSame(node.scoped.apply(node.received.splice(0)), node.expected, `seed ${seed}: snapshot of ${node.name}`);
     }
-    index.apply({ path, value, revision, updateType: "unknown" });
+    index.apply([{ path, value, revision, updateType: "unknown" }]);
     if (d.chance(0.3)) index.topics.prune(1);
     if (d.chance(0.03)) d.pick(nodes).subscription?.request({ ...request, namespaces: d.subset(["ns1"]) });
     for (const node of nodes) {

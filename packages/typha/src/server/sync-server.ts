@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, putRecent, Throttle } from "@bulrush/base";
 import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type SyncerType } from "@bulrush/proto";
 import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -99,6 +99,10 @@ const PING_REUSE_MS = 50;
 const MAX_AWAITING_HELLO = 4096;
 /** Maximum number of streams of one authenticated node. An agent needs one per syncer type. */
 const MAX_STREAMS_PER_NODE = 16;
+/** A scope is costly to open, so after a burst an authenticated node may open one per interval. */
+const SCOPE_BURST = 32;
+const SCOPE_INTERVAL_MS = 5000;
+const THROTTLED_NODES = 8192;
 /**
  * A replica that has lost contact with the datastore sheds clients gradually. The shedding rate is the number of
  * remaining clients divided by this period.
@@ -139,6 +143,7 @@ export class SyncServer {
    * The key is the syncer type and hostname, so a wait continues when the client reconnects.
    */
   readonly #clientRevisions = new Map<string, { readonly revision: number; readonly atMs: number }>();
+  readonly #scopeThrottles = new Map<string, Throttle>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
   #cancelSweep: () => void = () => {};
@@ -310,6 +315,8 @@ export class SyncServer {
         return { code: "identity", reason: `Node ${node} may read only its own scope of the ${hello.syncer} stream` };
       if (this.#slots.countOf(owner) >= MAX_STREAMS_PER_NODE)
         return { code: "too-many-connections", reason: `Node ${node} already has ${MAX_STREAMS_PER_NODE} connections` };
+      if (hello.scope !== undefined && !this.#mayOpenScope(node))
+        return { code: "too-many-connections", reason: `Node ${node} reconnects too often` };
     }
     const reason = `The server has reached its limit of ${this.maxConnections} connections`;
     const evicted = this.#slots.offer(owner, session);
@@ -321,6 +328,13 @@ export class SyncServer {
     evicted?.goodbye("rebalancing", `${reason}, and this peer has the most`);
     this.#unadmitted.delete(session);
     return undefined;
+  }
+
+  #mayOpenScope(node: string): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const throttle = this.#scopeThrottles.get(node) ?? new Throttle(nowMs, SCOPE_BURST, SCOPE_INTERVAL_MS, SCOPE_BURST);
+    putRecent(this.#scopeThrottles, node, throttle, THROTTLED_NODES);
+    return throttle.take(nowMs) === 0;
   }
 
   #retryHints(code: RejectCode | GoodbyeCode): RetryHints {
