@@ -99,8 +99,8 @@ describe("released addresses on a scoped stream", () => {
       const harness = start(before);
       flush(harness);
       harness.setState([...after, scope()]);
-      harness.graph.onAddressChanges(changes);
       const next = start([...after, scope()]);
+      for (const { graph } of [harness, next]) graph.onAddressChanges(changes);
       next.graph.inheritAddressHolders(harness.graph.addressHolders());
       assert.deepEqual([flush(harness), flush(next), flush(harness)], [expected, expected, []]);
     });

@@ -19,8 +19,6 @@ interface Holding {
 /** A workload that has or had addresses. */
 export interface AddressHolder extends Holding {
   readonly path: string;
-  /** Set instead of `path` and `nets` if the workload is known only from a change that Typha reported. */
-  readonly reported?: AddressChange;
 }
 
 /** Returns the holder that a datastore update describes. The update must be for a workload endpoint. */
@@ -93,16 +91,13 @@ export class AddressReleases {
 
   /** Records holders from before this graph existed. The next flush releases the addresses that they no longer have. */
   inherit(holders: Iterable<AddressHolder>): void {
-    for (const holder of holders) {
-      if (holder.reported !== undefined) this.onReported(holder.reported);
+    for (const holder of holders)
       for (const net of holder.nets) if (!this.#stillHas(holder, net)) this.#lose(net, { ...holder, nets: [net] });
-    }
   }
 
   /** Lists the holders whose loss of an address has not been flushed. */
   *unflushed(): Generator<AddressHolder> {
     for (const holders of this.#lost.values()) yield* holders;
-    for (const reported of this.#reported.values()) yield { path: "", uidHash: undefined, nets: NO_NETS, reported };
   }
 
   /** Returns the message for the changes since the last flush, if there is anything to report. */

@@ -10,6 +10,8 @@ import { count } from "./topics.ts";
 const MAX_LOGGED_ADDRESSES = 32_768;
 /** How long a node may take to delete the flows of a released address. It must spare those of a new owner. */
 const CLEANUP_MS = 10_000;
+/** The assumed longest time from the creation of a pod until it has an address. */
+const POD_START_MS = 300_000;
 
 interface Logged {
   readonly atMs: number;
@@ -54,12 +56,15 @@ export class AddressLog {
 
   /**
    * Records that a workload of the initial sync may have taken over its addresses when it was created, and may have got
-   * them at any time since.
+   * them somewhat later.
    */
   assumeHandover({ value }: Update, createdAtMs: number, nowMs: number): void {
     if (this.#log.size >= MAX_LOGGED_ADDRESSES) return;
     for (const net of workloadNets(value as WorkloadEndpoint | undefined))
-      this.#log.set(net, { atMs: nowMs, release: { atMs: createdAtMs, node: "" } });
+      this.#log.set(net, {
+        atMs: Math.min(nowMs, createdAtMs + POD_START_MS),
+        release: { atMs: createdAtMs, node: "" },
+      });
   }
 
   /** Returns the changes since the last call, and logs them. */

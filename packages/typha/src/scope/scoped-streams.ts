@@ -176,9 +176,11 @@ export class ScopedStreams {
         if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
 
     const header = { fromSequence: previous.sequence, sequence, seenAtMs };
-    const isUrgent = status !== previous.status || this.#addresses.hasHandover;
+    const isDue = status !== previous.status || (this.#hasNews && this.#broadcasts.take(nowMs) === 0);
     const broadcast =
-      isUrgent || (this.#hasNews && this.#broadcasts.take(nowMs) === 0) ? this.#takeBroadcast(header) : [];
+      isDue || this.#addresses.hasHandover
+        ? broadcastFrames(header, isDue ? this.#takeCounts() : [], this.#addresses.take(this.#clock.nowMs()))
+        : [];
     if (status !== previous.status) broadcast.push(encode({ type: "status", sequence, status }));
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
     const framesOf = deltaEncoder(header);
@@ -196,12 +198,12 @@ export class ScopedStreams {
     return this.#wasInSync && (this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats));
   }
 
-  #takeBroadcast(header: DeltaHeader): Buffer[] {
+  /** Returns the cluster counts if they have changed. */
+  #takeCounts(): KV[] {
     const { stats } = this.#index;
-    const kvs: KV[] = [];
-    if (this.#wasInSync && !sameValue(this.#counts?.value, stats))
-      kvs.push((this.#counts = { path: COUNTS_PATH, value: stats, revision: "", updateType: "updated" }));
-    return broadcastFrames(header, kvs, this.#addresses.take(this.#clock.nowMs()));
+    if (!this.#wasInSync || sameValue(this.#counts?.value, stats)) return [];
+    this.#counts = { path: COUNTS_PATH, value: stats, revision: "", updateType: "updated" };
+    return [this.#counts];
   }
 
   #scheduleTick(): void {
