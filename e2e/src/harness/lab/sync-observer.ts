@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
 import { withOwnedAddresses } from "@bulrush/convert";
-import {
-  type ProfileRules,
-  type Resource,
-  SERVICE_NAME_LABEL,
-  type ServiceResource,
-  type Update,
-} from "@bulrush/model";
+import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
@@ -28,28 +22,6 @@ export interface SyncObserverOptions {
   readonly tls: TlsFiles;
   /** The name in Typha's list of clients. A name with a slash does not count as an agent. */
   readonly name?: string;
-}
-
-/** Removes the EndpointSlices of the Services that no rule names and that lack port 53. Independent of Typha's own filter. */
-function withoutUnusedSlices(updates: readonly Update[]): Update[] {
-  const named = new Set(
-    updates
-      .flatMap(({ key, value }) =>
-        key.type === "Policy" || key.type === "ProfileRules" ? [value as ProfileRules] : [],
-      )
-      .flatMap((rules) => [...(rules.inbound_rules ?? []), ...(rules.outbound_rules ?? [])])
-      .flatMap((rule) => [`${rule.src_service_ns}/${rule.src_service}`, `${rule.dst_service_ns}/${rule.dst_service}`]),
-  );
-  for (const { key, value } of updates)
-    if (key.type === "Resource" && key.kind === "KubernetesService")
-      for (const { port } of (value as ServiceResource).spec?.ports ?? [])
-        if (port === 53) named.add(`${key.namespace}/${key.name}`);
-  return updates.filter(
-    ({ key, value }) =>
-      key.type !== "Resource" ||
-      key.kind !== "KubernetesEndpointSlice" ||
-      named.has(`${key.namespace}/${(value as Resource).metadata.labels?.[SERVICE_NAME_LABEL]}`),
-  );
 }
 
 function contentsHash(path: string, value: unknown): string {
@@ -86,15 +58,12 @@ export class SyncObserver {
   }
 
   /**
-   * Waits until Typha serves exactly `updates`, without ignored address claims and the EndpointSlices that no rule needs.
+   * Waits until Typha serves exactly `updates`, without ignored address claims.
    * Returns a sequence number at or after that state. Rejects with the first differences after `timeoutMs`.
    */
   async waitForState(updates: readonly Update[], timeoutMs: number): Promise<number> {
     const expected = new Map(
-      withoutUnusedSlices(withOwnedAddresses(updates).updates).map(({ path, value }) => [
-        path,
-        contentsHash(path, value),
-      ]),
+      withOwnedAddresses(updates).updates.map(({ path, value }) => [path, contentsHash(path, value)]),
     );
     const assertState = (): number => {
       const { phase, serverSequence, lastError } = this.#client.state();

@@ -142,7 +142,7 @@ export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
     {
       name: "a resume that the client did not request",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /resumed at sequence 10/,
+      reason: /resumed .*, expected a snapshot/,
       behavior: sendAndClose(welcome({ resume: "deltas" }), delta(10, 11, deletes)),
     },
     {

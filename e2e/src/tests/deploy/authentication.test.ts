@@ -64,7 +64,7 @@ async function connect(hostname: string, bearer: string | undefined, { port } = 
   const tls = { ...certificates.client, serverCN: SERVER_NAME, ...(bearer !== undefined && { token: bearer }) };
   let result: string | undefined;
   const client = startTestClient(
-    { servers: [{ host: "127.0.0.1", port }], hostname, tls },
+    { scope: { allPeers: false, namespaces: [] }, servers: [{ host: "127.0.0.1", port }], hostname, tls },
     { onSequence: () => void (result = "accepted") },
   );
   await waitFor("Typha's answer", () => (result ??= client.state().lastError?.message) !== undefined, WAIT);

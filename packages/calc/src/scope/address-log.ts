@@ -1,4 +1,4 @@
-import { putRecent } from "@bulrush/base";
+import { copyString, putRecent } from "@bulrush/base";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import type { AddressChange, KV } from "@bulrush/proto";
 import { isSameUid } from "../graph/address-releases.ts";
@@ -72,8 +72,8 @@ export class AddressLog {
     const changes = Array.from(this.#pending, ([net, losers]) => {
       const [first, second] = new Set(losers.map(({ path }) => nodeOf(path)));
       const node = second === undefined ? first : "";
-      const release = node === undefined ? this.#log.get(net)?.release : { atMs: nowMs, node };
-      putRecent(this.#log, net, { atMs: nowMs, release }, MAX_LOGGED_ADDRESSES);
+      const release = node === undefined ? this.#log.get(net)?.release : { atMs: nowMs, node: copyString(node) };
+      putRecent(this.#log, copyString(net), { atMs: nowMs, release }, MAX_LOGGED_ADDRESSES);
       return this.#changeOf(net, node);
     });
     this.#pending.clear();

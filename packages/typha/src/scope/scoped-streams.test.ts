@@ -42,7 +42,7 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 10; i++) await turn();
 }
 
-class Node extends FakeTransport {
+class NodeTransport extends FakeTransport {
   node: string | undefined;
   /** The buffers as written, to compare their identity. */
   readonly buffers: Buffer[] = [];
@@ -86,8 +86,8 @@ function start(contents: readonly Update[] | undefined, settings: Partial<SyncSe
     cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
     return settle();
   };
-  const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<Node> => {
-    const node = Object.assign(new Node(name), { node: name });
+  const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<NodeTransport> => {
+    const node = Object.assign(new NodeTransport(name), { node: name });
     server.accept(node);
     node.send({ ...testHello(name), ...hello });
     await settle();
