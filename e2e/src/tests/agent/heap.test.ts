@@ -38,7 +38,7 @@ const OTHER_STREAMS: ReadonlySet<string> = new Set(["BGPFilter", "BlockAffinity"
  * last minute; and the encodings of live nftables statements, of which a garbage collection can leave several copies.
  */
 const BOUNDED =
-  /AddressReleases\.#recent > .* > 10\.[\d./]+$|AddressLog\.#log > .* > [\w.-]+(/32)?$|LabelIndex\.#keyIndexes|FairQueue\.#accounts|encoding cache.* > Map$/;
+  /AddressReleases\.#recent > .* > 10\.[\d./]+$|AddressLog\.#log > .* > [\w.-]+(\/32)?$|LabelIndex\.#keyIndexes|FairQueue\.#accounts|encoding cache.* > Map$/;
 const THREADS = { Typha: "typha.0", "the agent's main thread": "agent.0", "the dataplane worker": "agent.1" };
 
 /** The objects that stay. `step` makes each state distinct from the previous one. */
