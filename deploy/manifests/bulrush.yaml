@@ -444,8 +444,8 @@ spec:
             limits:
               memory: 2Gi
             requests:
-              cpu: 350m
-              memory: 288Mi
+              cpu: 550m
+              memory: 352Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
@@ -595,7 +595,7 @@ spec:
               memory: 2Gi
             requests:
               cpu: 100m
-              memory: 256Mi
+              memory: 224Mi
           env:
             - name: DATASTORE_TYPE
               value: kubernetes

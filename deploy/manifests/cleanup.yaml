@@ -106,7 +106,7 @@ data:
                   memory: 2Gi
                 requests:
                   cpu: 100m
-                  memory: 256Mi
+                  memory: 224Mi
               env:
                 - name: DATASTORE_TYPE
                   value: kubernetes
@@ -163,7 +163,7 @@ data:
                   memory: 2Gi
                 requests:
                   cpu: 100m
-                  memory: 256Mi
+                  memory: 224Mi
           volumes:
             - name: state
               hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}

@@ -143,8 +143,8 @@ typha:
   resources:
     # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 350m
-      memory: 288Mi
+      cpu: 550m
+      memory: 352Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
@@ -186,7 +186,7 @@ agent:
     # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
       cpu: 100m
-      memory: 256Mi
+      memory: 224Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
