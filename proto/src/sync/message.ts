@@ -82,7 +82,7 @@ export interface Hello {
   readonly addressesSinceMs?: number;
 }
 
-/** What a node needs beyond the scope that the server derives from the datastore. */
+/** Additions to the scope that the server derives for a node from the datastore. */
 export interface ScopeRequest {
   /** Requests every peer group, because the agent's local settings have RouteSource=WorkloadIPs. */
   readonly allPeers: boolean;

@@ -102,7 +102,7 @@ function netsOf(kv: KV | undefined): readonly string[] {
   return workloadNets(kv?.value as WorkloadEndpoint | undefined);
 }
 
-/** Returns undefined for a workload without addresses, which is nobody's peer. */
+/** Returns undefined for a workload without addresses, because it adds no IP set member. */
 function identityOf(kv: KV | undefined): PeerIdentity | undefined {
   const endpoint = kv?.value as WorkloadEndpoint | undefined;
   if (!endpoint?.ipv4_nets?.length && !endpoint?.ipv6_nets?.length) return undefined;

@@ -1,7 +1,14 @@
 import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import { formatKey, sameValue, type Update } from "@bulrush/model";
-import { type AddressChange, frameMessage, type KV, type ScopeRequest, type ServerMessage } from "@bulrush/proto";
+import {
+  type AddressChange,
+  frameMessage,
+  type KV,
+  MAX_ADDRESS_CHANGES,
+  type ScopeRequest,
+  type ServerMessage,
+} from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { encodeInFrames, encodeSnapshotFrames } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -18,7 +25,6 @@ const PRUNED_KEYS_PER_TICK = 2000;
 /** A node's changes to its request are costly, so after a burst one is applied per interval. */
 const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
-const ADDRESSES_PER_FRAME = 10_000;
 /** Covers the delay of a broadcast, and the clock difference between replicas. */
 const REPLAY_MARGIN_MS = 2000;
 /** How long before its start Typha assumes that new pods reused an address, for the nodes that were disconnected. */
@@ -254,7 +260,7 @@ function deltaEncoder(header: DeltaHeader): (batch: Batch, isLast: boolean) => r
 
 /** Encodes the end of a change, in at least one frame. */
 function broadcastFrames(header: DeltaHeader, kvs: readonly KV[], addresses: readonly AddressChange[]): Buffer[] {
-  if (addresses.length <= ADDRESSES_PER_FRAME) return [deltaFrame(header, true, kvs, addresses)];
-  const first = deltaFrame(header, false, [], addresses.slice(0, ADDRESSES_PER_FRAME));
-  return [first, ...broadcastFrames(header, kvs, addresses.slice(ADDRESSES_PER_FRAME))];
+  if (addresses.length <= MAX_ADDRESS_CHANGES) return [deltaFrame(header, true, kvs, addresses)];
+  const first = deltaFrame(header, false, [], addresses.slice(0, MAX_ADDRESS_CHANGES));
+  return [first, ...broadcastFrames(header, kvs, addresses.slice(MAX_ADDRESS_CHANGES))];
 }
