@@ -1,6 +1,6 @@
 import { setOrDelete } from "@bulrush/base";
 import { familyOf } from "@bulrush/ip";
-import { sameValue } from "@bulrush/model";
+import { formatKey, sameValue } from "@bulrush/model";
 import type { DataplaneProfile, DomainTarget, ResolversUpdate } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
@@ -9,9 +9,10 @@ import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import { canonicalAddresses, type Claims, PRECEDENCE } from "./claims.ts";
 import { PodAddresses } from "./pod-addresses.ts";
-import { mergeBackends, ServiceBackends } from "./service-backends.ts";
+import { mergeBackends, type Pods, ServiceBackends } from "./service-backends.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
+const GROUP_PREFIX = formatKey({ type: "PeerGroup", name: "" });
 const POD: DomainTarget = { kind: "pod" };
 const NODE: DomainTarget = { kind: "node" };
 
@@ -35,8 +36,10 @@ export class DomainTargets {
   readonly #claims = new Map<string, Claims>();
   /** The policies and profiles whose rules in the dataplane have domain names. */
   readonly #users = new Set<string>();
-  /** The key paths of the workloads and peer groups whose addresses come from an annotation. */
+  /** The key paths of the workloads whose addresses come from an annotation. */
   readonly #unconfirmed = new Set<string>();
+  /** The reduced peer groups, by key path. They stand for all remote workloads, so other groups are ignored. */
+  readonly #groups = new Map<string, Pods>();
   #index: TargetIndex | undefined;
 
   constructor(sequencer: EventSequencer, inputs: Inputs) {
@@ -53,12 +56,17 @@ export class DomainTargets {
   }
 
   /**
-   * Records a change of a workload or peer group. Unconfirmed addresses, which come from a pod's annotation, are
+   * Records a change of a workload. Unconfirmed addresses, which come from a pod's annotation, are
    * ignored: with them, a tenant could close any address, or make it a backend of its Service.
    */
   onWorkloadChanged(path: string, isUnconfirmed: boolean): void {
     if (isUnconfirmed) this.#unconfirmed.add(path);
     else this.#unconfirmed.delete(path);
+    this.#index?.onWorkloadChanged(path);
+  }
+
+  setReducedGroup(path: string, group: Pods | undefined): void {
+    setOrDelete(this.#groups, path, group);
     this.#index?.onWorkloadChanged(path);
   }
 
@@ -71,19 +79,29 @@ export class DomainTargets {
     };
     policies.forEachChange((id, update) => track(id, update && !isStaged(update.id) ? update.policy : undefined));
     profiles.forEachChange((id, update) => track(`profile/${id}`, update?.profile));
-    if (this.#users.size > 0)
-      (this.#index ??= new TargetIndex(this.#claims, this.#unconfirmed, this.#inputs)).flush(this.#sequencer);
+    if (this.#users.size > 0) (this.#index ??= this.#createIndex()).flush(this.#sequencer);
     else {
       this.#index?.withdraw(this.#sequencer);
       this.#index = undefined;
     }
+  }
+
+  #createIndex(): TargetIndex {
+    const { items } = this.#inputs.members;
+    const index = new TargetIndex(this.#inputs, (path) =>
+      this.#unconfirmed.has(path) ? undefined : (path.startsWith(GROUP_PREFIX) ? this.#groups : items).get(path),
+    );
+    for (const [id, claims] of this.#claims) index.count(id, claims, 1);
+    for (const [path, { kind }] of items) if (kind === "workloads") index.onWorkloadChanged(path);
+    for (const path of this.#groups.keys()) index.onWorkloadChanged(path);
+    return index;
   }
 }
 
 /** Computes the targets and resolvers incrementally. Invariant: `#sent` has the targets that the dataplane holds. */
 class TargetIndex {
   readonly #inputs: Inputs;
-  readonly #unconfirmed: ReadonlySet<string>;
+  readonly #podsAt: (path: string) => Pods | undefined;
   readonly #pods = new PodAddresses((address) => this.#dirtyKeys.add(address));
   readonly #backends = new ServiceBackends<Claims>();
   /** For each kind of claim, the claims to each address or network. */
@@ -101,12 +119,10 @@ class TargetIndex {
   #resolverLists: unknown;
   #resolvers: ResolversUpdate | undefined;
 
-  constructor(claims: ReadonlyMap<string, Claims>, unconfirmed: ReadonlySet<string>, inputs: Inputs) {
-    this.#unconfirmed = unconfirmed;
+  constructor(inputs: Inputs, podsAt: (path: string) => Pods | undefined) {
+    this.#podsAt = podsAt;
     this.#inputs = inputs;
     this.#literals = canonicalAddresses(inputs.servers);
-    for (const [id, each] of claims) this.count(id, each, 1);
-    for (const [path, { kind }] of inputs.members.items) if (kind === "workloads") this.#dirtyWorkloads.add(path);
   }
 
   count(id: string, claims: Claims, change: 1 | -1): void {
@@ -131,7 +147,7 @@ class TargetIndex {
     const networks = [...this.#dirtyKeys].filter((key) => key.includes("/") && exists(key) !== this.#sent.has(key));
     this.#pods.setNetworks(networks, exists);
     for (const path of this.#dirtyWorkloads) {
-      const item = this.#unconfirmed.has(path) ? undefined : this.#inputs.members.items.get(path);
+      const item = this.#podsAt(path);
       this.#backends.setPod(path, item);
       this.#pods.setPod(path, item?.nets);
     }

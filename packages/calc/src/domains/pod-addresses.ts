@@ -29,13 +29,16 @@ export class PodAddresses {
     setOrDelete(this.#netsByPath, path, nets);
   }
 
-  /** Adds or removes the pod networks with these canonical CIDRs. Scans all addresses if there are any changes. */
-  setNetworks(changed: readonly string[], exists: (network: string) => boolean): void {
-    if (changed.length === 0) return;
+  /**
+   * Adds or removes the pod networks with these canonical CIDRs. Scans all addresses if there are any changes, and
+   * returns the paths of the pods that they may affect.
+   */
+  setNetworks(changed: readonly string[], exists: (network: string) => boolean): string[] {
+    if (changed.length === 0) return [];
     const prefixes = changed.length > MAX_PREFIXES ? [""] : changed.map(textPrefix);
-    const affected: string[] = [];
-    for (const nets of this.#netsByPath.values())
-      for (const net of nets) if (prefixes.some((prefix) => net.startsWith(prefix))) affected.push(net);
+    const mayChange = (net: string): boolean => prefixes.some((prefix) => net.startsWith(prefix));
+    const pods = [...this.#netsByPath.entries().filter(([, nets]) => nets.some(mayChange))];
+    const affected = pods.flatMap(([, nets]) => nets.filter(mayChange));
     this.#count(affected, -1);
     for (const network of changed) {
       const cidr = parseCidr(network);
@@ -44,6 +47,7 @@ export class PodAddresses {
       else this.#networks[cidr.family].delete(cidr);
     }
     this.#count(affected, 1);
+    return pods.map(([path]) => path);
   }
 
   #count(nets: readonly string[], change: 1 | -1): void {

@@ -1,11 +1,7 @@
 import { compareStrings, pushAll, setOrDelete } from "@bulrush/base";
 import { type Family, familyOf } from "@bulrush/ip";
 import { NAMESPACE_LABEL, sameValue, type StringMap } from "@bulrush/model";
-import { parseSelector } from "@bulrush/selector";
-import { IndexedSelector, NO_PARENTS } from "../labels/indexed.ts";
 import { internLabel, type LabelSet, labelValue } from "../labels/label-set.ts";
-import { type Labeled, matches } from "../labels/match-node.ts";
-import { SelectorIndex } from "../labels/selector-index.ts";
 import { addressOf, NO_NETS } from "../sets/nets.ts";
 
 const MAX_BACKENDS = 1000;
@@ -19,23 +15,38 @@ const NAMESPACE_KEY = internLabel(NAMESPACE_LABEL);
 export function selectorText(selector: StringMap | undefined): string {
   const terms = Object.entries(selector ?? {});
   if (!terms.every(([name, value]) => /^\w[\w./-]{0,316}$/.test(name) && /^[\w.-]*$/.test(value))) return "";
-  const text = terms
-    .map(([name, value]) => `${name} == '${value}'`)
-    .sort()
-    .join(" && ");
+  const text = terms.map(termText).sort().join(" && ");
   return text.length > MAX_SELECTOR_LENGTH ? "" : text;
 }
 
+/** Returns the term of a Service's selector that requires a label. */
+export function termText([name, value]: readonly [string, string]): string {
+  return `${name} == '${value}'`;
+}
+
+/** Splits the result of {@link selectorText}. */
+export function termsOf(selector: string): string[] {
+  return selector === "" ? [] : selector.split(" && ");
+}
+
+/** An object with integer keys would be several times as large. */
+type ByFamily<T> = Record<`v${Family}`, T>;
+
 /** The pods of one namespace that a selector selects. Services with equal selectors share a group. */
-class BackendGroup<Service> extends IndexedSelector {
+class BackendGroup<Service> {
+  readonly terms: readonly string[];
   readonly services: Set<Service> = new Set();
   /** Sorted. An address is listed once for each pod that has it. */
-  readonly #addresses: Record<Family, string[]> = { 4: [], 6: [] };
+  readonly #addresses: ByFamily<string[]> = { v4: [], v6: [] };
   /** The lowest addresses in text order, as of the last flush. A list is replaced only if it changes. */
-  readonly backends: Record<Family, readonly string[]> = { 4: [], 6: [] };
+  readonly backends: ByFamily<readonly string[]> = { v4: NO_NETS, v6: NO_NETS };
+
+  constructor(selector: string) {
+    this.terms = termsOf(selector);
+  }
 
   count(address: string, change: 1 | -1): void {
-    const list = this.#addresses[familyOf(address)];
+    const list = this.#addresses[`v${familyOf(address)}`];
     let [low, high] = [0, list.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -48,13 +59,13 @@ class BackendGroup<Service> extends IndexedSelector {
 
   /** Updates `backends`, and returns true if they changed. */
   refresh(): boolean {
-    const changed = ([4, 6] as const).filter((family) => {
+    const changed = (["v4", "v6"] as const).filter((family) => {
       const lowest = this.#addresses[family]
         .values()
         .filter((address, i) => address !== this.#addresses[family][i - 1]);
       const next = lowest.take(MAX_BACKENDS).toArray();
       if (sameValue(next, this.backends[family])) return false;
-      this.backends[family] = next;
+      this.backends[family] = next.slice();
       return true;
     });
     return changed.length > 0;
@@ -72,17 +83,25 @@ export function mergeBackends(lists: readonly (readonly string[])[]): readonly s
   return [...merged].slice(0, MAX_BACKENDS).sort();
 }
 
-interface Pod<Service> extends Labeled {
-  readonly namespace: string;
+/** A workload or peer group. */
+export interface Pods {
+  readonly labels: LabelSet;
   readonly nets: readonly string[];
+}
+
+interface Pod<Service> extends Pods {
+  readonly namespace: string;
   groups: readonly BackendGroup<Service>[];
 }
+
+/** Lists each group under the one of its terms that the fewest others were listed under. */
+type TermIndex<Service> = ReadonlyMap<string, readonly BackendGroup<Service>[]>;
 
 interface Namespace<Service> {
   readonly pods: Set<Pod<Service>>;
   readonly groups: Map<string, BackendGroup<Service>>;
   /** Undefined from a change of the selectors until the next flush. */
-  index: SelectorIndex<BackendGroup<Service>> | undefined;
+  index: TermIndex<Service> | undefined;
 }
 
 interface Selecting {
@@ -93,7 +112,7 @@ interface Selecting {
 
 /**
  * Finds the pods that Services select. Services have no budget, so their selectors stay out of the cluster's label
- * index, which stores every match. Each namespace has a {@link SelectorIndex} instead, and a pod is matched against a
+ * index, which stores every match. Each namespace has a {@link TermIndex} instead, and a pod is matched against a
  * bounded number of selectors. A tenant therefore affects only its own Services.
  */
 export class ServiceBackends<Service extends Selecting> {
@@ -104,14 +123,14 @@ export class ServiceBackends<Service extends Selecting> {
 
   /** Returns the addresses of the pods that a Service selects, as of the last flush. */
   backendsOf({ namespace, selector }: Service, family: Family): readonly string[] {
-    return this.#namespaces.get(namespace)?.groups.get(selector)?.backends[family] ?? NO_NETS;
+    return this.#namespaces.get(namespace)?.groups.get(selector)?.backends[`v${family}`] ?? NO_NETS;
   }
 
   countService(service: Service, change: 1 | -1): void {
     if (service.selector === "") return;
     const namespace = this.#touch(service.namespace);
     const { groups } = namespace;
-    const group = groups.get(service.selector) ?? new BackendGroup<Service>(parseSelector(service.selector));
+    const group = groups.get(service.selector) ?? new BackendGroup<Service>(service.selector);
     if (change > 0) group.services.add(service);
     else group.services.delete(service);
     const isUsed = group.services.size > 0;
@@ -120,7 +139,7 @@ export class ServiceBackends<Service extends Selecting> {
   }
 
   /** Sets the workload or peer group with this key path, or removes it if `item` is undefined. */
-  setPod(path: string, item: { readonly labels: LabelSet; readonly nets: readonly string[] } | undefined): void {
+  setPod(path: string, item: Pods | undefined): void {
     const old = this.#pods.get(path);
     if (old !== undefined) {
       this.#assign(old, []);
@@ -129,7 +148,7 @@ export class ServiceBackends<Service extends Selecting> {
     }
     if (item === undefined) return;
     const { labels, nets } = item;
-    const pod = { labels, parents: NO_PARENTS, nets, namespace: labelValue(labels, NAMESPACE_KEY) ?? "", groups: [] };
+    const pod = { labels, nets, namespace: labelValue(labels, NAMESPACE_KEY) ?? "", groups: [] };
     const { index, pods } = this.#touch(pod.namespace);
     pods.add(pod);
     this.#pods.set(path, pod);
@@ -144,8 +163,12 @@ export class ServiceBackends<Service extends Selecting> {
       if (pods.size + groups.size === 0) this.#namespaces.delete(name);
       if (namespace.index !== undefined) continue;
       // A pod's candidates depend on the order in which the selectors are added, so that order must be fixed.
-      const index = (namespace.index = new SelectorIndex());
-      for (const group of [...groups.values()].sort((a, b) => compareStrings(a.text, b.text))) index.add(group);
+      const index = (namespace.index = new Map<string, BackendGroup<Service>[]>());
+      const sizeOf = (term: string): number => index.get(term)?.length ?? 0;
+      for (const [, group] of [...groups].sort(([a], [b]) => compareStrings(a, b))) {
+        const term = group.terms.reduce((best, each) => (sizeOf(each) < sizeOf(best) ? each : best));
+        if (index.get(term)?.push(group) === undefined) index.set(term, [group]);
+      }
       for (const pod of pods) this.#match(pod, index);
     }
     const changed = [...this.#dirtyGroups].flatMap((group) => (group.refresh() ? [...group.services] : []));
@@ -162,16 +185,18 @@ export class ServiceBackends<Service extends Selecting> {
     return namespace;
   }
 
-  #match(pod: Pod<Service>, index: SelectorIndex<BackendGroup<Service>>): void {
+  #match(pod: Pod<Service>, index: TermIndex<Service>): void {
     const { labels } = pod;
     const candidates: BackendGroup<Service>[] = [];
-    for (let i = 0; i < labels.length; i += 2) {
-      const found = index.getByValue(labels[i] as string, labels[i + 1] as string) ?? [];
+    const terms = new Set<string>();
+    for (let i = 0; i < labels.length; i += 2) terms.add(termText([labels[i] as string, labels[i + 1] as string]));
+    for (const term of terms) {
+      const found = index.get(term) ?? [];
       if (candidates.length + found.length > MAX_CANDIDATES) return this.#assign(pod, []);
       pushAll(candidates, found);
     }
     // The copy has no spare capacity.
-    this.#assign(pod, candidates.filter(({ node }) => matches(node, pod)).slice());
+    this.#assign(pod, candidates.filter((group) => group.terms.every((term) => terms.has(term))).slice());
   }
 
   #assign(pod: Pod<Service>, groups: readonly BackendGroup<Service>[]): void {

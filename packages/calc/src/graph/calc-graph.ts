@@ -18,7 +18,7 @@ import {
 } from "@bulrush/model";
 import type { Address } from "@bulrush/ip";
 import type { AddressChange, Sandbox } from "@bulrush/proto";
-import { nodeClaims, poolClaims, serviceClaims } from "../domains/claims.ts";
+import { claimsOf } from "../domains/claims.ts";
 import { DomainTargets } from "../domains/domain-targets.ts";
 import { makeLabelSet, NO_LABELS } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
@@ -403,8 +403,9 @@ export class CalcGraph {
       if (this.#setMember(path, member, !isLocal)) this.#stats.onWorkload(key.hostname, value ? 1 : -1);
     });
     this.#dispatcher.on("PeerGroup", (_key, value, path) => {
-      this.#domains.onWorkloadChanged(path, value?.unconfirmed === true);
-      this.#setMember(path, value && memberOf("workloads", value, remoteNets(value, this.#hostname)), true);
+      const member = value && memberOf("workloads", value, remoteNets(value, this.#hostname));
+      this.#domains.setReducedGroup(path, value?.reduced ? member : undefined);
+      this.#setMember(path, value?.reduced ? undefined : member, true);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
       const nets = hostNets(value?.expected_ipv4_addrs ?? NO_NETS, value?.expected_ipv6_addrs ?? NO_NETS);
@@ -444,12 +445,12 @@ export class CalcGraph {
         return;
       case "KubernetesService":
         this.#passthrough.setService(namespace, name, value as ServiceResource | undefined);
-        this.#domains.setClaims(`${namespace}/${name}`, value && serviceClaims(namespace, value as ServiceResource));
+        this.#domains.setClaims(`${namespace}/${name}`, claimsOf(key, value));
         return;
       case "Node":
         this.#indexNode(path, name, value as NodeResource | undefined);
         this.#passthrough.setNode(name, value as NodeResource | undefined);
-        this.#domains.setClaims(path, value && nodeClaims(value as NodeResource));
+        this.#domains.setClaims(path, claimsOf(key, value));
         this.#stats.setNode(name, value !== undefined);
         this.#pools.setNode(name, value as NodeResource | undefined);
         this.#routes?.setNode(path, name, value as NodeResource | undefined);
@@ -472,7 +473,7 @@ export class CalcGraph {
   #wirePassthrough(): void {
     this.#dispatcher.on("IPPool", (key, value, path) => {
       this.#pools.setPool(key.cidr, value);
-      this.#domains.setClaims(path, value && poolClaims(key.cidr, value));
+      this.#domains.setClaims(path, claimsOf(key, value));
     });
     this.#dispatcher.on("Wireguard", (key, value) => this.#passthrough.setWireguard(key.hostname, value));
   }
@@ -487,7 +488,10 @@ export class CalcGraph {
       if (!useWorkloadIps && key.hostname !== this.#hostname) return;
       routes.setWorkload(path, key.hostname, workloadNets(value));
     });
-    if (useWorkloadIps) this.#dispatcher.on("PeerGroup", (_key, value, path) => routes.setPeers(path, value));
+    if (useWorkloadIps)
+      this.#dispatcher.on("PeerGroup", (_key, value, path) =>
+        routes.setPeers(path, value?.reduced ? undefined : value),
+      );
     else this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
   }
 

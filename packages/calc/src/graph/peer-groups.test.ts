@@ -25,25 +25,29 @@ const BASE: State = [
   },
 ];
 
-test("a peer group gives the output of its remote workloads", () => {
+test("a peer group and its reduced form give the output of their remote workloads", () => {
   const config = { vxlanEnabled: true, routeSource: "WorkloadIPs", dnsTrustedServers: ["10.96.0.10"] } as const;
   const annotations = labelMap({ [UNCONFIRMED_ADDRESSES_ANNOTATION]: "true" });
   const onB = workload("b", { ...DNS, ipv4_nets: [X] }, "b");
-  const cases: readonly (readonly [group: KV, ...endpoints: KV[]])[] = [
+  const groups = (nets: string[], hosts: string[]): KV[] => [
+    peerGroup("g", nets, { ...DNS, hosts }),
+    peerGroup("g.r", nets, { labels: DNS.labels, hosts, reduced: true }),
+  ];
+  const cases: readonly (readonly [groups: KV[], ...endpoints: KV[]])[] = [
     [
-      peerGroup("g", [X, OWN, X, X6], { ...DNS, hosts: ["b", HOST, "a", "a"] }),
+      groups([X, OWN, X, X6], ["b", HOST, "a", "a"]),
       workload("a", { ...DNS, ipv4_nets: [X], ipv6_nets: [X6] }, "a"),
       onB,
     ],
-    [peerGroup("g", [X], { ...DNS, hosts: ["b"] }), onB],
-    [peerGroup("g", [OWN], { ...DNS, hosts: [HOST] })],
+    [groups([X], ["b"]), onB],
+    [groups([OWN], [HOST])],
     [
-      peerGroup("g", [Y], { ...DNS, unconfirmed: true }),
+      [peerGroup("g", [Y], { ...DNS, unconfirmed: true })],
       workload("c", { ...DNS, ipv4_nets: [Y], annotations }, "remote"),
     ],
   ];
   const expected = new Map(
-    cases.map(([group, ...endpoints]) => [[...BASE, group] as State, freshState([...BASE, ...endpoints], config)]),
+    cases.map(([kvs, ...endpoints]) => [[...BASE, ...kvs] as State, freshState([...BASE, ...endpoints], config)]),
   );
   const [first] = expected.values();
   assert.deepEqual(first?.ipSets[setId.port("all()", "udp", "dns")], ["10.0.1.1,udp:53", "fd00::1,udp:53"]);

@@ -4,17 +4,17 @@
  *
  * T must not be a Set itself.
  */
-export type Bag<T extends object> = T | Set<T>;
+export type Bag<T extends object | string> = T | Set<T>;
 
 /** Adds `element` to the compact set (`Bag`) stored under `key`, creating the set if necessary. */
-export function addToBag<K, T extends object>(bags: Map<K, Bag<T>>, key: K, element: T): void {
+export function addToBag<K, T extends object | string>(bags: Map<K, Bag<T>>, key: K, element: T): void {
   const bag = bags.get(key);
   const next = withElement(bag, element);
   if (next !== bag) bags.set(key, next);
 }
 
 /** Removes `element` from the bag for `key`, and deletes the bag if it becomes empty. */
-export function removeFromBag<K, T extends object>(bags: Map<K, Bag<T>>, key: K, element: T): void {
+export function removeFromBag<K, T extends object | string>(bags: Map<K, Bag<T>>, key: K, element: T): void {
   if (bags.has(key) && withoutElement(bags.get(key), element) === undefined) bags.delete(key);
 }
 
@@ -23,19 +23,19 @@ export function bagSize(bag: Bag<object> | undefined): number {
 }
 
 /** Adds `element` to a compact set (`Bag`) and returns the resulting set. May modify `bag` in place. */
-export function withElement<T extends object>(bag: Bag<T> | undefined, element: T): Bag<T> {
+export function withElement<T extends object | string>(bag: Bag<T> | undefined, element: T): Bag<T> {
   if (bag === undefined || bag === element) return element;
   return bag instanceof Set ? bag.add(element) : new Set([bag, element]);
 }
 
 /** Removes `element` from a compact set (`Bag`), possibly in place. Returns the set, or `undefined` if it is empty. */
-export function withoutElement<T extends object>(bag: Bag<T> | undefined, element: T): Bag<T> | undefined {
+export function withoutElement<T extends object | string>(bag: Bag<T> | undefined, element: T): Bag<T> | undefined {
   if (!(bag instanceof Set)) return bag === element ? undefined : bag;
   bag.delete(element);
   return bag.size === 0 ? undefined : bag;
 }
 
-export function forEachIn<T extends object>(bag: Bag<T> | undefined, visit: (element: T) => void): void {
+export function forEachIn<T extends object | string>(bag: Bag<T> | undefined, visit: (element: T) => void): void {
   if (bag instanceof Set) for (const element of bag) visit(element);
   else if (bag !== undefined) visit(bag);
 }

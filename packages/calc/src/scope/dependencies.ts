@@ -76,7 +76,7 @@ export class Dependencies {
 
   /** A name can resolve to any Service, and then opens the pods that the Service selects. */
   #ofDomainNames(): Dependency[] {
-    return [TAGS.services, TAGS.peerGroups].map(this.#topicOf);
+    return [TAGS.services, TAGS.reducedGroups].map(this.#topicOf);
   }
 
   *#ofPolicy(key: Extract<Key, { type: "Policy" }>, policy: Policy): Generator<Dependency> {

@@ -4,10 +4,13 @@ import {
   type Key,
   NAMESPACE_PROFILE_PREFIX,
   parseKey,
+  type PeerGroup,
   type Policy,
   type ProfileResource,
+  sameValue,
 } from "@bulrush/model";
 import type { KV, ScopeRequest } from "@bulrush/proto";
+import { type Claims, claimsOf } from "../domains/claims.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
@@ -15,6 +18,7 @@ import { Dependencies } from "./dependencies.ts";
 import { PeerGrouper } from "./peer-grouper.ts";
 import { PeerIndex, type Selectable } from "./peer-index.ts";
 import { PolicyIndex } from "./policy-index.ts";
+import { ReducedGroups } from "./reduced-groups.ts";
 import { TAGS, tagsOf } from "./tags.ts";
 import { type Subscriber, type Topic, Topics, type TopicSpec } from "./topics.ts";
 
@@ -44,7 +48,7 @@ export interface Subscription {
  * ```
  *  root --+--> every node: Nodes, blocks, pools, tiers, settings
  *         +--> the node's endpoints --PolicyIndex--> policies --+--PeerIndex--> peer groups, network sets, host endpoints
- *                       +--------------------------> profiles --+-------------> EndpointSlices, Services
+ *                       +--------------------------> profiles --+-------------> EndpointSlices, Services, reduced groups
  * ```
  *
  * Invariant: after every KV that follows the first Scope KV, a node's graph has the same rules, sets, endpoints and
@@ -57,10 +61,12 @@ export class ScopeIndex {
   readonly #profiles = new ProfileLabels();
   readonly #stats = new StatsCollector(this.#profiles);
   readonly #groups: PeerGrouper;
-  readonly #topics = new Topics((path) => this.#kvs.get(path) ?? this.#groups.kvAt(path));
+  readonly #topics = new Topics((path) => this.#kvs.get(path) ?? this.#groups.kvAt(path) ?? this.#reduced?.kvAt(path));
   readonly #peers: PeerIndex;
   readonly #policies: PolicyIndex;
   readonly #dependencies: Dependencies;
+  /** Created for the first rule with domain names, and then kept, so that no tenant can have it rebuilt at will. */
+  #reduced: ReducedGroups | undefined;
 
   constructor(options: ScopeIndexOptions = {}) {
     const { maxExactSelectors = MAX_EXACT_SELECTORS } = options;
@@ -116,12 +122,53 @@ export class ScopeIndex {
     // This precedes the change, so that a node gets a new peer together with the profile's old labels.
     if (key.type === "Resource" && key.kind === "Profile")
       this.#relabel(key.name, value as ProfileResource | undefined);
+    const [before, after] = this.#reduced === undefined ? [] : [claimsOf(key, old?.value), claimsOf(key, value)];
+    // Surplus reduced groups and labels have no effect, so they grow before the change and shrink after it.
+    this.#countClaims(after, before, 1, revision);
     this.#topics.change([path], revision, () => {
       const oldTags = [...tagsOf(key, old?.value), ...this.#policies.tagsOf(path)];
       setOrDelete(this.#kvs, path, value === undefined ? undefined : kv);
       this.#match(key, path, value);
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
+    this.#countClaims(before, after, -1, revision);
+  }
+
+  /** Adds the selector of `selecting` and removes the pod networks of `covering`, or with -1 does the opposite. */
+  #countClaims(selecting: Claims | undefined, covering: Claims | undefined, change: 1 | -1, revision: string): void {
+    const reduced = this.#reduced;
+    if (reduced === undefined) return;
+    const paths = sameValue(selecting?.podNetworks, covering?.podNetworks)
+      ? reduced.countSelector(selecting ?? {}, change)
+      : reduced.countNetworks(covering ?? {}, change > 0 ? -1 : 1);
+    for (const path of paths)
+      if (reduced.refresh(path, revision)) this.#topics.change([path], revision, () => this.#retagReduced(path));
+  }
+
+  #startReducing(): void {
+    const reduced = (this.#reduced = new ReducedGroups());
+    const pathsOf = (tag: string): string[] => [...(this.#pathsByTag.get(tag) ?? [])];
+    for (const path of [TAGS.everyNode, TAGS.services].flatMap(pathsOf)) {
+      const claims = claimsOf(must(parseKey(path), path), this.#kvs.get(path)?.value) ?? {};
+      reduced.countSelector(claims, 1);
+      reduced.countNetworks(claims, 1);
+    }
+    this.#pathsByTag.set(TAGS.reducedGroups, new Set(this.#reduce(pathsOf(TAGS.peerGroups))));
+  }
+
+  /** Updates the reduced form of peer groups, and returns the paths of the reduced groups that changed. */
+  #reduce(groupPaths: readonly string[]): string[] {
+    const reduced = this.#reduced;
+    if (reduced === undefined) return [];
+    return groupPaths.flatMap((groupPath) => {
+      const kv = this.#groups.kvAt(groupPath);
+      const path = reduced.setGroup(groupPath, kv?.value as PeerGroup | undefined);
+      return reduced.refresh(path, kv?.revision ?? "") ? path : [];
+    });
+  }
+
+  #retagReduced(path: string): void {
+    this.#retag(path, [TAGS.reducedGroups], this.#reduced?.kvAt(path) === undefined ? [] : [TAGS.reducedGroups]);
   }
 
   #match(key: Key, path: string, value: unknown): void {
@@ -141,7 +188,9 @@ export class ScopeIndex {
   #regroup(old: KV | undefined, next: KV): void {
     this.#options.onWorkload?.(old, next);
     const paths = this.#groups.update(old, next);
-    this.#topics.change(paths, next.revision, () => {
+    const reducedPaths = this.#reduce(paths);
+    this.#topics.change([...paths, ...reducedPaths], next.revision, () => {
+      for (const path of reducedPaths) this.#retagReduced(path);
       for (const path of paths) {
         const identity = this.#groups.identityAt(path);
         if (this.#peers.has(path) === (identity !== undefined)) continue;
@@ -172,7 +221,7 @@ export class ScopeIndex {
   }
 
   #include(topic: Topic, path: string): void {
-    const value = this.#kvs.get(path)?.value ?? this.#groups.identityAt(path);
+    const value = this.#kvs.get(path)?.value ?? this.#groups.identityAt(path) ?? this.#reduced?.kvAt(path)?.value;
     if (value !== undefined)
       this.#topics.include(topic, path, this.#dependencies.of(must(parseKey(path), path), value, topic.name));
   }
@@ -180,6 +229,7 @@ export class ScopeIndex {
   readonly #topicOf = (tag: string): TopicSpec => ({ name: tag, open: this.#fill });
 
   readonly #fill = (topic: Topic): undefined => {
+    if (topic.name === TAGS.reducedGroups && this.#reduced === undefined) this.#startReducing();
     for (const path of this.#pathsByTag.get(topic.name) ?? []) this.#include(topic, path);
   };
 

@@ -12,6 +12,7 @@ import { NEEDED_EVERYWHERE } from "../policy/policy-state.ts";
 export const TAGS = {
   everyNode: "every-node",
   peerGroups: "peer-groups",
+  reducedGroups: "reduced-groups",
   hostEndpoints: "host-endpoints",
   services: "services",
   endpoints: (node: string): string => `endpoints ${node}`,

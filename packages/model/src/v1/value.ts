@@ -260,6 +260,8 @@ const peerGroup = object(
     unconfirmed: boolean,
     /** Whether the workloads have `allow_spoofed_source_ips`. */
     spoofs: boolean,
+    /** Marks a copy for rules with domain names. It lacks most labels, so policy selectors must not be matched against it. */
+    reduced: boolean,
   },
   constraint({
     message: "Expected one host for each entry of nets",

@@ -9,6 +9,7 @@ import {
   HOSTS,
   networkSet,
   parametersOf,
+  policy,
   randomSequence,
   update,
   V4,
@@ -21,6 +22,7 @@ import {
   type NetworkSet,
   OVER_BUDGET_LABEL,
   parseKey,
+  type PeerGroup,
   type Policy,
   type Resource,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
@@ -36,8 +38,9 @@ import { Choices } from "@bulrush/testkit";
 const SEQUENCES = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3000 : 150;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const DEADLINE_MS = 1000;
+const BY_NAME = policy("by-name", { outbound_rules: [{ action: "allow", dst_domains: ["example.com"] }] });
 
-/** Adds what the graph's own random sequences lack: replicas, fallbacks, unconfirmed changes and Service selectors. */
+/** Adds what the graph's own random sequences lack: replicas, fallbacks, unconfirmed changes, Service selectors and pod CIDRs. */
 function vary(d: Choices, next: Update, earlier: readonly Update[]): Update[] {
   const { key, value } = next;
   if (value === undefined) return [next];
@@ -76,20 +79,20 @@ function vary(d: Choices, next: Update, earlier: readonly Update[]): Update[] {
     const copies = Array.from({ length: d.chance(0.02) ? 70 : 0 }, (_, i) =>
       networkSet(`copy-${i}`, nets, Object.fromEntries(labels)),
     );
-    // Domain names make a node need every peer, which would hide a missing one.
-    return [
-      ...withFields(d.chance(0.8) ? { allowedEgressDomains: [] } : {}),
-      ...copies.map((copy) => update(copy.key, copy.value)),
-    ];
+    return [next, ...copies.map((copy) => update(copy.key, copy.value))];
   }
-  if (key.type === "Resource" && key.kind === "KubernetesService")
-    return withFields({
-      spec: {
-        ...((value as Resource).spec as object),
-        ports: [{ port: 53 }],
-        selector: { app: d.pick(["web", "db"]) },
-      },
-    });
+  if (key.type === "Resource" && key.kind === "KubernetesService") {
+    const pods = earlier
+      .flatMap((each) => (each.key.type === "WorkloadEndpoint" && (each.value as WorkloadEndpoint | undefined)) || [])
+      .filter(({ labels }) => labels.get(NAMESPACE_LABEL) === key.namespace);
+    const terms = d.subset([...(pods.at(-1)?.labels ?? [])], 2);
+    const selector = terms.length > 0 ? Object.fromEntries(terms) : { app: d.pick(["web", "db"]) };
+    return withFields({ spec: { ...((value as Resource).spec as object), ports: [{ port: 53 }], selector } });
+  }
+  if (key.type === "Resource" && key.kind === "Node") {
+    const podCIDRs = d.subset(["10.0.0.0/24", "10.0.2.0/27", "10.0.0.0/8", "fd00::/16"], 2);
+    return withFields({ status: { ...((value as Resource).status as object), podCIDRs } });
+  }
   return [next];
 }
 
@@ -133,6 +136,7 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
   for (const step of steps.slice(0, 100))
     if ("set" in step) stored.push(...vary(d, update(step.set.key, step.set.value), stored));
     else if ("drop" in step) stored.push(update(step.drop, undefined));
+  if (d.chance(0.4)) stored.splice(d.below(stored.length), 0, update(BY_NAME.key, BY_NAME.value));
   const ownership = new AddressOwnership();
   const stream = d.chance(0.5) ? stored : stored.flatMap((each) => ownership.filter([each]));
   if (ownership.conflicts().length > 0) seen.add("conflicting claims");
@@ -172,6 +176,8 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
       for (const kv of order(node.received.splice(0))) {
         const key = must(parseKey(kv.path), kv.path);
         seen.add(key.type === "Resource" ? key.kind : key.type);
+        const group = kv.value as PeerGroup | undefined;
+        if (group?.reduced) seen.add(group.labels.size > 0 ? "Service backends" : "pods outside the pod networks");
         assert.ok(
           key.type !== "WorkloadEndpoint" || key.hostname === node.name,
           `seed ${seed}: received a remote endpoint`,
@@ -206,6 +212,8 @@ test("a scoped stream gives the full stream's rules, sets, endpoints and routes 
     "HostEndpoint",
     "KubernetesService",
     "KubernetesEndpointSlice",
+    "Service backends",
+    "pods outside the pod networks",
   ];
   const required = new Set([...kinds, "conflicting claims", "shed policies", "IPv6 ports"]);
   assert.deepEqual([...required.difference(seen)], [], "the random sequences did not cover these features");
