@@ -8,13 +8,11 @@ import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
 import { processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
 import { type Bench, FILTERS } from "./row.ts";
-import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
   processesBench,
   scaleBench,
   webhookBench,
-  ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,
   dataplaneBench,

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Regenerates the test and benchmark certificates, valid from 2020 to 2120 regardless of the system clock.
+# Regenerates the test certificates, valid from 2020 to 2120 regardless of the system clock.
 # The keys are committed to the repository. Never use them outside tests.
 set -eu
 cd "$(dirname "$0")"

@@ -1,3 +1,0 @@
-export function round(value: number, digits: number): number {
-  return Number(value.toFixed(digits));
-}
