@@ -27,6 +27,7 @@ export interface ClientsSummary {
 
 const DIAL_INTERVAL_MS = 20;
 const ACK_INTERVAL_MS = 1000;
+const RECOVERY_TIMEOUT_MS = 180_000;
 
 const { isCalico, port, tls, hostnames } = JSON.parse(must(process.argv[2], "a plan")) as ClientsPlan;
 const server = { host: "127.0.0.1", port };
@@ -53,7 +54,7 @@ function startLightClient(name: string): LightClient {
 
 const [light, calico]: [LightClient[], CalicoClient[]] = [[], []];
 const receivedBytes = (): number => calico.reduce((sum, { bytes }) => sum + bytes, record.bytes);
-const areInSync = (): boolean => [...light, ...calico].every(({ isInSync }) => isInSync);
+const countUnsynced = (): number => [...light, ...calico].filter(({ isInSync }) => !isInSync).length;
 
 for (const name of hostnames) {
   if (isCalico)
@@ -66,12 +67,18 @@ for (const name of hostnames) {
   else light.push(startLightClient(name));
   await sleep(DIAL_INTERVAL_MS);
 }
-while (!areInSync()) await sleep(100);
+while (countUnsynced() > 0) await sleep(100);
 const snapshotBytes = receivedBytes();
 console.log("in sync");
 
 await once(process, "SIGINT");
-if (record.gaps > 0 || !areInSync()) throw new Error("A client has missed a change or is not in sync");
+// On a saturated machine, this idle-priority process can be starved until its connections time out.
+const deadlineMs = Date.now() + RECOVERY_TIMEOUT_MS;
+while (countUnsynced() > 0 && Date.now() < deadlineMs) await sleep(100);
+const reasons = `Disconnects by reason: ${JSON.stringify(record.disconnects)}`;
+if (record.gaps > 0) throw new Error(`${record.gaps} deltas were out of sequence. ${reasons}`);
+if (countUnsynced() > 0)
+  throw new Error(`${countUnsynced()} clients are not in sync after ${RECOVERY_TIMEOUT_MS} ms. ${reasons}`);
 const summary: ClientsSummary = {
   disconnects: Math.max(0, record.dials - light.length),
   bytes: (receivedBytes() - snapshotBytes) / hostnames.length,
