@@ -41,7 +41,7 @@ export type {
   RuleProtocol,
   ServiceAccountMatch,
 } from "./dataplane/rule.ts";
-export { mergeAddressChanges } from "./sync/address-change.ts";
+export { ANY_ADDRESS, mergeAddressChanges } from "./sync/address-change.ts";
 export {
   decodeClientMessage,
   decodeServerMessage,

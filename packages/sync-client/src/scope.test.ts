@@ -191,3 +191,16 @@ test("setScope() sends nothing to a version 1 server, and applies to the next he
   peer.socket.destroy();
   assert.equal((await (await acceptReconnect(fixture, fixture.server)).next("hello")).scope?.allPeers, true);
 });
+
+test("delivers a regrouping as one batch, and nothing of one that a disconnect interrupts", () => {
+  const begin: KV = { ...kv("", true), path: "/bulrush/v1/regrouping" };
+  const half = delta({ kvs: [kv("before"), begin, deletedKV("group")] });
+  const client = new Client().connect(...OPENING, IN_SYNC);
+  client.drain();
+  assert.deepEqual(client.receive(half).drain(), ["new before"]);
+  assert.deepEqual(client.connect(...OPENING, IN_SYNC).drain(), ["deleted before"]);
+  client.receive(half).drain();
+  const rest = deltaOf(10, 11, kv("other"), { ...begin, value: undefined });
+  assert.deepEqual(client.receive(rest).drain(), ["deleted group, new other"]);
+  assert.throws(() => client.receive(deltaOf(11, 11, begin, ...Array(2000).fill(kv("a")))), /regrouping/);
+});

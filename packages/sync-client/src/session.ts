@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { formatKey } from "@bulrush/model";
 import {
   type ClientMessage,
   type Delta,
@@ -22,6 +23,10 @@ import {
 import type { AckTracker } from "./ack-tracker.ts";
 import type { DedupeBuffer } from "./dedupe-buffer.ts";
 import { SyncClientError } from "./errors.ts";
+
+const REGROUPING_PATH = formatKey({ type: "Regrouping" });
+/** Far more KVs than the move of one workload needs. */
+const MAX_REGROUPING_KVS = 1024;
 
 /** The client's position in a server's stream, used to resume after a disconnect. */
 interface StreamPosition {
@@ -81,6 +86,8 @@ export class Session {
   #phase: Phase = "handshake";
   #welcome: Welcome | undefined;
   #snapshotKVs = 0;
+  /** The KVs of a regrouping whose end has not arrived. */
+  #unfinished: readonly KV[] = [];
   /** The scope that this connection requested last. */
   #sentScope: ScopeRequest | undefined;
   /** True while address changes may be outstanding at the current sequence number, as they are before the replay. */
@@ -221,6 +228,19 @@ export class Session {
     stream.buffer.onKVs(kvs);
   }
 
+  /**
+   * Withholds a regrouping until its end, because a workload in both peer groups or in neither could pass a rule that
+   * its old and new labels both fail. The Regrouping key cancels out in the buffer, which then delivers one batch.
+   */
+  #finished(kvs: readonly KV[]): KV[] {
+    const all = this.#unfinished.concat(kvs);
+    const last = all.findLastIndex(({ path }) => path === REGROUPING_PATH);
+    this.#unfinished = all[last]?.value === undefined ? [] : all.splice(last);
+    if (this.#unfinished.length > MAX_REGROUPING_KVS)
+      throw protocolError(`Server sent a regrouping of more than ${MAX_REGROUPING_KVS} KVs`);
+    return all;
+  }
+
   #onSnapshotEnd(end: SnapshotEnd): void {
     if (end.count !== this.#snapshotKVs)
       throw protocolError(`Server sent ${this.#snapshotKVs} snapshot KVs, but reported ${end.count}`);
@@ -241,7 +261,7 @@ export class Session {
       throw protocolError(
         `Server sent a delta from sequence ${fromSequence} to ${sequence}, but the client is at ${current}`,
       );
-    this.#onKVs(kvs);
+    this.#onKVs(buffer.isScoped ? this.#finished(kvs) : kvs);
     buffer.onAddressChanges(addresses);
     // The remaining parts of a split change have the same timestamp.
     this.#expectsAddresses = sequence === fromSequence && addresses.length === MAX_ADDRESS_CHANGES;

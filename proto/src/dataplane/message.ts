@@ -242,6 +242,8 @@ export interface AddressesReleased {
   readonly addresses: readonly string[];
   /** The addresses of this message, or of a recent one, that now belong to another workload. */
   readonly reassigned: readonly string[];
+  /** Whether any other address may have changed its owner too. */
+  readonly isIncomplete?: true;
 }
 
 /** An address or network that belongs to the cluster, and that a domain name therefore does not open as it is. */

@@ -98,7 +98,7 @@ export interface ScopeUpdate {
 
 /** Reports that a workload anywhere in the cluster gained or lost an IP address. */
 export interface AddressChange {
-  /** The canonical address, without a prefix length. */
+  /** The canonical address, without a prefix length, or `ANY_ADDRESS`. */
   readonly address: string;
   /** Whether a workload has the address now. */
   readonly isOwned: boolean;

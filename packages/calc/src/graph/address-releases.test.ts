@@ -4,6 +4,7 @@ import type { WorkloadEndpoint } from "@bulrush/model";
 import type { AddressChange } from "@bulrush/proto";
 import { labelMap, peerGroup, scope, workload } from "../testing/fixtures.ts";
 import { GraphHarness, HOST, type KV, type State } from "../testing/harness.ts";
+import { AddressReleases } from "./address-releases.ts";
 
 const [X, Y, X6] = ["10.65.0.1", "10.65.0.2", "fd65::1"];
 
@@ -104,6 +105,12 @@ describe("released addresses on a scoped stream", () => {
       next.graph.inheritAddressHolders(harness.graph.addressHolders());
       assert.deepEqual([flush(harness), flush(next), flush(harness)], [expected, expected, []]);
     });
+
+  it("reports once that Typha's history is incomplete", () => {
+    const releases = new AddressReleases(HOST, () => undefined);
+    releases.onReported({ address: "*", isOwned: true });
+    assert.deepEqual([releases.flush(true)?.isIncomplete, releases.flush(true)], [true, undefined]);
+  });
 
   it("reports a local pod as the next owner of an address that another host released", () => {
     const harness = start([scope()]);

@@ -1,6 +1,6 @@
 import { copyString, putRecent, setOrDelete } from "@bulrush/base";
 import { parseKey, type Update, type WorkloadEndpoint } from "@bulrush/model";
-import type { AddressChange, AddressesReleased } from "@bulrush/proto";
+import { type AddressChange, type AddressesReleased, ANY_ADDRESS } from "@bulrush/proto";
 import { addressOf, hostNets, NO_NETS, workloadNets } from "../sets/nets.ts";
 
 /** Number of lists in the index of addresses. A Map would need five times the memory per address. */
@@ -51,6 +51,7 @@ export class AddressReleases {
   /** Released addresses that have had no holder since. */
   readonly #recent = new Map<string, true>();
   readonly #reassigned = new Set<string>();
+  #isIncomplete = false;
 
   /** @param holdingAt Returns what the graph has for a workload. */
   constructor(hostname: string, holdingAt: (path: string) => Holding | undefined) {
@@ -81,6 +82,7 @@ export class AddressReleases {
 
   /** Records a change that Typha reported. Ignores a malformed address. */
   onReported({ address, isOwned, releasedBy }: AddressChange): void {
+    this.#isIncomplete ||= address === ANY_ADDRESS;
     const [net] = hostNets([address]);
     if (net === undefined) return;
     const earlier = this.#reported.get(net)?.releasedBy;
@@ -126,6 +128,10 @@ export class AddressReleases {
     this.#lost.clear();
     this.#reported.clear();
     this.#reassigned.clear();
+    if (this.#isIncomplete) {
+      this.#isIncomplete = false;
+      return { msg: "AddressesReleased", addresses, reassigned, isIncomplete: true };
+    }
     return addresses.length + reassigned.length === 0 ? undefined : { msg: "AddressesReleased", addresses, reassigned };
   }
 

@@ -95,8 +95,6 @@ const EMPTY_MAP: LabelMap = new Map();
  * ```
  *   onUpdates                                                           onStatusUpdated
  *       |                                                                      |
- *   peer groups wait while Regrouping exists                                   |
- *       |                                                                      |
  *   LocalSandboxes <-- setSandboxes                                            |
  *       |                                                                      |
  *   Dispatcher, by type of key                                          first in-sync: gate
@@ -161,8 +159,6 @@ export class CalcGraph {
   readonly #vteps: VxlanResolver | undefined;
   readonly #stats = new StatsCollector(this.#profileLabels);
   #clusterCounts: GraphStats | undefined;
-  /** While the Regrouping key exists, the latest update of each peer group that waits for its deletion, by key path. */
-  #heldGroups: Map<string, Update> | undefined;
   #isScoped = false;
   #inSync = false;
   #inSyncSent = false;
@@ -217,10 +213,6 @@ export class CalcGraph {
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) {
-      if (update.key.type === "PeerGroup" && this.#inSync && this.#heldGroups !== undefined) {
-        this.#heldGroups.set(update.path, update);
-        continue;
-      }
       if (this.#failures.size > 0) this.#failures.delete(update.path);
       try {
         this.#unorderedTiers.onUpdate(update);
@@ -501,12 +493,6 @@ export class CalcGraph {
     });
     this.#dispatcher.on("ClusterCounts", (_key, value) => {
       this.#clusterCounts = value;
-    });
-    // A workload that is in both groups or in neither could pass a rule that its old and its new labels both fail.
-    this.#dispatcher.on("Regrouping", (_key, value) => {
-      const held = this.#heldGroups ?? new Map<string, Update>();
-      this.#heldGroups = value === undefined ? undefined : held;
-      if (value === undefined) this.onUpdates([...held.values()]);
     });
   }
 

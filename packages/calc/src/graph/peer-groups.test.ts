@@ -65,23 +65,6 @@ test("finds the labels of a remote address in its peer group", () => {
   assert.deepEqual(found, [[{ path: "/bulrush/v1/peers/g", labels: new Map([...DNS.labels, ["team", "a"]]) }], []]);
 });
 
-test("holds peer group updates while Regrouping exists, but only after the first in-sync", () => {
-  const regrouping: KV = { key: { type: "Regrouping" }, value: true };
-  const moved = peerGroup("new", [X], { labels: labelMap({ moved: "" }) });
-  const harness = new GraphHarness();
-  const membersAfter = (...kvs: KV[]) => {
-    harness.setState([...BASE, ...kvs]);
-    harness.flush();
-    return ["has(team)", "has(moved)"].map((text) => harness.normalized.ipSets[setId.selector(text)]);
-  };
-  assert.deepEqual(membersAfter(regrouping, peerGroup("old", [X], DNS)), [[X], []]);
-  harness.inSync();
-  assert.deepEqual(membersAfter(regrouping), [[X], []]);
-  assert.deepEqual(membersAfter(regrouping, moved), [[X], []]);
-  assert.deepEqual(membersAfter(moved), [[], [X]]);
-  assert.deepEqual(membersAfter(), [[], []]);
-});
-
 test("reports the scope and the cluster's counts while the stream has them", () => {
   const counts = { hosts: 9, workloadEndpoints: 8, hostEndpoints: 7, policies: 6, profiles: 5, tiers: 4 };
   const harness = new GraphHarness();

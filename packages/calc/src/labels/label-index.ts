@@ -131,6 +131,12 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#changingParent = undefined;
   }
 
+  /** Estimates the number of items that adding a selector would visit. */
+  scanSize(selector: IndexedSelector): number {
+    const term = this.#keyToIndex(selector) === "" ? this.#scanTerm(selector) : undefined;
+    return term === undefined ? this.#items.size : this.#countCandidates(term);
+  }
+
   addSelector(selector: S): void {
     this.addSelectors([selector]);
   }
@@ -330,16 +336,29 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   /**
    * Returns the indexed label requirement with the fewest candidate items, or `undefined` if all items must be scanned.
    */
-  #scanTerm(selector: S): RequiredTerm | undefined {
+  #scanTerm(selector: IndexedSelector): RequiredTerm | undefined {
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;
-    for (const term of selector.terms) {
+    for (const term of this.#termsToCount(selector)) {
       const count = this.#countCandidates(term);
       if (count >= fewest) continue;
       best = term;
       fewest = count;
     }
     return best;
+  }
+
+  /** Counting for `has(label)` visits every value of the label, so it is skipped if another term has fewer items. */
+  #termsToCount({ terms }: IndexedSelector): readonly RequiredTerm[] {
+    if (terms.every(({ values }) => values !== undefined)) return terms;
+    const fewest = terms.reduce(
+      (min, term) => (term.values ? Math.min(min, this.#countCandidates(term)) : min),
+      Infinity,
+    );
+    return terms.filter(({ key, values }) => {
+      const index = this.#keyIndexes.get(key);
+      return values !== undefined || index === undefined || Math.max(index.items.size, index.parents.size) <= fewest;
+    });
   }
 
   /** Estimates the number of items that satisfy a term. Returns Infinity if the term's label is not indexed. */
@@ -361,11 +380,11 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   }
 
   /** Returns a label that is worth indexing for this selector, or "" if there is none. */
-  #keyToIndex(selector: S): LabelKey {
+  #keyToIndex(selector: IndexedSelector): LabelKey {
     if (selector.impossible || selector.terms.length === 0 || this.#items.size <= SMALL_SCAN) return "";
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;
-    for (const term of selector.terms) {
+    for (const term of this.#termsToCount(selector)) {
       if (this.#keyIndexes.get(term.key) !== undefined) fewest = Math.min(fewest, this.#countCandidates(term));
       else if (best === undefined || (term.values?.length ?? Infinity) < (best.values?.length ?? Infinity)) best = term;
     }

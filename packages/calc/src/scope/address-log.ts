@@ -1,6 +1,6 @@
 import { copyString, putRecent } from "@bulrush/base";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
-import type { AddressChange, KV } from "@bulrush/proto";
+import { type AddressChange, ANY_ADDRESS, type KV } from "@bulrush/proto";
 import { isSameUid } from "../graph/address-releases.ts";
 import { addressOf, workloadNets } from "../sets/nets.ts";
 import { nodeOf } from "./peer-grouper.ts";
@@ -12,6 +12,8 @@ const MAX_LOGGED_ADDRESSES = 32_768;
 const CLEANUP_MS = 10_000;
 /** The assumed longest time from the creation of a pod until it has an address. */
 const POD_START_MS = 300_000;
+/** For how long before the initial sync `assumeHandover` counts as a complete history. It covers a normal restart. */
+const INFERRED_MS = 120_000;
 
 interface Logged {
   readonly atMs: number;
@@ -28,6 +30,8 @@ export class AddressLog {
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
   readonly #pending = new Map<string, readonly KV[]>();
   readonly #log = new Map<string, Logged>();
+  /** Changes up to this time may be missing from the log. */
+  #forgottenMs = -Infinity;
   /** Whether an address has a new owner while nodes may still have the previous owner's flows. They must hear of it at once. */
   hasHandover = false;
 
@@ -59,7 +63,7 @@ export class AddressLog {
    * them somewhat later.
    */
   assumeHandover({ value }: Update, createdAtMs: number, nowMs: number): void {
-    if (this.#log.size >= MAX_LOGGED_ADDRESSES) return;
+    if (this.#log.size >= MAX_LOGGED_ADDRESSES) return this.#forget(Math.min(nowMs, createdAtMs + POD_START_MS));
     for (const net of workloadNets(value as WorkloadEndpoint | undefined))
       this.#log.set(net, {
         atMs: Math.min(nowMs, createdAtMs + POD_START_MS),
@@ -73,6 +77,8 @@ export class AddressLog {
       const [first, second] = new Set(losers.map(({ path }) => nodeOf(path)));
       const node = second === undefined ? first : "";
       const release = node === undefined ? this.#log.get(net)?.release : { atMs: nowMs, node: copyString(node) };
+      if (this.#log.size >= MAX_LOGGED_ADDRESSES && !this.#log.has(net))
+        this.#forget(this.#log.values().next().value?.atMs ?? 0);
       putRecent(this.#log, copyString(net), { atMs: nowMs, release }, MAX_LOGGED_ADDRESSES);
       return this.#changeOf(net, node);
     });
@@ -81,13 +87,23 @@ export class AddressLog {
     return changes;
   }
 
-  /** Returns the logged changes from `sinceMs` on, one per address. */
+  /** Returns the logged changes from `sinceMs` on, one per address, and then ANY_ADDRESS if some may be missing. */
   since(sinceMs: number): AddressChange[] {
     const changes: AddressChange[] = [];
     for (const [net, { atMs, release }] of this.#log)
       if (atMs >= sinceMs)
         changes.push(this.#changeOf(net, release && release.atMs >= sinceMs ? release.node : undefined));
+    if (sinceMs <= this.#forgottenMs) changes.push({ address: ANY_ADDRESS, isOwned: true });
     return changes;
+  }
+
+  /** Records the end of the initial sync. */
+  onInSync(nowMs: number): void {
+    this.#forget(nowMs - INFERRED_MS);
+  }
+
+  #forget(atMs: number): void {
+    this.#forgottenMs = Math.max(this.#forgottenMs, atMs);
   }
 
   #changeOf(net: string, releasedBy: string | undefined): AddressChange {

@@ -18,12 +18,25 @@ const HASH_BITS = 32;
 /** Everything that the graph reads of a remote workload, except its addresses and node. */
 export type PeerIdentity = Omit<PeerGroup, "nets" | "hosts">;
 
-interface Group {
+class Group implements KV {
+  readonly path: string;
   readonly identity: PeerIdentity;
   readonly workloads: readonly KV[];
   readonly revision: string;
-  /** Built on first use, because most groups are in no scope. */
-  kv?: KV;
+  readonly updateType = "updated";
+  #value: PeerGroup | undefined;
+
+  constructor(path: string, identity: PeerIdentity, workloads: readonly KV[], revision: string) {
+    this.path = path;
+    this.identity = identity;
+    this.workloads = workloads;
+    this.revision = revision;
+  }
+
+  /** Built when it is first encoded, because most groups are in no scope, and a wide node adds them all at once. */
+  get value(): PeerGroup {
+    return (this.#value ??= valueOf(this));
+  }
 }
 
 /**
@@ -47,8 +60,7 @@ export class PeerGrouper {
   }
 
   kvAt(path: string): KV | undefined {
-    const group = this.#groups.get(path);
-    return group && (group.kv ??= { path, value: valueOf(group), revision: group.revision, updateType: "updated" });
+    return this.#groups.get(path);
   }
 
   /** Replaces the KV of a workload endpoint. Returns the paths of the groups that were created, changed or deleted. */
@@ -71,7 +83,7 @@ export class PeerGrouper {
     const put = (path: string, depth: number, workloads: readonly KV[]): void => {
       if (workloads.length === 0) return;
       if (workloads.length <= this.#maxSize || depth === HASH_BITS) {
-        this.#groups.set(path, { identity, workloads, revision: workload.revision });
+        this.#groups.set(path, new Group(path, identity, workloads, workload.revision));
         changed.add(path);
         return;
       }

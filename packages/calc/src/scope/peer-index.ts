@@ -10,6 +10,9 @@ import { count, type Dependency, type Topic, type Topics, type TopicSpec } from 
 /** A selector counts as one more for every so many conditions, and for every so many peers that it matches at first. */
 const TERMS_PER_SELECTOR = 8;
 const MATCHES_PER_SELECTOR = 256;
+/** A scan of all peers multiplies the cost by about this factor, or by less if there are fewer than `MANY_PEERS`. */
+const FULL_SCAN_COST = 16;
+const MANY_PEERS = 32_768;
 /** The labels by which a selector can name one namespace. */
 const NAMESPACE_LABELS = [
   NAMESPACE_LABEL,
@@ -106,9 +109,10 @@ export class PeerIndex {
    */
   topicOf(selector: Selector, isLocal: boolean, namespace: string): TopicSpec {
     const exact = this.#spec(selector, isLocal, namespace);
-    const cost = (this.#costs.get(namespace) ?? 0) + termCost(selector);
-    if (namespace === "" || cost <= this.#maxSelectors) return exact;
-    if (this.#topics.find(exact.name)) return exact;
+    if (namespace === "" || this.#topics.find(exact.name)) return exact;
+    const used = this.#costs.get(namespace) ?? 0;
+    const cost = used + termCost(selector);
+    if (cost <= this.#maxSelectors && used + this.#scanCost(selector) <= this.#maxSelectors) return exact;
     const wide = this.#spec(widen(selector), isLocal, namespace);
     return cost <= 2 * this.#maxSelectors || this.#topics.find(wide.name)
       ? wide
@@ -118,9 +122,10 @@ export class PeerIndex {
   #spec(parsed: Selector, isLocal: boolean, namespace: string): TopicSpec {
     const open = (topic: Topic): (() => void) => {
       const selector = new PeerSelector(parsed, topic, isLocal);
+      const scanCost = this.#scanCost(parsed);
       this.#index.addSelector(selector);
       this.#includeStarted();
-      const cost = termCost(parsed) + Math.floor(selector.matchCount / MATCHES_PER_SELECTOR);
+      const cost = scanCost + Math.floor(selector.matchCount / MATCHES_PER_SELECTOR);
       count(this.#costs, namespace, cost);
       return () => {
         count(this.#costs, namespace, -cost);
@@ -128,6 +133,11 @@ export class PeerIndex {
       };
     };
     return { name: `${isLocal ? "local-peers" : "peers"} ${parsed.text}`, open };
+  }
+
+  #scanCost(selector: Selector): number {
+    const share = this.#index.scanSize(new IndexedSelector(selector)) / Math.max(MANY_PEERS, this.#peers.size);
+    return termCost(selector) * (1 + Math.floor(FULL_SCAN_COST * share));
   }
 
   #includeStarted(): void {

@@ -30,9 +30,10 @@ export function tagsOf(key: Key, value: unknown): string[] {
   if (key.type === "HostEndpoint") return [TAGS.endpoints(key.hostname), TAGS.hostEndpoints];
   if (key.type === "ProfileRules") return [TAGS.profile(key.name)];
   if (key.type === "Policy") {
-    const isEverywhere = versionsOf(value as Policy).some((each) =>
-      each.performance_hints?.includes(NEEDED_EVERYWHERE),
-    );
+    // A tenant could otherwise make every node need all peers.
+    const isEverywhere =
+      key.namespace === "" &&
+      versionsOf(value as Policy).some((each) => each.performance_hints?.includes(NEEDED_EVERYWHERE));
     return [TAGS.policies(key.namespace), ...(isEverywhere ? [TAGS.everyNode] : [])];
   }
   if (key.type === "NetworkSet")

@@ -31,7 +31,7 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
     /** Sends a request to the API server, over the transport that `close` closes. */
     fetch: fetch as KubeFetch,
     identifyNode:
-      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agentUser, header),
+      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, fetch, agentUser, header),
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, clock, namespace }) : undefined,
     start(stopping: AbortSignal): void {
       if (account !== "") void verifier.run(stopping);

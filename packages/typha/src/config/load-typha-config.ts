@@ -60,7 +60,6 @@ export function syncServerSettings(config: TyphaConfig, serverName: string): Syn
   const pongTimeoutMs = ms(config.ServerPongTimeoutSecs, defaults.pongTimeoutMs);
   return {
     serverName,
-    minProtocolVersion: config.MinProtocolVersion,
     maxConnections: config.MaxConnectionsUpperLimit > 0 ? config.MaxConnectionsUpperLimit : defaults.maxConnections,
     handshakeTimeoutMs: ms(config.ServerHandshakeTimeoutSecs, defaults.handshakeTimeoutMs),
     writeTimeoutMs: ms(config.ServerWriteTimeoutSecs, defaults.writeTimeoutMs),

@@ -139,7 +139,6 @@ const ROWS: readonly Row[] = [
     },
     8_388_608,
   ],
-  ["MinProtocolVersion", { valid: [["2", 2]], invalid: ["0", "3"], none: 0 }, 1],
   ["ServerMaxMessageSize", COUNT, 100],
   ["ServerMaxFallBehindSecs", SECONDS, 300],
   ["ServerNewClientFallBehindGracePeriod", SECONDS, 300],

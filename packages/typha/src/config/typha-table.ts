@@ -1,4 +1,3 @@
-import { MIN_PROTOCOL_VERSION, PROTOCOL_VERSION } from "@bulrush/proto";
 import {
   authority,
   bool,
@@ -100,11 +99,6 @@ export const TYPHA_TABLE = {
   ClientURISAN: {
     type: text(),
     doc: "URI SAN that a client certificate must have. If `ClientCN` is also set, either match is sufficient.",
-  },
-  MinProtocolVersion: {
-    type: int({ min: MIN_PROTOCOL_VERSION, max: PROTOCOL_VERSION }),
-    default: MIN_PROTOCOL_VERSION,
-    doc: "Oldest sync protocol version that clients may use. Version 1 has no scopes, so a node that uses it receives the whole cluster. Set 2 once every agent is upgraded.",
   },
   AgentServiceAccount: {
     type: text(),

@@ -8,6 +8,7 @@ const BATCH_BYTES = 1.5 * 1024 * 1024;
 const LARGE_KV_BYTES = 64 * 1024;
 /** The assumed heap size of a KV that is not from the cache, such as a peer group. */
 const DERIVED_KV_BYTES = 2048;
+const HEAP_BYTES_PER_FRAME_BYTE = 16;
 
 /** KVs that are encoded together. */
 export type Batch = readonly KV[];
@@ -35,6 +36,11 @@ export function toBatches(parts: readonly StreamPart[]): Batch[] {
     room = 0;
   }
   return batches;
+}
+
+/** Estimates the encoded size of a batch. */
+export function estimateFrameBytes(batch: Batch): number {
+  return Math.ceil(batch.reduce((sum, kv) => sum + bytesOf(kv), 0) / HEAP_BYTES_PER_FRAME_BYTE);
 }
 
 function bytesOf(kv: KV & { readonly bytes?: number }): number {

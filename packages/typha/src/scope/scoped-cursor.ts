@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { frameMessage, type ScopeRequest } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { type Cursor, MAX_WRITE_BYTES } from "../server/stream-cursor.ts";
@@ -15,6 +16,13 @@ export interface Span {
   readonly atMs: number;
 }
 
+/** Frames that are encoded when the first node reads them. */
+export interface LazyFrames {
+  /** The estimated size in bytes. */
+  readonly length: number;
+  encode(): readonly Buffer[];
+}
+
 /**
  * The unsent frames of one scoped stream. A breadcrumb that has nothing for the node queues no frame, and counts as
  * sent and applied as soon as everything before it is.
@@ -25,7 +33,7 @@ export class ScopedCursor implements Cursor {
   readonly close: () => void;
   readonly #cache: SnapshotCache;
   #opening: Buffer[] = [];
-  readonly #queue: { readonly frame: Buffer; readonly span: Span }[] = [];
+  readonly #queue: { readonly frame: Buffer | LazyFrames; readonly span: Span }[] = [];
   readonly #unacked: Span[] = [];
   /** The sequence number of the last queued frame. */
   #queuedSequence = 0;
@@ -58,7 +66,7 @@ export class ScopedCursor implements Cursor {
     this.#opening = [...frames];
   }
 
-  push(frames: readonly Buffer[], span: Span): void {
+  push(frames: readonly (Buffer | LazyFrames)[], span: Span): void {
     for (const frame of frames) {
       this.#queue.push({ frame, span });
       this.backlogBytes += frame.length + QUEUE_ENTRY_BYTES;
@@ -80,7 +88,8 @@ export class ScopedCursor implements Cursor {
     for (let bytes = 0; ; ) {
       const frame = this.#opening[0] ?? this.#queue[0]?.frame;
       if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;
-      frames.push(frame);
+      if ("encode" in frame) pushAll(frames, frame.encode());
+      else frames.push(frame);
       bytes += frame.length;
       if (this.#opening.shift() !== undefined) continue;
       this.#queue.shift();

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { seededRandom } from "@bulrush/base";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
 import { formatKey, NAMESPACE_LABEL, parseKey, type PeerGroup, type Update } from "@bulrush/model";
 import type { Hello } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
-import { ManualClock } from "@bulrush/testkit";
+import { Choices, ManualClock } from "@bulrush/testkit";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import { SyncServer } from "../server/sync-server.ts";
@@ -87,7 +88,8 @@ function start(contents: readonly Update[] | undefined, settings: Partial<SyncSe
     return settle();
   };
   const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<NodeTransport> => {
-    const node = Object.assign(new NodeTransport(name), { node: name });
+    const checkOlderAgent = async () => (name === "old" ? undefined : "its pod is upgraded");
+    const node = Object.assign(new NodeTransport(name), { node: name, checkOlderAgent });
     server.accept(node);
     node.send({ ...testHello(name), ...hello });
     await settle();
@@ -224,15 +226,15 @@ test("sends every peer once the datastore routes by workload address", async () 
   assert.equal(d.peers.length, 4);
 });
 
-test("refuses the full stream to an authenticated node, unless it speaks an allowed version without scopes", async () => {
+test("refuses the full stream to an authenticated node, unless its pod is from a release without scopes", async () => {
   const typha = start(CLUSTER.map(set));
   assert.match(
     (await typha.connect("a", {})).takeReceived().join(),
     /^reject identity: Node a may read only its own scope/,
   );
-  assert.equal((await typha.connect("a", { version: 1 })).held("WorkloadEndpoint").size, 4);
-  const old = await start(CLUSTER.map(set), { minProtocolVersion: 2 }).connect("a", { version: 1 });
-  assert.match(old.takeReceived().join(), /^reject unsupported-version/);
+  assert.equal((await typha.connect("old", { version: 1 })).held("WorkloadEndpoint").size, 4);
+  for (const hello of [{ version: 1 }, { version: 1, scope: SCOPE }])
+    assert.match((await typha.connect("a", hello)).takeReceived().join(), /^reject identity: .*its pod is upgraded/);
 });
 
 test("refuses a node that opens its scope too often, and no other node", async () => {
@@ -250,4 +252,84 @@ test("disconnects a node whose unsent frames exceed the limit", async () => {
   await typha.advance(1000);
   a.read();
   assert.match(a.takeReceived().join(), /goodbye fell-behind/);
+});
+
+test("honors AssumeNeededOnEveryNode only for a cluster-scoped policy", async () => {
+  const hinted = { selector: "has(nobody)", performance_hints: ["AssumeNeededOnEveryNode"] };
+  const tenant = policy("wide", { ...hinted, inbound_rules: [{ src_selector: "all()" }] }, "NetworkPolicy", "shop");
+  const admin = policy("admin", hinted);
+  const d = await start([...CLUSTER, tenant, admin].map(set)).connect("d");
+  assert.deepEqual([[...d.held("Policy").keys()], d.peers], [[formatKey(admin.key)], []]);
+});
+
+const distinctPods = (length: number): KV[] =>
+  Array.from({ length }, (_, i) => pod(`p${i}`, "far", `app-${i}`, `10.1.${i >> 8}.${i & 255}`));
+
+test("encodes the peers of a node that turns wide one batch per write, without holding up other nodes", async () => {
+  const typha = start([...CLUSTER, ...distinctPods(3000)].map(set));
+  const [a, c] = [await typha.connect("a"), await typha.connect("c")];
+  a.reading = false;
+  await typha.publish(set(admit("db", "all()")), set(admit("batch", "app == 'web'")));
+  assert.deepEqual(c.peers, ["10.0.3.1/32"]);
+  a.read();
+  assert.ok(a.peers.length < 1000, "The first write has more than one batch");
+  await settle();
+  assert.equal(a.peers.length, 3004);
+});
+
+test("stops matching a namespace's selectors that scan all peers, but not those that use an index", async () => {
+  const typha = start([...CLUSTER, ...distinctPods(4100)].map(set));
+  const a = await typha.connect("a");
+  const peersWith = async (selector: (i: number) => string): Promise<number> => {
+    const inbound_rules = Array.from({ length: 100 }, (_, i) => ({ src_selector: selector(i) }));
+    await typha.publish(set(policy("many", { inbound_rules }, "NetworkPolicy", "shop")));
+    await settle();
+    return a.peers.length;
+  };
+  assert.equal(await peersWith((i) => `app == 'app-${i}'`), 101);
+  await typha.publish(drop(policy("many", {}, "NetworkPolicy", "shop")));
+  assert.equal(await peersWith((i) => `app contains 'z${i}' || !has(app)`), 4104);
+});
+
+test("tells a node that was away long before the initial sync that the address history is incomplete", async () => {
+  const typha = start(CLUSTER.map(set));
+  const missed = async (addressesSinceMs: number) =>
+    (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
+  assert.deepEqual(await missed(1e9 - 600_000), [{ address: "*", isOwned: true }]);
+  assert.deepEqual(await missed(1e9 - 20_000), []);
+});
+
+test("slow, stalled and reconnecting nodes get deltas in order, and reach the current state", async () => {
+  const d = new Choices(seededRandom(1));
+  const typha = start([...CLUSTER, ...distinctPods(300)].map(set), { pingIntervalMs: 500 });
+  const nodes = [await typha.connect("a"), await typha.connect("b")];
+  const all = [...nodes];
+  for (let i = 0; i < 200; i++) {
+    const index = d.below(2);
+    const node = nodes[index] as NodeTransport;
+    node.send({ type: "pong", pingSentAtMs: 0 });
+    if (d.chance(0.3)) node.read();
+    if (d.chance(0.3)) node.reading = false;
+    if (d.chance(0.1)) node.hangUp();
+    // Changes arrive while the new snapshot is being encoded.
+    const reconnected = node.closed ? typha.connect(node.peer) : undefined;
+    await turn();
+    const churn = d.pick([set, drop])(pod("churn", "c", d.pick(["web", "job"]), `10.0.7.${i}`));
+    await typha.publish(d.chance(0.2) ? set(admit("db", d.pick(["all()", "app == 'web'"]))) : churn);
+    if (reconnected) all.push((nodes[index] = await reconnected));
+    await typha.advance(d.below(300));
+  }
+  for (const node of nodes) node.read();
+  await typha.publish(set(admit("db", "app == 'web'")), set(pod("churn", "c", "web", "10.0.8.1")));
+  await typha.advance(100);
+  for (const { peers } of nodes) assert.deepEqual(peers, ["10.0.3.1/32", "10.0.8.1/32"]);
+  for (const { messages } of all) {
+    const positions = messages.flatMap((m) =>
+      m.type === "delta" ? [m.fromSequence, m.sequence] : m.type === "welcome" ? m.sequence : [],
+    );
+    assert.deepEqual(
+      positions,
+      positions.toSorted((a, b) => a - b),
+    );
+  }
 });

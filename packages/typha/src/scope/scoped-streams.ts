@@ -13,8 +13,8 @@ import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { encodeInFrames, encodeSnapshotFrames } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
-import { type Batch, toBatches } from "./batches.ts";
-import { ScopedCursor, type Span } from "./scoped-cursor.ts";
+import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
+import { type LazyFrames, ScopedCursor, type Span } from "./scoped-cursor.ts";
 
 /** Address changes and cluster counts wake every node, so after a burst they are sent once per interval. */
 const BROADCAST_BURST = 10;
@@ -29,6 +29,8 @@ const REQUEST_INTERVAL_MS = 2000;
 const REPLAY_MARGIN_MS = 2000;
 /** How long before its start Typha assumes that new pods reused an address, for the nodes that were disconnected. */
 const ASSUMED_HISTORY_MS = 3_600_000;
+/** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
+const MAX_EAGER_KVS = 256;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
 
 interface Client {
@@ -142,7 +144,7 @@ export class ScopedStreams {
       throw error;
     }
     pushAll(frames, [
-      encode({ type: "snapshot-end", sequence, count: batches.reduce((sum, { length }) => sum + length, 0) }),
+      encode({ type: "snapshot-end", sequence, count: countKVs(batches) }),
       ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
       encode({ type: "status", sequence, status }),
     ]);
@@ -175,6 +177,7 @@ export class ScopedStreams {
     const previous = this.#crumb;
     for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) this.#index.apply(crumb.deltas);
     const { sequence, status, seenAtMs } = (this.#crumb = this.#cache.head);
+    if (!this.#wasInSync && this.#cache.wasInSync) this.#addresses.onInSync(this.#clock.nowMs());
     this.#wasInSync = this.#cache.wasInSync;
     const nowMs = this.#clock.monotonicMs();
     if (this.#wasInSync)
@@ -192,7 +195,8 @@ export class ScopedStreams {
     const framesOf = deltaEncoder(header);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
       const batches = toBatches(this.#parts.get(client) ?? []);
-      const frames = batches.flatMap((batch, i) => framesOf(batch, broadcast.length === 0 && i === batches.length - 1));
+      const lazy = batches.map((batch, i) => framesOf(batch, broadcast.length === 0 && i === batches.length - 1));
+      const frames = countKVs(batches) > MAX_EAGER_KVS ? lazy : lazy.flatMap((each) => each.encode());
       client.cursor.push([...frames, ...broadcast], span);
     }
     this.#parts.clear();
@@ -228,6 +232,10 @@ interface DeltaHeader {
   readonly seenAtMs: number;
 }
 
+function countKVs(batches: readonly Batch[]): number {
+  return batches.reduce((sum, { length }) => sum + length, 0);
+}
+
 function encode(message: ServerMessage): Buffer {
   return frameMessage(message, { compressFromBytes: 4096 });
 }
@@ -244,17 +252,24 @@ function deltaFrame(
 }
 
 /** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */
-function deltaEncoder(header: DeltaHeader): (batch: Batch, isLast: boolean) => readonly Buffer[] {
+function deltaEncoder(header: DeltaHeader): (batch: Batch, isLast: boolean) => LazyFrames {
   const ids = new Map<KV, number>();
-  const keys = new Map<Batch, string>();
-  const encoded = new Map<string, readonly Buffer[]>();
   const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
+  const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
   return (batch, isLast) => {
-    if (!keys.has(batch)) keys.set(batch, batch.map(idOf).join());
-    const key = `${isLast} ${keys.get(batch)}`;
-    const frames = encoded.get(key) ?? encodeInFrames(batch, (kvs, isEnd) => deltaFrame(header, isLast && isEnd, kvs));
-    encoded.set(key, frames);
+    const known = isLast ? last : inner;
+    const key = known.has(batch) ? batch : batch.map(idOf).join();
+    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast);
+    known.set(key, frames).set(batch, frames);
     return frames;
+  };
+}
+
+function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean): LazyFrames {
+  let frames: readonly Buffer[] | undefined;
+  return {
+    length: estimateFrameBytes(batch),
+    encode: () => (frames ??= encodeInFrames(batch, (kvs, isEnd) => deltaFrame(header, isEnd, kvs), isLast)),
   };
 }
 

@@ -63,7 +63,8 @@ function vary(d: Choices, next: Update, earlier: readonly Update[]): Update[] {
     const inNamespace = `(${(value as Policy).selector || "all()"}) && ${NAMESPACE_LABEL} == '${key.namespace}'`;
     const previous = earlier.findLast((each) => each.path === next.path)?.value as Policy | undefined;
     return withFields({
-      ...(key.namespace !== "" && { selector: inNamespace }),
+      // Scopes ignore the hint of a namespaced policy, which only programs rules that no endpoint uses.
+      ...(key.namespace !== "" && { selector: inNamespace, performance_hints: [] }),
       ...(!previous?.rollback && d.chance(0.2) && { rollback: { deadlineMs: DEADLINE_MS, previous } }),
     });
   }
@@ -173,6 +174,7 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
     for (const node of nodes) {
       let current = node.expected;
       node.expected = node.full.apply([{ path, value }]);
+      const batch: KV[] = [];
       for (const kv of order(node.received.splice(0))) {
         const key = must(parseKey(kv.path), kv.path);
         seen.add(key.type === "Resource" ? key.kind : key.type);
@@ -182,7 +184,10 @@ function check(seed: number, order: (kvs: KV[]) => KV[], seen = new Set<string>(
           key.type !== "WorkloadEndpoint" || key.hostname === node.name,
           `seed ${seed}: received a remote endpoint`,
         );
-        const actual = node.scoped.apply([kv]);
+        // The sync client delivers a regrouping as one batch.
+        batch.push(kv);
+        if (batch.findLast((each) => parseKey(each.path)?.type === "Regrouping")?.value) continue;
+        const actual = node.scoped.apply(batch.splice(0));
         if (actual !== current)
           assertSame(actual, node.expected, `seed ${seed}: ${node.name} after ${kv.path}, caused by ${path}`);
         current = actual;

@@ -6,6 +6,7 @@ import {
   frameMessage,
   type GoodbyeCode,
   type Hello,
+  MIN_PROTOCOL_VERSION,
   type NodeReport,
   PROTOCOL_VERSION,
   ProtoError,
@@ -290,7 +291,7 @@ export class ClientSession {
     const cache = this.#context.caches.get(message.syncer);
     // A client with a newer protocol version is offered the server's version in the welcome. The client disconnects if
     // it does not support that version.
-    if (message.version < this.#context.settings.minProtocolVersion) {
+    if (message.version < MIN_PROTOCOL_VERSION) {
       const reason = `Protocol version ${message.version} is not supported; upgrade the client to version ${PROTOCOL_VERSION}`;
       this.reject("unsupported-version", reason);
     } else if (cache === undefined) this.reject("unknown-syncer", `Syncer type ${message.syncer} is not served`);
@@ -316,6 +317,11 @@ export class ClientSession {
   async #open(hello: Hello, cache: SnapshotCache): Promise<void> {
     this.#state = { type: "opening" };
     try {
+      if (hello.version === 1 && hello.syncer === "felix" && this.transport.checkOlderAgent !== undefined) {
+        const problem = await this.transport.checkOlderAgent();
+        if (problem !== undefined)
+          return this.reject("identity", `This node may not use protocol version 1: ${problem}`);
+      }
       const opening = await this.#context.open(hello, cache, () => this.state !== "opening");
       if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
       this.#state = { type: "streaming" };

@@ -83,7 +83,7 @@ const NEW: Step = { connect: "new", behind: 0 };
 const CASES: Readonly<Record<string, readonly Step[]>> = {
   "a cached snapshot": [NEW, SETTLE, IN_SYNC, SETTLE, NEW],
   "a resume by sequence": [IN_SYNC, SETTLE, { connect: "sequence", behind: 1 }],
-  "a resume by digest": [NEW, SETTLE, IN_SYNC, { connect: "restored", behind: 1 }],
+  "a client with restored state": [NEW, SETTLE, IN_SYNC, { connect: "restored", behind: 1 }],
   "replayed status changes": [RESYNC, NEW, SETTLE, IN_SYNC, RESYNC, IN_SYNC, SETTLE, NEW],
   "a burst of changes": [IN_SYNC, IN_SYNC, IN_SYNC, { connect: "sequence", behind: 3 }],
   "a move from another server": [NEW, SETTLE, IN_SYNC, { connect: "other-epoch", behind: 0 }],

@@ -1,11 +1,7 @@
-import { MIN_PROTOCOL_VERSION } from "@bulrush/proto";
-
 /** Timeouts and limits of the sync server. Durations are in milliseconds. */
 export interface SyncServerSettings {
   /** Pod or host name, sent to clients in the welcome message. */
   readonly serverName: string;
-  /** The oldest protocol version that is served. */
-  readonly minProtocolVersion: number;
   /** Initial hard limit on client streams. Further clients are rejected. */
   readonly maxConnections: number;
   /** Total timeout for the TLS handshake, WebSocket upgrade and hello message. */
@@ -37,7 +33,6 @@ export interface SyncServerSettings {
 
 export const DEFAULT_SERVER_SETTINGS: SyncServerSettings = {
   serverName: "",
-  minProtocolVersion: MIN_PROTOCOL_VERSION,
   maxConnections: 10_000,
   handshakeTimeoutMs: 10_000,
   writeTimeoutMs: 120_000,

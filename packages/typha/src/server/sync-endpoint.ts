@@ -105,8 +105,8 @@ export class SyncEndpoint {
     this.#server.on("request", this.#createRoutes());
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
-      const finish = ({ node, refusal }: NodeIdentity): void => {
-        const result = upgrade(request, socket, head, { peer: peer.name, node, certificate: peer.certificate });
+      const finish = ({ refusal, ...identity }: NodeIdentity): void => {
+        const result = upgrade(request, socket, head, { peer: peer.name, ...identity, certificate: peer.certificate });
         if ("problem" in result) peer.requestProblem = result.problem;
         else {
           this.#peers.delete(request.socket);

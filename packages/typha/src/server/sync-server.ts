@@ -99,7 +99,7 @@ const PING_REUSE_MS = 50;
 const MAX_AWAITING_HELLO = 4096;
 /** Maximum number of streams of one authenticated node. An agent needs one per syncer type. */
 const MAX_STREAMS_PER_NODE = 16;
-/** A scope is costly to open, so after a burst an authenticated node may open one per interval. */
+/** A `felix` stream is costly to open, so after a burst an authenticated node may open one per interval. */
 const SCOPE_BURST = 32;
 const SCOPE_INTERVAL_MS = 5000;
 const THROTTLED_NODES = 8192;
@@ -315,7 +315,7 @@ export class SyncServer {
         return { code: "identity", reason: `Node ${node} may read only its own scope of the ${hello.syncer} stream` };
       if (this.#slots.countOf(owner) >= MAX_STREAMS_PER_NODE)
         return { code: "too-many-connections", reason: `Node ${node} already has ${MAX_STREAMS_PER_NODE} connections` };
-      if (hello.scope !== undefined && !this.#mayOpenScope(node))
+      if (hello.syncer === "felix" && !this.#mayOpenScope(node))
         return { code: "too-many-connections", reason: `Node ${node} reconnects too often` };
     }
     const reason = `The server has reached its limit of ${this.maxConnections} connections`;

@@ -66,6 +66,8 @@ export class FlowRecheck implements Reconciler {
   onUpdate(message: ToDataplane): void {
     this.#policy.onUpdate(message);
     this.#scope?.onUpdate(message);
+    // Any flow may have been admitted for an earlier owner of its address.
+    this.#isDue ||= message.msg === "AddressesReleased" && message.isIncomplete === true;
   }
 
   /**

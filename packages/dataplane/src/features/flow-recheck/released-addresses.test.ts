@@ -109,6 +109,17 @@ describe("released addresses", () => {
     assert.deepEqual([host.flows.tracked, blockedProtocols()], [[BYSTANDER], ["tcp"]]);
   });
 
+  it("deletes the denied flows of every address if some releases are unknown", async () => {
+    await host.send(dataplane, UNFRIEND, {
+      msg: "AddressesReleased",
+      addresses: [],
+      reassigned: [],
+      isIncomplete: true,
+    });
+    await host.advance(5000);
+    assert.deepEqual(host.flows.tracked, [BYSTANDER]);
+  });
+
   it("judges every connection of an address that has more than one batch of them", async () => {
     host.flows.tracked = Array.from({ length: 2500 }, () => flow("tcp", X));
     await host.send(dataplane, UNFRIEND, released([X], [X]));
