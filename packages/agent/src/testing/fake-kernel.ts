@@ -13,6 +13,7 @@ export class FakeKernel {
         kernel: {
           nft: this.nft,
           routes: {
+            link: () => undefined,
             links: () => [],
             vethPeer: () => undefined,
             addresses: () => [],

@@ -3,8 +3,8 @@ import type { PodNotice, Protection } from "./protection.ts";
 import type { ReplyResult } from "./resolution.ts";
 
 /**
- * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Supports
- * structured cloning.
+ * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Under sustained
+ * churn of remote pods, the counters can lag until the heartbeat. Supports structured cloning.
  */
 export interface DataplaneStatus {
   /**
@@ -25,6 +25,8 @@ export interface DataplaneStatus {
   readonly rejectedPolicies?: readonly RejectedPolicy[];
   /** The pods that are blocked or have a degraded identity as of the latest apply. Absent while not ready. */
   readonly notices?: readonly PodNotice[];
+  /** True if no flows of a released address awaited deletion after the latest apply. Absent while not ready. */
+  readonly isClean?: boolean;
   readonly counters: Readonly<DataplaneCounters>;
 }
 

@@ -60,8 +60,8 @@ export interface Reconciler {
    */
   refresh?(): void;
   /**
-   * Writes the difference between the desired and the actual state. Called in every apply, so it must be idempotent,
-   * and cheap when nothing changed. Never called before the datastore is in sync.
+   * Writes the difference between the desired and the actual state. Called in every full apply, so it must be
+   * idempotent, and cheap when nothing changed. Never called before the datastore is in sync.
    *
    * Report an operational error with {@link ApplyContext.fail} and keep the work pending: the remaining reconcilers
    * still run, and the loop retries. An exception skips them and stops the dataplane.
@@ -73,6 +73,8 @@ export interface Reconciler {
   resolutions?(): readonly Resolution[];
   /** True if the reconciler has deferred a repair that `inspect` does not report. */
   readonly hasPendingWork?: boolean;
+  /** True while the flows of a released address await deletion. */
+  readonly isCleaningUp?: boolean;
   /** Closes sockets and cancels timers. Must leave the kernel's state in place. */
   stop?(): void | Promise<void>;
 }

@@ -17,6 +17,7 @@ import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@
 /** The rtnetlink operations that the dataplane uses. */
 export type RouteAccess = Pick<
   RouteConnection,
+  | "link"
   | "links"
   | "vethPeer"
   | "addresses"

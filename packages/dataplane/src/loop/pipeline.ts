@@ -34,6 +34,9 @@ interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
 
 /** The combined outcome of all reconcilers in one apply. */
 export interface ApplyResult {
+  readonly isPartial: boolean;
+  /** See `DataplaneStatus.isClean`. */
+  readonly isClean: boolean;
   readonly failures: readonly (ApplyFailure & { readonly reconciler: string })[];
   readonly messages: readonly FromDataplane[];
   readonly protection: Protection;
@@ -45,7 +48,12 @@ export interface ApplyResult {
   readonly requeueAtMs: number;
 }
 
-/** Runs the dataplane's reconcilers in order, and passes them messages, kernel events and periodic resync requests. */
+/**
+ * Runs the dataplane's reconcilers in order, and passes them messages, kernel events and periodic resync requests.
+ *
+ * Most batches in a large cluster concern only other nodes' pods. They get a partial apply, which runs the steps with
+ * `followsPeers` and keeps the last outcome of the others.
+ */
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #host: Host;
@@ -54,13 +62,18 @@ export class Pipeline {
   readonly #monitor: InterfaceMonitor;
   readonly #steps: readonly Step[];
   readonly #repairs: DriftRepair[] = [];
+  /** The last outcome of each step, in the order of the steps. */
+  readonly #outcomes = new Map<Step, ApplyContext>();
+  /** Monotonic time from which an apply must run every step. */
+  #fullAtMs = -Infinity;
 
   constructor(options: PipelineOptions) {
     const { clock, events, isInputStale, kernel, log, onFatal } = options;
     const config = withSupportedOffload(withSupportedIpv6(options.config, kernel, log), kernel, log);
     const interfaces = new Interfaces();
     this.#options = options;
-    this.#host = { ...options, config, interfaces, endpoints: new WorkloadEndpoints() };
+    const requestApply = this.requestApply.bind(this);
+    this.#host = { ...options, config, interfaces, requestApply, endpoints: new WorkloadEndpoints() };
     this.#support = new KernelSupport(kernel.nft, log);
     this.#controlPath = new ControlPathFilter(config, options.controlAddresses, (message) => {
       for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
@@ -111,7 +124,14 @@ export class Pipeline {
   }
 
   onUpdate(message: ToDataplane): void {
+    if (message.msg !== "IPSetDeltaUpdate" && message.msg !== "AddressesReleased") this.#fullAtMs = -Infinity;
     this.#controlPath.filter(this.#support.stripUnsupported(message));
+  }
+
+  /** Requests an apply of every step within `delayMs` (default: now). */
+  requestApply(delayMs?: number): void {
+    this.#fullAtMs = Math.min(this.#fullAtMs, this.#host.clock.monotonicMs() + (delayMs ?? 0));
+    this.#options.requestApply(delayMs);
   }
 
   /** Requests an apply in which the reconcilers of `group` (default: all) read the kernel's state again. */
@@ -121,14 +141,19 @@ export class Pipeline {
     this.#host.requestApply();
   }
 
-  /** Runs every reconciler once. Rejects if one throws or the dataplane stops. */
+  /** Runs the reconcilers that may have work. Rejects if one throws or the dataplane stops. */
   async apply(): Promise<ApplyResult> {
-    const { clock, signal } = this.#host;
-    const contexts: ApplyContext[] = [];
+    const { clock, counters, signal } = this.#host;
+    const { nftReads } = counters;
+    const ran: ApplyContext[] = [];
     const failures: ApplyResult["failures"][number][] = [];
     // Reconcilers share one timestamp, so that periodic checks with the same period fall into the same apply.
     let nowMs = clock.monotonicMs();
-    for (const { name, reconciler } of this.#steps) {
+    const isPartial = nowMs < this.#fullAtMs;
+    if (!isPartial) this.#fullAtMs = Infinity;
+    for (const step of this.#steps) {
+      const { name, reconciler, followsPeers } = step;
+      if (isPartial && !followsPeers) continue;
       const context = new ApplyContext(this.#host, nowMs);
       const pending = reconciler.apply?.(context);
       if (pending instanceof Promise) {
@@ -136,13 +161,22 @@ export class Pipeline {
         signal.throwIfAborted();
         nowMs = clock.monotonicMs();
       }
-      contexts.push(context);
+      ran.push(context);
+      this.#outcomes.set(step, context);
+      if (!followsPeers) this.#fullAtMs = Math.min(this.#fullAtMs, context.requeueAtMs ?? Infinity);
       for (const failure of context.failures) failures.push({ reconciler: name, ...failure });
     }
-    this.#recordRepair(contexts);
+    // A read-back may have led to a repair or a skipped table, which the other steps must see.
+    if (isPartial && counters.nftReads > nftReads) this.requestApply();
+    this.#recordRepair(ran);
+    const contexts = [...this.#outcomes.values()];
+    const requeueAtMs = minOf([this.#fullAtMs, ...ran.map((context) => context.requeueAtMs ?? Infinity)]);
+    if (failures.length > 0) this.#fullAtMs = -Infinity;
     return {
+      isPartial,
+      isClean: !this.#steps.some(({ reconciler }) => reconciler.isCleaningUp),
       failures,
-      messages: contexts.flatMap(({ messages }) => messages),
+      messages: ran.flatMap(({ messages }) => messages),
       rejectedPolicies: contexts.flatMap(({ rejectedPolicies }) => rejectedPolicies),
       notices: contexts.flatMap(({ notices }) => notices),
       protection: {
@@ -150,7 +184,7 @@ export class Pipeline {
         problems: contexts.flatMap(({ protection }) => protection.problems),
       },
       delaysMark: contexts.some(({ delaysMark }) => delaysMark),
-      requeueAtMs: minOf(contexts.map(({ requeueAtMs }) => requeueAtMs ?? Infinity)),
+      requeueAtMs,
     };
   }
 

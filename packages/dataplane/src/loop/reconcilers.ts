@@ -42,6 +42,8 @@ export interface Step {
   readonly reconciler: Reconciler;
   /** The periodic refresh that resyncs this reconciler. Defaults to "routes". */
   readonly refresh?: RefreshGroup;
+  /** Set if the reconciler depends on IP set members or released addresses. Only these run in a partial apply. */
+  readonly followsPeers?: true;
 }
 
 /**
@@ -100,14 +102,18 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "underlay", reconciler: underlay },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, underlay, routes.tables, vxlan) },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
-    { name: "address-purge", reconciler: { apply: (context) => released.purge(context) } },
-    { name: "domain-names", reconciler: domainNames },
+    { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
+    { name: "domain-names", reconciler: domainNames, followsPeers: true },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
-    { name: "policy", reconciler: policy, refresh: "nftables" },
+    { name: "policy", reconciler: policy, refresh: "nftables", followsPeers: true },
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
-    { name: "domain-names-restore", reconciler: { apply: (context) => domainNames.restore(context) } },
+    {
+      name: "domain-names-restore",
+      reconciler: { apply: (context) => domainNames.restore(context) },
+      followsPeers: true,
+    },
     { name: "startup-block", reconciler: new TableRemoval(STARTUP_TABLE) },
     { name: "boot-guard", reconciler: bootGuard },
 
@@ -117,13 +123,13 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "host-sysctls", reconciler: new HostSysctls(config, role), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
-    { name: "flow-recheck", reconciler: recheck },
-    { name: "released-addresses", reconciler: released },
+    { name: "flow-recheck", reconciler: recheck, followsPeers: true },
+    { name: "released-addresses", reconciler: released, followsPeers: true },
     { name: "ipip", reconciler: ipip },
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
     { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
-    { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
+    { name: "flow-offload", reconciler: new FlowtableDevices(host, policy), followsPeers: true },
     { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },

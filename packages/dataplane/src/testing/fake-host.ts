@@ -42,6 +42,7 @@ export class FakeHost {
   readonly flowBatches: FlowBatch[] = [];
   /** If true, opening the nftables watch fails. */
   failNftWatch = false;
+  firewall: Kernel["firewall"];
   status: DataplaneStatus | undefined;
   #watch: Parameters<Kernel["openNftWatch"]>[0] | undefined;
 
@@ -56,6 +57,7 @@ export class FakeHost {
       nft,
       routes,
       conntrack: flows,
+      ...(this.firewall && { firewall: this.firewall }),
       sysctls,
       virtualDevices: this.virtualDevices,
       files: this.files,

@@ -65,8 +65,8 @@ export class FakeRoutes implements RouteAccess {
     return [...this.#addresses];
   }
 
-  link(name: string): Link | undefined {
-    return this.links().find((link) => link.name === name);
+  link(indexOrName: number | string): Link | undefined {
+    return this.#links.values().find(({ index, name }) => index === indexOrName || name === indexOrName);
   }
 
   routes(filter: Parameters<RouteAccess["routes"]>[0] = {}): Route[] {

@@ -5,6 +5,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { InspectableDataplane } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import { EndpointStatuses } from "../endpoint-status/endpoint-statuses.ts";
 
 const [LOCAL, X, Y] = ["10.65.0.2", "10.65.1.2", "10.65.1.3"];
 const P = policyId("np/default/p");
@@ -148,6 +149,33 @@ describe("released addresses", () => {
     assert.deepEqual(blockedProtocols(), ["tcp", "udp"]);
     await host.send(dataplane, released([X]));
     assert.deepEqual(blockedProtocols(), ["tcp"]);
+  });
+
+  it("reports that it is clean only after a postponed sweep", async () => {
+    for (const address of [Y, X]) await host.send(dataplane, released([address]));
+    assert.deepEqual([host.flows.tracked, host.status?.isClean], [[TCP, UDP], false]);
+    await host.advance(500);
+    assert.deepEqual([host.flows.tracked, host.status?.isClean], [[], true]);
+  });
+
+  it("runs unrelated reconcilers only when they are due, and sends few statuses, under remote churn", async (t) => {
+    await dataplane.stop();
+    await start({ EndpointStatusPathPrefix: "/run/calico" });
+    const { mock } = t.mock.method(EndpointStatuses.prototype, "apply");
+    const statuses = new Set<unknown>();
+    const generation = host.nft.generation();
+    for (let i = 0; i < 100; i++) {
+      const address = `10.65.2.${i}`;
+      await host.send(dataplane, i % 2 ? released([address], [address]) : ipSetDelta("friends", [`${address}/32`], []));
+      statuses.add(host.status);
+      await host.advance(100);
+    }
+    // The status files are checked every 10 s.
+    assert.deepEqual([mock.callCount(), host.nft.generation() - generation], [1, 50]);
+    assert.ok(statuses.size < 15, `${statuses.size} statuses`);
+    assert.equal(host.status?.protection.workloads, 1);
+    await host.send(dataplane, profile("open", [], []), released([X]));
+    assert.equal(mock.callCount(), 2);
   });
 
   it("completes the postponed work when it stops", async () => {

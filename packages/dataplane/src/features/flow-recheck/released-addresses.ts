@@ -78,6 +78,10 @@ export class ReleasedAddresses implements Reconciler, AddressCleanup {
     this.#recheck = recheck;
   }
 
+  get isCleaningUp(): boolean {
+    return [this.#queued, this.#sweep?.addresses].some((each) => each?.values().some((spared) => spared !== "all"));
+  }
+
   onUpdate(message: ToDataplane): void {
     this.#podRanges.onUpdate(message);
     if (message.msg !== "AddressesReleased") return;

@@ -115,7 +115,7 @@ export class IpipDevice implements Reconciler {
 
   /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
   *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
-    const find = (): Link | undefined => access.links().find(({ name }) => name === IPIP_DEVICE);
+    const find = (): Link | undefined => access.link(IPIP_DEVICE);
     const { mtu } = this.#underlay.tunnelMtu("IPIP", 4);
     let link = find();
     if (link === undefined && this.#enabled === true) {

@@ -171,7 +171,7 @@ export class VxlanTunnel implements Reconciler {
    * `checksPeers`, the peers' entries are read only if the device changes, which can flush them.
    */
   *#planBatches(access: RouteAccess, checksPeers: boolean): Generator<readonly RouteOperation[]> {
-    const find = () => access.links().find(({ name }) => name === this.deviceName);
+    const find = () => access.link(this.deviceName);
     // Also delete the VXLAN device if this node has no tunnel endpoint. Its address may now belong to another node.
     if (!this.isEnabled || this.#localEndpoint === undefined) {
       if (find()?.kind === "vxlan") yield [deleteLinkOperation(this.deviceName)];

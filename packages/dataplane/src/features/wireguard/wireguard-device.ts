@@ -235,7 +235,7 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   #find(access: RouteAccess): Link | undefined {
-    return access.links().find(({ name }) => name === this.#name);
+    return access.link(this.#name);
   }
 
   /** Creates the WireGuard device and clears the cached peer endpoints. Returns undefined without kernel support. */

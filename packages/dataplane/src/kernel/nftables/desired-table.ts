@@ -76,6 +76,8 @@ export class DesiredTable {
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
+  /** Totals over `#rendered`. */
+  readonly #counts = { chains: 0, rules: 0 };
   readonly #stale = new Set<ObjectKey>();
   readonly #dirty = new Set<ObjectKey>();
   readonly #appliedChains = new Map<string, ChainState>();
@@ -243,6 +245,8 @@ export class DesiredTable {
   #setRendered(key: ObjectKey, rendered: Rendered): void {
     const before = this.#rendered.get(key);
     this.#rendered.set(key, rendered);
+    this.#count(before, -1);
+    this.#count(rendered, 1);
     this.#dirty.add(key);
     for (const target of rendered.references) this.#retain(target);
     for (const target of before?.references ?? []) this.#release(target);
@@ -366,14 +370,13 @@ export class DesiredTable {
 
   /** Counts the chains, rules and sets that are reachable from a base chain. */
   counts(): { readonly chains: number; readonly rules: number; readonly sets: number } {
-    let chains = 0;
-    let rules = 0;
-    for (const rendered of this.#rendered.values())
-      if (rendered.kind === "chain") {
-        chains++;
-        rules += rendered.state.rules.length;
-      }
-    return { chains, rules, sets: [...this.liveSets()].length };
+    return { ...this.#counts, sets: [...this.liveSets()].length };
+  }
+
+  #count(rendered: Rendered | undefined, sign: 1 | -1): void {
+    if (rendered?.kind !== "chain") return;
+    this.#counts.chains += sign;
+    this.#counts.rules += sign * rendered.state.rules.length;
   }
 
   #register(key: ObjectKey, render: () => Rendered): void {
@@ -405,6 +408,7 @@ export class DesiredTable {
     this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
     this.#rendered.delete(key);
+    this.#count(rendered, -1);
     for (const target of rendered?.references ?? []) this.#release(target);
   }
 }
