@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { CalcMessage } from "@bulrush/calc";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
-import { CalcDriver, type GraphSetup } from "./calc-driver.ts";
+import { CalcDriver, type CalcDriverOptions, type GraphSetup } from "./calc-driver.ts";
 
 /** Returns an update of the global setting `name`, used as a minimal key-value pair. */
 function kv(name: string): Update {
@@ -25,7 +25,7 @@ interface Rig {
   ready: boolean;
 }
 
-function rig(options: { slowDataplane?: boolean; shedSteps?: number } = {}): Rig {
+function rig(options: { slowDataplane?: boolean; shedSteps?: number; store?: CalcDriverOptions["store"] } = {}): Rig {
   let { shedSteps = 0 } = options;
   const clock = new ManualClock(1000);
   const log: string[] = [];
@@ -48,6 +48,7 @@ function rig(options: { slowDataplane?: boolean; shedSteps?: number } = {}): Rig
   const driver = new CalcDriver({
     hostname: "h",
     clock,
+    store: options.store,
     validate: (updates) => updates.filter(({ value }) => value !== "invalid"),
     begin: (contents) => {
       log.push(`begin ${[...contents].length}`);
@@ -243,4 +244,16 @@ test("validates restored, received and reloaded updates", async () => {
     log.filter((line) => line.includes("valid")),
     ["graph valid", "graph valid", "graph valid"],
   );
+});
+
+test("does not save changes of the cluster counts, and still gives them to a rebuilt graph", async () => {
+  const saved: Update[] = [];
+  const base = { write: async () => {}, done: async () => {} };
+  const { driver, log } = rig({ store: { append: (updates) => void saved.push(...updates), begin: () => base } });
+  const key = { type: "ClusterCounts" } as const;
+  await driver.onStatusUpdated("in-sync");
+  await driver.onUpdates([{ ...kv(""), key, path: formatKey(key), type: "updated" }, kv("a")]);
+  assert.deepEqual(saved, [kv("a")]);
+  await driver.rebuild(async () => true);
+  assert.ok(log.includes("begin 1"));
 });

@@ -160,6 +160,8 @@ export class CalcDriver implements SourceCallbacks {
    * The previous run may have let them open connections.
    */
   #superseded: Map<string, AddressHolder> | undefined;
+  /** The latest cluster counts. Saving their changes would make every node write to its disk once a second. */
+  #counts: Update | undefined;
   #sending = false;
   #cancelTick: CancelTimer | undefined;
   #cancelRestore: CancelTimer | undefined;
@@ -238,6 +240,7 @@ export class CalcDriver implements SourceCallbacks {
       const buffer = new SnapshotBuffer();
       const isRead = await read((updates) => buffer.add(this.#options.validate(updates)));
       if (!isRead || this.#state.phase !== "running") return false;
+      if (this.#counts !== undefined) buffer.add([this.#counts]);
       this.#state = { phase: "collecting", buffer, isSaved: true, isComplete: true };
       await this.#begin();
       return true;
@@ -280,7 +283,8 @@ export class CalcDriver implements SourceCallbacks {
         return;
       }
       const accepted = this.#feed(state.graph, state.setup, updates);
-      this.#options.store?.append(accepted);
+      this.#counts = accepted.findLast(({ key }) => key.type === "ClusterCounts") ?? this.#counts;
+      this.#options.store?.append(accepted.filter((update) => update !== this.#counts || update.type !== "updated"));
       state.isDirty = true;
       this.#maybeFlush();
     });
@@ -357,6 +361,7 @@ export class CalcDriver implements SourceCallbacks {
       config: setup.graph,
       sink: (message) => this.#onMessage(message),
     });
+    if (!state.isSaved) this.#counts = undefined;
     const base = state.isSaved ? undefined : store?.begin();
     this.#rollbacks.clear();
     graph.onStatusUpdated("resync");

@@ -97,6 +97,8 @@ export class LiveDataplane implements DataplaneHandle {
   readonly #queue = new SerialQueue();
   /** Number of queued or running operations. */
   #pendingOperations = 0;
+  /** An instance that is stopped before this settles would discard the messages. */
+  #lastSend: Promise<void> | undefined;
   #isInputStale = false;
   #mark: number | undefined;
   #status: DataplaneStatus | undefined;
@@ -226,8 +228,8 @@ export class LiveDataplane implements DataplaneHandle {
     return this.#state;
   }
 
-  send(messages: readonly ToDataplane[]): Promise<void> {
-    return this.#enqueue(async () => {
+  async send(messages: readonly ToDataplane[]): Promise<void> {
+    await this.#enqueue(async () => {
       // An empty batch of messages is a liveness probe of the active dataplane. It must not trigger the switch to a
       // standby instance.
       if (this.#replacement !== undefined && messages.length > 0) {
@@ -244,8 +246,10 @@ export class LiveDataplane implements DataplaneHandle {
         this.#events.onFatal?.(error as Error);
         throw error;
       }
-      await this.#active.handle.send(messages);
+      // The queue does not wait, so that the following mark reaches the worker while it is still awake.
+      this.#lastSend = this.#active.handle.send(messages);
     });
+    await this.#lastSend;
   }
 
   mark(sequence: number): void {
@@ -255,6 +259,7 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   setInputStale(isStale: boolean): void {
+    if (isStale === this.#isInputStale) return;
     this.#isInputStale = isStale;
     this.#active.handle.setInputStale?.(isStale);
   }
@@ -313,6 +318,7 @@ export class LiveDataplane implements DataplaneHandle {
    * message, so the two never write to the kernel at the same time.
    */
   async #activate(next: DataplaneInstance): Promise<void> {
+    await Promise.allSettled([this.#lastSend]);
     const previous = this.#active.handle;
     this.#previousCounters = this.#countersWith(this.#status);
     this.#status = undefined;
@@ -325,6 +331,7 @@ export class LiveDataplane implements DataplaneHandle {
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#queue.drained();
+    await Promise.allSettled([this.#lastSend]);
     await this.#replacement?.handle.stop();
     await this.#active.handle.stop();
   }
