@@ -620,7 +620,7 @@ export class Agent {
         this.#reportNode();
       },
       onFlows: ({ flows, lost }) => this.#source.reportFlows?.(flows.map(reportedFlow), lost),
-      onApplied: (sequence) => this.#source.ack(sequence),
+      onApplied: (sequence) => this.#source.ack(sequence, this.#health.dataplaneStatus?.isClean),
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);
         if (message.msg !== "DataplaneInSync") return;

@@ -32,8 +32,8 @@ export class AckSender {
     this.#cancel = undefined;
   }
 
-  ack(mark: number): void {
-    if (this.#tracker.ack(mark)) this.#schedule();
+  ack(mark: number, isClean?: boolean): void {
+    if (this.#tracker.ack(mark, isClean)) this.#schedule();
   }
 
   reportProtection(report: ProtectionReport): void {

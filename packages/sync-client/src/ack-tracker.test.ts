@@ -48,6 +48,16 @@ test("AckTracker drops old unacknowledged marks and still accepts a later ack", 
   assert.equal(tracker.applied, 100_000);
 });
 
+test("an ack is clean only if the consumer said so for its sequence number", () => {
+  const tracker = new AckTracker();
+  const [first, second] = [tracker.mark(1), tracker.mark(2)];
+  tracker.ack(first, true);
+  assert.deepEqual(tracker.message(), { type: "ack", sequence: 1, isClean: true });
+  tracker.ack(second);
+  tracker.ack(first, true);
+  assert.deepEqual(tracker.message(), { type: "ack", sequence: 2 });
+});
+
 test("AckSender sends immediately when idle, then only the latest ack once per interval", async () => {
   const clock = new ManualClock(1000);
   const tracker = new AckTracker();

@@ -18,6 +18,7 @@ export class AckTracker {
   #nextMark = 1;
   #pending: { readonly mark: number; readonly sequence: number }[] = [];
   #applied: number | undefined;
+  #isClean = false;
 
   /** The last sequence number of the current server's stream that the client's consumer has applied. */
   get applied(): number | undefined {
@@ -27,7 +28,13 @@ export class AckTracker {
   /** Returns the ack to send, or undefined if no update from the current server's stream has been applied yet. */
   message(): Ack | undefined {
     const { applied, protection } = this;
-    return applied === undefined ? undefined : { type: "ack", sequence: applied, ...(protection && { protection }) };
+    if (applied === undefined) return undefined;
+    return {
+      type: "ack",
+      sequence: applied,
+      ...(this.#isClean && { isClean: true }),
+      ...(protection && { protection }),
+    };
   }
 
   /** Records the epoch (the ID of the server's cache instance) of a new stream. Resets the ack state if it changed. */
@@ -49,11 +56,12 @@ export class AckTracker {
   }
 
   /** Records that all updates up to `mark` are applied. Returns whether the applied sequence number changed. */
-  ack(mark: number): boolean {
+  ack(mark: number, isClean = false): boolean {
     const covered = this.#pending.findLastIndex((entry) => entry.mark <= mark);
     const sequence = this.#pending[covered]?.sequence;
     if (sequence === undefined) return false;
     this.#pending.splice(0, covered + 1);
+    this.#isClean = isClean;
     if (sequence === this.#applied) return false;
     this.#applied = sequence;
     return true;

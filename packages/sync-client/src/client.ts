@@ -133,7 +133,7 @@ class Client implements SyncClient {
       knownServers: () => this.#servers.known,
     });
     this.#clientId = randomId(options.random);
-    this.#maxPending = options.maxPendingUpdates ?? 50_000;
+    this.#maxPending = options.maxPendingUpdates ?? 5000;
     this.#state = new StateTracker(options, () => ({
       serverSequence: this.#stream.position?.sequence,
       suppressedUpdates: this.#stream.buffer.suppressedUpdates,
@@ -206,8 +206,8 @@ class Client implements SyncClient {
     this.#reports.reportFlows(flows, lost);
   }
 
-  ack(sequence: number): void {
-    this.#acks.ack(sequence);
+  ack(sequence: number, isClean?: boolean): void {
+    this.#acks.ack(sequence, isClean);
   }
 
   /** Runs the connection loop, retrying every failure until the client is stopped. */

@@ -67,7 +67,7 @@ export interface SyncClientOptions {
   /** The initial and maximum backoff after all servers have failed. Default to 500 ms and 30 s, with 50% jitter. */
   readonly backoffInitialMs?: number;
   readonly backoffMaxMs?: number;
-  /** The number of undelivered keys and addresses above which the client pauses the socket. Defaults to 50,000. */
+  /** The number of undelivered keys and addresses above which the client pauses the socket. Defaults to 5,000. */
   readonly maxPendingUpdates?: number;
   /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
   readonly staleLeaveMs?: number;
@@ -151,8 +151,8 @@ export interface SyncClient {
   state(): SyncClientState;
   /** Replaces the scope request: at once on a scoped stream, and otherwise from the next connection on. */
   setScope(scope: ScopeRequest): void;
-  /** Acknowledges that the consumer has applied all updates up to `sequence`. Outdated acks are ignored. */
-  ack(sequence: number): void;
+  /** Acknowledges that all updates up to `sequence` are applied. Outdated acks are ignored. See `Ack.isClean`. */
+  ack(sequence: number, isClean?: boolean): void;
   /**
    * Sets the report of which local pods are protected by policy. Every later ack to the server includes the report, and
    * a changed report is sent without waiting for the next update.

@@ -37,6 +37,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   "ack-protection": roundTrip({
     type: "ack",
     sequence: 301,
+    isClean: true,
     protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
   }),
   "node-report-notices": roundTrip({

@@ -208,6 +208,8 @@ export interface Pong {
 export interface Ack {
   readonly type: "ack";
   readonly sequence: number;
+  /** True if the node has deleted the flows of every released address that it received before reaching `sequence`. */
+  readonly isClean?: boolean;
   /**
    * Whether policy is enforced for the node's pods, as of `sequence` or later. The agent repeats its last ack when this
    * report changes.

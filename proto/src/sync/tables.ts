@@ -124,6 +124,7 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
           omitted: uint(),
         }),
       ),
+      isClean: optional(boolean),
     },
   },
   "node-report": {

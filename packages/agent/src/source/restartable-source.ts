@@ -34,8 +34,8 @@ export function restartableSource(
       isStopped = true;
       return source.stop();
     },
-    ack(sequence) {
-      if (sequence >= offset) source.ack(sequence - offset);
+    ack(sequence, isClean) {
+      if (sequence >= offset) source.ack(sequence - offset, isClean);
     },
     setStaticNamespaces(namespaces) {
       staticNamespaces = namespaces;

@@ -47,8 +47,8 @@ export interface Source {
   start(restored?: RestoredState): void | Promise<void>;
   /** Stops receiving datastore updates, without emitting deletions. Resolves after the last callback has returned. */
   stop(): Promise<void>;
-  /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
-  ack(sequence: number): void;
+  /** Acknowledges that all updates up to `sequence` have been applied to the kernel. See `Ack.isClean`. */
+  ack(sequence: number, isClean?: boolean): void;
   /** Asks Typha for the policy of static pods in these namespaces. May be called before `start`. Absent without Typha. */
   setStaticNamespaces?(namespaces: readonly string[]): void;
   /**

@@ -90,9 +90,9 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
         discovery.close();
         await checkpoint?.save();
       },
-      ack(sequence) {
+      ack(sequence, isClean) {
         checkpoint?.onApplied(sequence);
-        client.ack(sequence);
+        client.ack(sequence, isClean);
       },
       setStaticNamespaces(namespaces) {
         const omitted = namespaces.slice(MAX_SCOPE_NAMESPACES);

@@ -32,7 +32,8 @@ export class AddressLog {
   readonly #log = new Map<string, Logged>();
   /** Changes up to this time may be missing from the log. */
   #forgottenMs = -Infinity;
-  /** Whether an address has a new owner while nodes may still have the previous owner's flows. They must hear of it at once. */
+  readonly #reused = new Set<string>();
+  /** Whether an address has a new owner before its release was taken. All nodes must hear of it at once. */
   hasHandover = false;
 
   get hasPending(): boolean {
@@ -54,7 +55,8 @@ export class AddressLog {
       );
       this.#pending.set(net, losers);
       const isCleaningUp = nowMs - (this.#log.get(net)?.release?.atMs ?? -Infinity) < CLEANUP_MS;
-      this.hasHandover ||= (losers.length > 0 || isCleaningUp) && this.#holders.has(net);
+      this.hasHandover ||= losers.length > 0 && this.#holders.has(net);
+      if (isCleaningUp && this.#holders.has(net)) this.#reused.add(net);
     }
   }
 
@@ -83,7 +85,18 @@ export class AddressLog {
       return this.#changeOf(net, node);
     });
     this.#pending.clear();
+    this.#reused.clear();
     this.hasHandover = false;
+    return changes;
+  }
+
+  /**
+   * Returns the addresses that have got an owner since the last call, soon after their release was taken. A node that
+   * is still cleaning up must hear of them at once. The next `take` repeats them.
+   */
+  takeReused(): AddressChange[] {
+    const changes = Array.from(this.#reused, (net) => this.#changeOf(net, undefined));
+    this.#reused.clear();
     return changes;
   }
 

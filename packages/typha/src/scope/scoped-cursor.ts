@@ -29,9 +29,12 @@ export interface LazyFrames {
  */
 export class ScopedCursor implements Cursor {
   backlogBytes = 0;
+  /** The node's last ack, if that has `isClean` and is past the snapshot, whose replay may release addresses. Else -1. */
+  cleanSequence = -1;
   readonly setScope: (request: ScopeRequest) => void;
   readonly close: () => void;
   readonly #cache: SnapshotCache;
+  readonly #snapshotSequence: number;
   #opening: Buffer[] = [];
   readonly #queue: { readonly frame: Buffer | LazyFrames; readonly span: Span }[] = [];
   readonly #unacked: Span[] = [];
@@ -40,6 +43,7 @@ export class ScopedCursor implements Cursor {
 
   constructor(cache: SnapshotCache, nowMs: number, setScope: (request: ScopeRequest) => void, close: () => void) {
     this.#cache = cache;
+    this.#snapshotSequence = cache.head.sequence;
     // The snapshot is the first change that the node must acknowledge.
     this.push([], { fromSequence: 0, sequence: cache.head.sequence, atMs: nowMs });
     this.setScope = setScope;
@@ -97,7 +101,8 @@ export class ScopedCursor implements Cursor {
     }
   }
 
-  onAck(acked: number): number | undefined {
+  onAck(acked: number, isClean = false): number | undefined {
+    this.cleanSequence = isClean && acked > this.#snapshotSequence ? acked : -1;
     const covered = this.#unacked.splice(0, this.#unacked.findLastIndex(({ sequence }) => sequence <= acked) + 1);
     return covered.findLast(({ fromSequence, sequence }) => sequence > fromSequence)?.sequence;
   }

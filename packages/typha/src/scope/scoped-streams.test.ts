@@ -166,6 +166,34 @@ test("reports released addresses outside the scope once a second under churn, an
   assert.deepEqual(a.addresses.slice(2), [{ address: "10.0.4.0", isOwned: true }]);
 });
 
+test("reports a new owner at once only to the nodes that may still have the previous owner's flows", async () => {
+  const typha = start(CLUSTER.map(set));
+  const [clean, busy, behind] = [await typha.connect("a"), await typha.connect("b"), await typha.connect("d")];
+  for (let i = 0; i < 10; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
+  await typha.publish(drop(BATCH), drop(pod("job-0", "c", "", "")));
+  await typha.advance(1000);
+  // The delayed broadcast has no sequence number of its own, so this ack may have crossed it.
+  behind.send({ type: "ack", sequence: typha.cache.head.sequence, isClean: true });
+  await typha.publish(set(pod("web-2", "c", "web", "10.0.3.3")));
+  const { sequence } = typha.cache.head;
+  clean.send({ type: "ack", sequence, isClean: true });
+  busy.send({ type: "ack", sequence });
+  const reconnected = await typha.connect("e");
+  reconnected.send({ type: "ack", sequence, isClean: true });
+  for (const node of [clean, busy, behind]) node.messages.length = 0;
+  await typha.publish(set(pod("heir", "c", "job", "10.0.3.2")));
+  const gain = { address: "10.0.3.2", isOwned: true };
+  for (const node of [busy, behind, reconnected]) assert.deepEqual(node.addresses, [gain]);
+  assert.equal(clean.messages.length, 0);
+  await typha.publish(set(pod("web-3", "c", "web", "10.0.4.0")));
+  assert.partialDeepStrictEqual(clean.messages, [{ type: "delta", sequence: sequence + 2 }]);
+  await typha.advance(1000);
+  assert.deepEqual(
+    clean.addresses,
+    ["10.0.3.3", "10.0.3.2", "10.0.4.0"].map((address) => ({ address, isOwned: true })),
+  );
+});
+
 test("releases no address when a pod changes its labels, or returns before the broadcast", async () => {
   const typha = start(CLUSTER.map(set));
   const a = await typha.connect("a");

@@ -67,6 +67,8 @@ export class ScopedStreams {
   readonly #broadcasts: Throttle;
   #crumb: Breadcrumb;
   #wasInSync = false;
+  /** Only an ack beyond this sequence number shows that a node has received the last broadcast of a release. */
+  #releasedAfter = 0;
   /** The cluster counts as last broadcast. */
   #counts: KV | undefined;
   /** Settles when the last requested snapshot has been encoded. */
@@ -186,18 +188,21 @@ export class ScopedStreams {
 
     const header = { fromSequence: previous.sequence, sequence, seenAtMs };
     const isDue = status !== previous.status || (this.#hasNews && this.#broadcasts.take(nowMs) === 0);
+    const isForAll = isDue || this.#addresses.hasHandover;
+    const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : this.#addresses.takeReused();
+    if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
     const broadcast =
-      isDue || this.#addresses.hasHandover
-        ? broadcastFrames(header, isDue ? this.#takeCounts() : [], this.#addresses.take(this.#clock.nowMs()))
-        : [];
+      isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
     if (status !== previous.status) broadcast.push(encode({ type: "status", sequence, status }));
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
     const framesOf = deltaEncoder(header);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
+      const tail = isForAll || client.cursor.cleanSequence <= this.#releasedAfter ? broadcast : [];
+      if (tail.length === 0 && !this.#parts.has(client)) continue;
       const batches = toBatches(this.#parts.get(client) ?? []);
-      const lazy = batches.map((batch, i) => framesOf(batch, broadcast.length === 0 && i === batches.length - 1));
+      const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1));
       const frames = countKVs(batches) > MAX_EAGER_KVS ? lazy : lazy.flatMap((each) => each.encode());
-      client.cursor.push([...frames, ...broadcast], span);
+      client.cursor.push([...frames, ...tail], span);
     }
     this.#parts.clear();
     if (this.#hasNews || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))

@@ -198,7 +198,7 @@ export class ClientStream {
     // A client's first ack covers its initial sync, so it is excluded from the propagation latency.
     const previous = this.#lastAck?.sequence ?? ack.sequence;
     this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
-    const covered = this.#cursor?.onAck(ack.sequence) ?? 0;
+    const covered = this.#cursor?.onAck(ack.sequence, ack.isClean) ?? 0;
     const crumb = covered > previous ? this.#cache.at(covered) : undefined;
     if (crumb !== undefined && crumb.deltas.length > 0) {
       const latencyMs = Math.max(0, this.#context.clock.nowMs() - crumb.seenAtMs);

@@ -25,7 +25,7 @@ export interface Cursor {
   /** Returns the frames for the next socket write and advances: as many as fit in 64 KiB, or one larger frame. */
   read(): Buffer[];
   /** Records an acknowledgment. Returns the sequence number of the newest change that it covers, if any. */
-  onAck(acked: number): number | undefined;
+  onAck(acked: number, isClean?: boolean): number | undefined;
   /** Returns the newest sequence number whose state a client has, given its last acknowledgment. */
   appliedSequence(acked: number): number;
   /** Returns the Unix time of the oldest change that a client lacks, given its last acknowledgment. */
