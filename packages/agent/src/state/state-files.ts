@@ -39,7 +39,7 @@ export const MANIFESTS_DIRECTORY = "manifests";
 /** Returns the name under which a JSON file is written before it replaces the previous version. */
 export const temporaryName = (name: string): string => name.replace(/json$/, "tmp");
 const SET_ASIDE_PREFIX = "rejected.";
-const MAX_RECORD_UPDATES = 500;
+export const MAX_RECORD_UPDATES = 500;
 /** Compression has a fixed cost per record, which the small deltas of pod churn do not repay. */
 const COMPRESS_FROM_BYTES = 4096;
 

@@ -1,6 +1,6 @@
 import { type FileHandle, mkdir, open, rename, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { assert, type Clock, maxOf } from "@bulrush/base";
+import { assert, type Clock, copyString, maxOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import { bytesOf, writeRecords } from "./record.ts";
@@ -10,6 +10,7 @@ import {
   headerRecord,
   journalName,
   listJournals,
+  MAX_RECORD_UPDATES,
   readBase,
   readHeader,
   readJournals,
@@ -18,6 +19,7 @@ import {
   STATE_VERSION,
   type StatePosition,
   TEMPORARY_FILE,
+  type UpdateHandler,
 } from "./state-files.ts";
 
 const MAX_BASE_BYTES = 2 * 1024 * 1024 * 1024;
@@ -157,19 +159,31 @@ export class StateWriter {
   }
 
   /**
-   * Merges the journals into a new base snapshot. The old snapshot is streamed; only journal updates are held in
-   * memory.
+   * Merges the journals into a new base snapshot. The journals can hold most of the state, for example after a node
+   * became wide, so they are read twice and only their paths stay in memory.
    */
   async #compact(): Promise<void> {
     const { directory, hostname } = this.#options;
-    const newest = new Map<string, Update>();
-    const { sequence } = await readJournals(directory, await readHeader(directory, hostname), (updates) => {
-      for (const update of updates) newest.set(update.path, update);
+    const header = await readHeader(directory, hostname);
+    const replay = async (onUpdates: UpdateHandler): Promise<void> =>
+      this.verifyReadUpTo((await readJournals(directory, header, onUpdates)).sequence);
+    const lastIndexes = new Map<string, number>();
+    let index = 0;
+    await replay((updates) => {
+      for (const { path } of updates) lastIndexes.set(copyString(path), index++);
     });
-    this.verifyReadUpTo(sequence);
     await this.startBase();
-    await readBase(directory, hostname, (updates) => this.writeBase(updates.filter(({ path }) => !newest.has(path))));
-    await this.writeBase([...newest.values()]);
+    await readBase(directory, hostname, (updates) =>
+      this.writeBase(updates.filter(({ path }) => !lastIndexes.has(path))),
+    );
+    // Most deltas are too small to compress on their own.
+    const newest: Update[] = [];
+    index = 0;
+    await replay(async (updates) => {
+      for (const update of updates) if (lastIndexes.get(update.path) === index++) newest.push(update);
+      if (newest.length >= MAX_RECORD_UPDATES / 2) await this.writeBase(newest.splice(0));
+    });
+    await this.writeBase(newest);
     await this.commitBase();
   }
 
