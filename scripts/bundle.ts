@@ -120,6 +120,8 @@ function writeManifest(directory: string, manifest: object): void {
 
 /** Returns a script that starts a program with the memory settings that a running process cannot change. */
 function launcherOf(name: string): string {
+  // The baseline compiler's code takes 6 MB on every node. Maglev still optimizes hot functions.
+  const options = name === "bulrush-agent" ? " --no-sparkplug" : "";
   return `#!/bin/sh
 # By default, glibc keeps a heap per thread and stops returning large buffers to the operating system.
 export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MALLOC_MMAP_THRESHOLD_:-131072}"
@@ -127,7 +129,7 @@ export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MAL
 self=$(readlink -f "$0")
 node=\${self%/*}/../libexec/node
 [ -x "$node" ] || node=node
-exec "$node" --max-semi-space-size=8 "\${self%/*}/../lib/${name}.js" "$@"
+exec "$node" --max-semi-space-size=8${options} "\${self%/*}/../lib/${name}.js" "$@"
 `;
 }
 

@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import type { ClusterCounts } from "@bulrush/model";
 
 export type GraphStats = ClusterCounts;
@@ -5,13 +6,13 @@ export type GraphStats = ClusterCounts;
 /**
  * Counts cluster objects by key presence, so that an incorrect update type cannot skew the counts.
  *
- * Invariant: `#hosts` counts one reference per endpoint on a host, one for its Node and one if it has any settings.
+ * Invariant: `#hosts` counts one reference per endpoint on a host, one for its Node and one per setting.
  */
 export class StatsCollector {
   #workloads = 0;
   #hostEndpoints = 0;
   readonly #nodes = new Set<string>();
-  /** Names of per-host settings, keyed by hostname. */
+  /** The hosts that have each per-host setting. There are far fewer settings than hosts. */
   readonly #settings = new Map<string, Set<string>>();
   readonly #hosts = new Map<string, number>();
   readonly #policies = new Set<string>();
@@ -36,24 +37,14 @@ export class StatsCollector {
   }
 
   setNode(hostname: string, present: boolean): void {
-    if (this.#nodes.has(hostname) === present) return;
-    if (present) this.#nodes.add(hostname);
-    else this.#nodes.delete(hostname);
-    this.#onHost(hostname, present ? 1 : -1);
+    this.#setHost(this.#nodes, hostname, present);
   }
 
   /** Records whether a per-host setting exists, for any host in the cluster. */
   setHostConfig(hostname: string, name: string, present: boolean): void {
-    const names = this.#settings.get(hostname) ?? new Set();
-    const before = names.size;
-    toggle(names, name, present);
-    if (before === 0 && names.size > 0) {
-      this.#settings.set(hostname, names);
-      this.#onHost(hostname, 1);
-    } else if (before > 0 && names.size === 0) {
-      this.#settings.delete(hostname);
-      this.#onHost(hostname, -1);
-    }
+    const hosts = this.#settings.get(name) ?? new Set();
+    this.#setHost(hosts, hostname, present);
+    setOrDelete(this.#settings, name, hosts.size > 0 ? hosts : undefined);
   }
 
   setPolicy(path: string, present: boolean): void {
@@ -73,6 +64,11 @@ export class StatsCollector {
       profiles: this.#profiles.size,
       tiers: this.#tiers.size,
     };
+  }
+
+  #setHost(hosts: Set<string>, hostname: string, present: boolean): void {
+    if (hosts.has(hostname) !== present) this.#onHost(hostname, present ? 1 : -1);
+    toggle(hosts, hostname, present);
   }
 
   #onHost(hostname: string, change: 1 | -1): void {

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { CodedError, must, seededRandom, systemClock } from "@bulrush/base";
-import { collectGarbage } from "@bulrush/base/heap";
+import { collectGarbage, tuneForSteadyState } from "@bulrush/base/heap";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
@@ -22,8 +22,11 @@ const dataplane = createDataplane({
     onApplied: (sequence) => post({ kind: "applied", sequence }),
     onMessage: (message) => {
       post({ kind: "message", message });
-      // Free the garbage from startup now. An idle worker allocates too little to trigger a collection.
-      if (message.msg === "DataplaneInSync") void collectGarbage();
+      if (message.msg !== "DataplaneInSync") return;
+      // Free the garbage from startup now. An idle worker allocates too little to trigger a collection. The options
+      // change first, or the next read-back would grow the young generation again, which then never shrinks.
+      tuneForSteadyState();
+      void collectGarbage();
     },
     onFlows: (batch) => post({ kind: "flows", batch }),
     onLog: (level, message, fields) => post({ kind: "log", level, message, fields }),

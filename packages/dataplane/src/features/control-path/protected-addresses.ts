@@ -2,12 +2,14 @@ import { type Cidr, CidrTrie, formatAddress, formatCidr, parseCidr, subtractCidr
 import type { HostMetadataUpdate } from "@bulrush/proto";
 import type { ControlAddress } from "../../api/control-address.ts";
 
+const NONE: readonly never[] = [];
+
 /** The users of one protected address. */
 export interface Protected {
   readonly cidr: Cidr;
   /** The nodes that have it as their primary address. More than one is a conflict. */
-  readonly nodes: string[];
-  readonly uses: ControlAddress[];
+  readonly nodes: readonly string[];
+  readonly uses: readonly ControlAddress[];
 }
 
 /** Returns whether an object must leave a protected address alone. */
@@ -24,8 +26,8 @@ export class ProtectedAddresses {
 
   constructor(nodes: Iterable<HostMetadataUpdate> = [], uses: readonly ControlAddress[] = []) {
     for (const { hostname, ipv4_addr: ipv4, ipv6_addr: ipv6 } of nodes)
-      for (const net of [ipv4, ipv6]) this.#entry(net.replace(/\/.*/, ""))?.nodes.push(hostname);
-    for (const use of uses) this.#entry(use.address)?.uses.push(use);
+      for (const net of [ipv4, ipv6]) this.#add(net.replace(/\/.*/, ""), [hostname], NONE);
+    for (const use of uses) this.#add(use.address, NONE, [use]);
     for (const [cidr, { nodes: names }] of [...this.#tries[4].entries(), ...this.#tries[6].entries()])
       for (const name of names.length > 1 ? names : [])
         this.conflicts.set(name, [...(this.conflicts.get(name) ?? []), formatCidr(cidr)]);
@@ -37,12 +39,12 @@ export class ProtectedAddresses {
     return cidr === undefined ? [] : Array.from(this.#tries[cidr.family].descendants(cidr), ([, entry]) => entry);
   }
 
-  #entry(address: string): Protected | undefined {
+  #add(address: string, nodes: Protected["nodes"], uses: Protected["uses"]): void {
     const cidr = parseCidr(address);
-    if (cidr === undefined) return undefined;
-    const entry = this.#tries[cidr.family].get(cidr) ?? { cidr, nodes: [], uses: [] };
-    this.#tries[cidr.family].set(cidr, entry);
-    return entry;
+    if (cidr === undefined) return;
+    const trie = this.#tries[cidr.family];
+    const old = trie.get(cidr);
+    trie.set(cidr, { cidr, nodes: old?.nodes.concat(nodes) ?? nodes, uses: old?.uses.concat(uses) ?? uses });
   }
 }
 

@@ -1,7 +1,7 @@
 import { type CancelTimer, messageOf, minOf } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import { type PacketQueue, type QueuedPacket, readHeaders } from "@bulrush/netlink";
-import type { ToDataplane } from "@bulrush/proto";
+import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { probeQueue, type QueueStatement } from "../../kernel/nftables/probe.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
@@ -53,7 +53,7 @@ export class PacketHold implements Reconciler {
   readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
   readonly #discover: () => Discovery | undefined;
   /** The addresses and pod CIDRs of each node, and the CIDR of each IP pool. */
-  readonly #nodes = new Map<string, { readonly addresses: readonly string[]; readonly podCidrs: readonly string[] }>();
+  readonly #nodes = new Map<string, HostMetadataUpdate>();
   readonly #pools = new Map<string, string>();
   /** The waiting packets in order of arrival, by interface index. No list is empty. */
   readonly #held = new Map<number, Held[]>();
@@ -77,10 +77,8 @@ export class PacketHold implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "HostMetadataUpdate") {
-      const addresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
-      this.#nodes.set(message.hostname, { addresses, podCidrs: message.pod_cidrs ?? [] });
-    } else if (message.msg === "HostMetadataRemove") this.#nodes.delete(message.hostname);
+    if (message.msg === "HostMetadataUpdate") this.#nodes.set(message.hostname, message);
+    else if (message.msg === "HostMetadataRemove") this.#nodes.delete(message.hostname);
     else if (message.msg === "IPAMPoolUpdate") this.#pools.set(message.id, message.pool.cidr);
     else if (message.msg === "IPAMPoolRemove") this.#pools.delete(message.id);
     else return;
@@ -167,10 +165,11 @@ export class PacketHold implements Reconciler {
   #remoteCidrs(pods: readonly Admission[]): string[] | undefined {
     const nodes = [...this.#nodes.values()];
     const pools = [...this.#pools.values()];
-    const own = this.#nodes.get(this.#host.config.FelixHostname)?.podCidrs ?? [];
-    if (pools.length === 0 && nodes.some(({ podCidrs }) => podCidrs.length === 0)) return undefined;
+    const own = this.#nodes.get(this.#host.config.FelixHostname)?.pod_cidrs ?? [];
+    if (pools.length === 0 && nodes.some(({ pod_cidrs }) => !pod_cidrs?.length)) return undefined;
     if (!pods.every(({ addresses }) => areWithin(addresses, [...own, ...pools]))) return undefined;
-    return withoutOverlaps([...pools, ...nodes.flatMap(({ addresses, podCidrs }) => [...addresses, ...podCidrs])]);
+    const addresses = nodes.flatMap((node) => [node.ipv4_addr, node.ipv6_addr]).map((cidr) => cidr.split("/")[0] ?? "");
+    return withoutOverlaps([...pools, ...addresses, ...nodes.flatMap(({ pod_cidrs = [] }) => pod_cidrs)]);
   }
 
   /** Binds the queue unless it is bound. Returns the statement that leads to it, or `undefined` if it is unavailable. */

@@ -1,3 +1,4 @@
+import { copyString } from "@bulrush/base";
 import { canonicalCidr, type Family, parseIPv4 } from "@bulrush/ip";
 import { protocolNumber } from "@bulrush/nftables";
 import type { IPSetType } from "@bulrush/proto";
@@ -30,7 +31,7 @@ export function parseMember(type: IPSetType, member: string): ParsedMember | und
 /** Returns the set element if the member is a single IPv4 address. This is the fast path for the most common case. */
 export function parseIpv4Host(text: string): string | undefined {
   const host = text.endsWith("/32") ? text.slice(0, -3) : text;
-  return parseIPv4(host) === undefined ? undefined : host;
+  return parseIPv4(host) === undefined ? undefined : copyString(host);
 }
 
 function parseAddressMember(text: string): ParsedMember | undefined {
