@@ -5,7 +5,9 @@ import {
   NAMESPACE_PROFILE_PREFIX,
   parseKey,
   type PeerGroup,
+  NETWORKING_ANNOTATION,
   type Policy,
+  type Resource,
   type ProfileResource,
   sameValue,
 } from "@bulrush/model";
@@ -127,7 +129,7 @@ export class ScopeIndex {
     this.#countClaims(after, before, 1, revision);
     this.#topics.change([path], revision, () => {
       const oldTags = [...tagsOf(key, old?.value), ...this.#policies.tagsOf(path)];
-      setOrDelete(this.#kvs, path, value === undefined ? undefined : kv);
+      setOrDelete(this.#kvs, path, value === undefined ? undefined : withoutUnreadMetadata(key, kv));
       this.#match(key, path, value);
       this.#retag(path, oldTags, [...tagsOf(key, value), ...this.#policies.tagsOf(path)]);
     });
@@ -253,4 +255,17 @@ export class ScopeIndex {
     else if (key.type === "Tier") this.#stats.setTier(key.name, exists);
     else if (key.type === "Resource" && key.kind === "Node") this.#stats.setNode(key.name, exists);
   }
+}
+
+/** Drops the metadata that agents do not read from a Node. UIDs do not compress, and every scope has all Nodes. */
+function withoutUnreadMetadata(key: Key, kv: KV): KV {
+  if (key.type !== "Resource" || key.kind !== "Node") return kv;
+  const node = kv.value as Resource;
+  const { name, labels } = node.metadata;
+  const networking = node.metadata.annotations?.[NETWORKING_ANNOTATION];
+  const annotations = networking && { [NETWORKING_ANNOTATION]: networking };
+  return {
+    ...kv,
+    value: { ...node, metadata: { name, ...(labels && { labels }), ...(annotations && { annotations }) } },
+  };
 }

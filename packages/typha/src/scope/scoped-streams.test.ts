@@ -114,6 +114,19 @@ test("sends a node its own endpoints, their policies and those policies' peers, 
   );
 });
 
+test("sends only the metadata of a Node that agents read", async () => {
+  const read = {
+    name: "b",
+    labels: { zone: "1" },
+    annotations: { "projectcalico.org/BulrushNetworking": "CrossSubnet" },
+  };
+  const node = { apiVersion: "projectcalico.org/v3", kind: "Node", spec: { ipv4VXLANTunnelAddr: "10.0.2.0" } };
+  const metadata = { ...read, uid: "1234", annotations: { ...read.annotations, other: "x" } };
+  const key = { type: "Resource", kind: "Node", namespace: "", name: "b" } as const;
+  const a = await start([update(key, { ...node, metadata })]).connect("a");
+  assert.deepEqual([...a.held("Resource").values()], [{ ...node, metadata: read }]);
+});
+
 test("sends no peers for a named port of an ingress rule", async () => {
   const named = policy("named", { inbound_rules: [{ protocol: "tcp", dst_ports: ["http"] }] });
   const c = await start([...CLUSTER, named].map(set)).connect("c");
