@@ -86,7 +86,10 @@ export class Testbed {
     const kube = await KubeServer.start({
       // With PodSecurity, the API server would hold a second copy of every pod.
       extraArgs: ["--bind-address=0.0.0.0", "--disable-admission-plugins=PodSecurity"],
-      etcd: { extraArgs: [`--quota-backend-bytes=${8 * 2 ** 30}`] },
+      // By default, etcd keeps the whole workload in its Raft log in memory, which takes 6 GB at full size.
+      etcd: {
+        extraArgs: [`--quota-backend-bytes=${8 * 2 ** 30}`, "--snapshot-count=500", "--snapshot-catchup-entries=10"],
+      },
     });
     // Both Typhas authenticate as they do in a pod.
     mkdirSync(SERVICE_ACCOUNT, { recursive: true });
