@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { on } from "node:events";
 import { mkdtempSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { loadFelixConfig } from "@bulrush/config";
-import type { AddressChange, Hello } from "@bulrush/proto";
+import { type AddressChange, decodeClientMessage, type Hello } from "@bulrush/proto";
 import { ScriptedServer } from "@bulrush/sync-client/testing";
 import { recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { chooseSource } from "./choose-source.ts";
@@ -13,10 +14,15 @@ import { restartableSource } from "./restartable-source.ts";
 const root = tempDirectory();
 
 /**
- * Runs a source that receives one address change at `seenAtMs`, applies it if `isApplied`, and restarts. Returns the
- * hellos before and after the restart.
+ * Runs a source that receives one address change at `seenAtMs`, applies it if `isApplied`, gets a ping, and restarts.
+ * Returns the hellos before and after the restart.
  */
-async function run(settings: Record<string, string>, seenAtMs: number, isApplied = true): Promise<Hello[]> {
+async function run(
+  settings: Record<string, string>,
+  seenAtMs: number,
+  isApplied = true,
+  pingAtMs = 0,
+): Promise<Hello[]> {
   const server = await ScriptedServer.start();
   const env = { FELIX_TYPHAADDR: `127.0.0.1:${server.address.port}`, FELIX_FELIXHOSTNAME: "h", ...settings };
   const config = loadFelixConfig({ env, fileName: "f" }).values;
@@ -49,6 +55,8 @@ async function run(settings: Record<string, string>, seenAtMs: number, isApplied
     );
     await waitFor(() => delivered === 2);
     assert.deepEqual(received, addresses);
+    peer.send({ type: "ping", sequence: 2, sentAtMs: pingAtMs, upstreamAgeMs: 0 });
+    for await (const [frame] of on(peer.websocket, "message")) if (decodeClientMessage(frame).type === "pong") break;
     await source.restart(() => Promise.resolve());
     return [hello, await (await server.accept()).next("hello")];
   } finally {
@@ -74,4 +82,13 @@ test("a shadow agent with RouteSource=WorkloadIPs asks for all peers, and writes
     5000,
   );
   assert.deepEqual([hello?.scope?.allPeers, readdirSync(directory)], [true, []]);
+});
+
+test("saves the time of the last ping when it stops in a quiet cluster, unless a change is unapplied", async () => {
+  const settings = { FELIX_STATEDIR: mkdtempSync(join(root, "d")) };
+  const hellos = [...(await run(settings, 5000, true, 600_000)), ...(await run(settings, 700_000, false, 800_000))];
+  assert.deepEqual(
+    hellos.map(({ addressesSinceMs }) => addressesSinceMs),
+    [undefined, 600_000, 600_000, 600_000],
+  );
 });

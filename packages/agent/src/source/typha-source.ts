@@ -55,6 +55,8 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   return (callbacks, syncer = "felix") => {
     const checkpoint = syncer === "felix" ? felixCheckpoint : undefined;
     const discovery = startDiscovery();
+    // `delivered` is Infinity between updates and the sequence number that follows them.
+    let [delivered, applied] = [Infinity, 0];
     const client: SyncClient = createSyncClient({
       servers: observed(discovery.servers, (servers) => callbacks.onServers?.(servers)),
       ...(tls !== undefined && { tls }),
@@ -66,10 +68,14 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       ...(syncer === "felix" && { scope: { allPeers, namespaces: [] } }),
       addressesSinceMs: checkpoint?.atMs,
       callbacks: {
-        onUpdates: (updates) => callbacks.onUpdates(updates),
+        onUpdates(updates) {
+          delivered = Infinity;
+          return callbacks.onUpdates(updates);
+        },
         onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
         onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
         onSequence(sequence) {
+          delivered = sequence;
           checkpoint?.onDelivered(sequence, client.addressesSinceMs);
           return callbacks.onSequence(sequence);
         },
@@ -88,9 +94,11 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       async stop() {
         await client.stop();
         discovery.close();
-        await checkpoint?.save();
+        // In a quiet cluster only pings advance the time. A new Typha would take an old one for a long absence.
+        await checkpoint?.save(applied === delivered ? client.addressesSinceMs : undefined);
       },
       ack(sequence, isClean) {
+        applied = sequence;
         checkpoint?.onApplied(sequence);
         client.ack(sequence, isClean);
       },

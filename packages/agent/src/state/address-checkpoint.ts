@@ -45,8 +45,9 @@ export class AddressCheckpoint {
     if (this.#atMs - this.#savedMs >= SAVE_INTERVAL_MS) void this.save();
   }
 
-  /** Never rejects. */
-  save(): Promise<void> {
+  /** Never rejects. Pass `atMs` only if the dataplane has received every change up to that time. */
+  save(atMs?: number): Promise<void> {
+    if (atMs !== undefined) this.#atMs = Math.floor(atMs);
     this.#savedMs = this.#atMs ?? -Infinity;
     return this.#write(this.#atMs);
   }
