@@ -52,7 +52,7 @@ export class PacketHold implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: Pick<RulesetManagers, "holdTable" | "pods">;
   readonly #discover: () => Discovery | undefined;
-  /** The addresses and pod CIDRs of each node, and the CIDR of each IP pool. */
+  /** The metadata of each node, and the CIDR of each IP pool. */
   readonly #nodes = new Map<string, HostMetadataUpdate>();
   readonly #pools = new Map<string, string>();
   /** The waiting packets in order of arrival, by interface index. No list is empty. */
