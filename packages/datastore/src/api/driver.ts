@@ -61,22 +61,32 @@ export interface ItemEvent {
   readonly encoded?: EncodedItem;
 }
 
-/** Returns an event that calls `readItem` at most once, when its item is needed. */
-export function lazyItemEvent(
-  type: ItemEvent["type"],
-  revision: string,
-  encoded: EncodedItem,
-  readItem = (): Item => encoded.read(encoded.bytes),
-): ItemEvent {
-  let item: Item | undefined;
-  return {
-    type,
-    revision,
-    encoded,
-    get item() {
-      return (item ??= readItem());
-    },
-  };
+/**
+ * An event that calls `readItem` at most once, when its item is needed. It is a class because V8 allocates the getter of
+ * an object literal in the old generation, where it would retain every decoded object until a major collection.
+ */
+export class LazyItemEvent implements ItemEvent {
+  readonly type: ItemEvent["type"];
+  readonly revision: string;
+  readonly encoded: EncodedItem;
+  readonly #readItem: () => Item;
+  #item: Item | undefined;
+
+  constructor(
+    type: ItemEvent["type"],
+    revision: string,
+    encoded: EncodedItem,
+    readItem = (): Item => encoded.read(encoded.bytes),
+  ) {
+    this.type = type;
+    this.revision = revision;
+    this.encoded = encoded;
+    this.#readItem = readItem;
+  }
+
+  get item(): Item {
+    return (this.#item ??= this.#readItem());
+  }
 }
 
 /** A watch event. Events for one kind arrive in datastore order. */

@@ -4,7 +4,7 @@ import { must } from "@bulrush/base";
 import { convertResources, toItem } from "@bulrush/convert";
 import { type DatastoreKind, plainValue, type Resource, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import fc from "fast-check";
-import { type Item, lazyItemEvent } from "../api/driver.ts";
+import { type Item, LazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
 
 /** The stored size of a policy that costs a whole burst. Its memory is never touched. */
@@ -49,7 +49,7 @@ async function start() {
     const item = save(resource, false);
     const read = (): Item => (validations++, item);
     const encoded = { key: item, bytes: Buffer.allocUnsafe(storedBytes), read };
-    h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));
+    h.driver.stream(item.kind).emit(new LazyItemEvent("modified", item.revision, encoded));
   };
   const remove = (resource: Resource): void => {
     const item = save(resource, true);
@@ -75,7 +75,7 @@ async function start() {
       for (const bytes of [HUGE.subarray(125_000), HUGE]) {
         const item = save(policy("guest", "burst", revision), false);
         const encoded = { key: item, bytes, read: () => item };
-        h.driver.stream(item.kind).emit(lazyItemEvent("modified", item.revision, encoded));
+        h.driver.stream(item.kind).emit(new LazyItemEvent("modified", item.revision, encoded));
       }
       await h.advance(0);
       h.take();

@@ -5,7 +5,7 @@ import {
   type DatastoreDriver,
   type EncodedItem,
   type Item,
-  lazyItemEvent,
+  LazyItemEvent,
   type ListPage,
   type ListRequest,
   type WatchEvent,
@@ -184,7 +184,7 @@ export class EtcdDriver implements DatastoreDriver {
     if (type === EVENT_DELETE) return { type: "deleted", item: key, revision };
     const { key: _, value: bytes, ...revisions } = kv;
     const encoded = { key, bytes, read: this.#valueReader(kind, path, revisions) };
-    return lazyItemEvent(kv.create_revision === kv.mod_revision ? "added" : "modified", revision, encoded);
+    return new LazyItemEvent(kv.create_revision === kv.mod_revision ? "added" : "modified", revision, encoded);
   }
 
   /** A separate method, because a closure in `#eventOf` would retain etcd's response. */

@@ -1,4 +1,4 @@
-import { type Item, lazyItemEvent, type WatchEvent, type WatchRequest, type WatchStream } from "../../api/driver.ts";
+import { type Item, LazyItemEvent, type WatchEvent, type WatchRequest, type WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import type { FileStore } from "./file-store.ts";
 import { type Packed, unpack } from "./packed-item.ts";
@@ -69,7 +69,7 @@ function withUnpackedItem(event: WatchEvent): WatchEvent {
   if (event.type !== "added" && event.type !== "modified") return event;
   const item: Packed<Item> = event.item;
   if (item.packed === undefined) return event;
-  return lazyItemEvent(event.type, item.revision, { key: item, bytes: Buffer.alloc(0), read: () => unpack(item) });
+  return new LazyItemEvent(event.type, item.revision, { key: item, bytes: Buffer.alloc(0), read: () => unpack(item) });
 }
 
 function positionOf(event: WatchEvent): number {

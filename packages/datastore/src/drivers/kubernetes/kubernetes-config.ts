@@ -17,7 +17,7 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly usePodCIDR?: boolean;
   /** Whether to ignore the addresses that agents publish in a pod annotation. Defaults to false. */
   readonly ignoreEarlyAddresses?: boolean;
-  /** Idle time after which a watch is restarted. Defaults to 90,000 ms, because bookmarks arrive every minute. */
+  /** Idle time after which a watch is restarted. Defaults to 90,000 ms. */
   readonly watchIdleTimeoutMs?: number;
 }
 

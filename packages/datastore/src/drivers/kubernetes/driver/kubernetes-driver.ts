@@ -25,7 +25,6 @@ import { Pacer } from "../../common/pacer.ts";
 import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
-import { WatchTimeouts } from "./watch-timeouts.ts";
 import { collectionOf, isCalicoKind, joinRevisions, splitRevision, type Selection, sourcesOf } from "./source.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
@@ -49,7 +48,6 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #random: () => number;
   readonly #conversion: ConversionOptions;
   readonly #watchIdleMs: number;
-  readonly #watchTimeouts: WatchTimeouts;
   readonly #discovery: Discovery;
   readonly #reader: ListReader;
   readonly #listSemaphore = new Semaphore(1);
@@ -71,7 +69,6 @@ export class KubernetesDriver implements DatastoreDriver {
       ...(interfacePrefix !== undefined && { interfacePrefix }),
     };
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
-    this.#watchTimeouts = new WatchTimeouts(this.#watchIdleMs, this.#random);
     this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);
     this.#reader = new ListReader(transport, this.#discovery);
     this.#skipped = new SkippedObjects(() => context.onProblems?.(this.problems()));
@@ -117,11 +114,13 @@ export class KubernetesDriver implements DatastoreDriver {
         const part = parts[i] ?? "";
         const events = await openWatch(this.#transport, collectionOf(selection), {
           revision: part,
-          timeoutSeconds: this.#watchTimeouts.nextTimeoutSeconds(collectionPath(selection.source)),
+          // The server sends no bookmark until a kind's revision advances, so it must end a quiet watch before that
+          // looks like a half-open connection. The jitter keeps watches from ending together.
+          timeoutSeconds: Math.max(1, Math.floor((this.#watchIdleMs / 1000) * (0.8 + 0.1 * this.#random()))),
           idleMs: this.#watchIdleMs,
           signal: AbortSignal.any([signal, controller.signal]),
         });
-        watches.push({ selection, events, revision: part, sawBookmark: false });
+        watches.push({ selection, events, revision: part });
       }
       pacer.succeeded();
     } catch (cause) {
@@ -210,8 +209,7 @@ export class KubernetesDriver implements DatastoreDriver {
     return items;
   }
 
-  #watchEnded({ selection, sawBookmark }: SourceWatch, end: WatchEnd): void {
-    this.#watchTimeouts.recordEnd(collectionPath(selection.source), sawBookmark, end === "completed");
+  #watchEnded({ selection }: SourceWatch, end: WatchEnd): void {
     if (end !== "idle") return;
     const watch = operationName("Watch", collectionOf(selection));
     this.#logger?.warn("Watch idle timeout expired; restarting the watch", { watch, idleMs: this.#watchIdleMs });

@@ -1,7 +1,7 @@
 import { assert } from "@bulrush/base";
 import type { ConversionOptions } from "@bulrush/convert";
 import type { Frame, KubeEvent, Watch, WatchEnd } from "@bulrush/kube";
-import { type EncodedItem, type Item, lazyItemEvent, type WatchEvent, type WatchStream } from "../../../api/driver.ts";
+import { type EncodedItem, type Item, LazyItemEvent, type WatchEvent, type WatchStream } from "../../../api/driver.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
 import { peekObject, readObject, type ReadResult } from "./read-object.ts";
@@ -13,7 +13,6 @@ export interface SourceWatch {
   readonly events: Watch;
   /** The revision of the last event that was returned. */
   revision: string;
-  sawBookmark: boolean;
 }
 
 interface KubernetesWatchOptions {
@@ -97,10 +96,7 @@ export class KubernetesWatch implements WatchStream {
 
   #convert(watch: SourceWatch, event: KubeEvent): WatchEvent | undefined {
     if (event.type === "error") return { type: "error", error: toDatastoreError(event.error) };
-    if (event.type === "bookmark") {
-      watch.sawBookmark = true;
-      return { type: "bookmark", revision: this.#advance(watch, event.revision) };
-    }
+    if (event.type === "bookmark") return { type: "bookmark", revision: this.#advance(watch, event.revision) };
     const { conversion, skipped, name } = this.#options;
     const { source } = watch.selection;
     const { object, frame } = event;
@@ -117,7 +113,7 @@ export class KubernetesWatch implements WatchStream {
     if (name !== undefined && key.name !== name) return { type: "bookmark", revision };
     if (event.type === "deleted") return { type: "deleted", item: key, revision };
     const encoded = { key, bytes: frame.bytes, read: frameReader(frame.decode, source, conversion) };
-    return lazyItemEvent(event.type, revision, encoded, () =>
+    return new LazyItemEvent(event.type, revision, encoded, () =>
       result.type === "item" ? result.item : itemOf(readObject(object, source, conversion)),
     );
   }

@@ -18,7 +18,7 @@ function watchTimeouts(server: FakeApiServer): (string | null)[] {
   return watches.map(({ query }) => query.get("timeoutSeconds"));
 }
 
-test("watch() uses a short timeout unless the previous watch received a bookmark and ended cleanly", async (t) => {
+test("watch() asks the server to end the watch before the idle timeout, even after a bookmark", async (t) => {
   const { server, driver } = await driverFixture(t);
   const next = async (end: () => void): Promise<void> => {
     const seen = recordEvents(await watchTiers(driver, String(server.objects.revision)));
@@ -33,12 +33,8 @@ test("watch() uses a short timeout unless the previous watch received a bookmark
   };
   await next(endQuiet);
   await next(endBookmarked);
-  await next(endBookmarked);
   await next(endQuiet);
-  await next(endBookmarked);
-  await next(() => server.resetConnections());
-  await next(endQuiet);
-  assert.deepEqual(watchTimeouts(server), ["72", "72", "300", "300", "72", "300", "72"]);
+  assert.deepEqual(watchTimeouts(server), ["72", "72", "72"]);
   const { query } = server.requests.findLast(({ path }) => path === TIERS) ?? { query: new URLSearchParams() };
   assert.equal(query.get("allowWatchBookmarks"), "true");
 });
