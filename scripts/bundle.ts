@@ -36,6 +36,12 @@ const BUILDS: readonly Record<string, string>[] = [
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-typha", "bulrushctl"];
+const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
+  // The baseline compiler's code takes 6 MB on every node. Maglev still optimizes hot functions.
+  "bulrush-agent": ["--no-sparkplug"],
+  // V8 would learn from the initial list that decoded objects live long, and put those of watch events in the old heap.
+  "bulrush-typha": ["--no-allocation-site-pretenuring"],
+};
 /** Modules that the programs load synchronously on demand, which esbuild cannot see. Each is bundled on its own. */
 const ON_DEMAND = {
   "@bulrush/kube/yaml": "packages/kube/src/yaml.ts",
@@ -120,8 +126,7 @@ function writeManifest(directory: string, manifest: object): void {
 
 /** Returns a script that starts a program with the memory settings that a running process cannot change. */
 function launcherOf(name: string): string {
-  // The baseline compiler's code takes 6 MB on every node. Maglev still optimizes hot functions.
-  const options = name === "bulrush-agent" ? " --no-sparkplug" : "";
+  const options = ["--max-semi-space-size=8", ...(NODE_OPTIONS[name] ?? [])].join(" ");
   return `#!/bin/sh
 # By default, glibc keeps a heap per thread and stops returning large buffers to the operating system.
 export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MALLOC_MMAP_THRESHOLD_:-131072}"
@@ -129,7 +134,7 @@ export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MAL
 self=$(readlink -f "$0")
 node=\${self%/*}/../libexec/node
 [ -x "$node" ] || node=node
-exec "$node" --max-semi-space-size=8${options} "\${self%/*}/../lib/${name}.js" "$@"
+exec "$node" ${options} "\${self%/*}/../lib/${name}.js" "$@"
 `;
 }
 

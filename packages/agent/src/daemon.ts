@@ -150,7 +150,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
 }
 
 async function releaseMemory(): Promise<void> {
-  tuneForSteadyState();
+  tuneForSteadyState("light");
   // This clock does not keep a stopping agent alive.
   await releaseGarbage(systemClock());
   trimNativeHeap();

@@ -4,11 +4,12 @@ import { sha224 as nobleSha224 } from "@noble/hashes/sha2.js";
 import { base64urlnopad } from "@scure/base";
 
 const encoder = new TextEncoder();
-/** Node's crypto module, or undefined in a browser. Native hashing is faster, which matters for rule updates. */
+/** Node's crypto module, or undefined in a browser. Native hashing is faster, which matters for every pod and rule. */
 const nodeCrypto = globalThis.process?.getBuiltinModule?.("node:crypto");
 
 /** Returns the 20-byte SHA-1 digest of UTF-8 text. */
 export function sha1(text: string): Uint8Array {
+  if (nodeCrypto) return Buffer.from(nodeCrypto.hash("sha1", text, "binary"), "binary");
   return nobleSha1(encoder.encode(text));
 }
 

@@ -203,7 +203,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         metrics: cacheMetrics(type),
         epoch: newEpoch(),
         yieldToEventLoop,
-        clients: () => server.connectionCount,
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
         retainBytes: config.ResumeMaxBytes,
       }),

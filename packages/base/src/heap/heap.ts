@@ -11,12 +11,19 @@ export function tuneForStartup(): void {
   setFlagsFromString("--no-turbofan");
   // Waking helper threads costs more than collecting a small young generation.
   setFlagsFromString("--no-parallel-scavenge");
+  // More threads would take the cores from the main thread while it marks.
+  setFlagsFromString("--concurrent-marking-max-worker-num=1");
   setFlagsFromString("--heap-growing-percent=100");
 }
 
-/** Trades CPU time for memory once the state is loaded and the process allocates little. */
-export function tuneForSteadyState(): void {
-  setFlagsFromString("--semi-space-growth-factor=1");
+/**
+ * Trades CPU time for memory once the state is loaded.
+ *
+ * @param workload `light` also stops the young generation from growing again after an idle period has shrunk it. Under
+ *   a `heavy` workload, that would promote short-lived objects and cause frequent major collections.
+ */
+export function tuneForSteadyState(workload: "light" | "heavy"): void {
+  if (workload === "light") setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=30");
 }
 

@@ -12,8 +12,8 @@ const MAX_LOGGED_ADDRESSES = 32_768;
 const CLEANUP_MS = 10_000;
 /** The assumed longest time from the creation of a pod until it has an address. */
 const POD_START_MS = 300_000;
-/** For how long before the initial sync `assumeHandover` counts as a complete history. It covers a normal restart. */
-const INFERRED_MS = 120_000;
+/** For how long before Typha's start the addresses of new pods are logged. */
+const ASSUMED_HISTORY_MS = 3_600_000;
 
 interface Logged {
   readonly atMs: number;
@@ -65,7 +65,8 @@ export class AddressLog {
    * them somewhat later.
    */
   assumeHandover({ value }: Update, createdAtMs: number, nowMs: number): void {
-    if (this.#log.size >= MAX_LOGGED_ADDRESSES) return this.#forget(Math.min(nowMs, createdAtMs + POD_START_MS));
+    if (this.#log.size >= MAX_LOGGED_ADDRESSES || createdAtMs <= nowMs - ASSUMED_HISTORY_MS)
+      return this.#forget(Math.min(nowMs, createdAtMs + POD_START_MS));
     for (const net of workloadNets(value as WorkloadEndpoint | undefined))
       this.#log.set(net, {
         atMs: Math.min(nowMs, createdAtMs + POD_START_MS),
@@ -108,11 +109,6 @@ export class AddressLog {
         changes.push(this.#changeOf(net, release && release.atMs >= sinceMs ? release.node : undefined));
     if (sinceMs <= this.#forgottenMs) changes.push({ address: ANY_ADDRESS, isOwned: true });
     return changes;
-  }
-
-  /** Records the end of the initial sync. */
-  onInSync(nowMs: number): void {
-    this.#forget(nowMs - INFERRED_MS);
   }
 
   #forget(atMs: number): void {

@@ -1,4 +1,4 @@
-import { weakCache } from "@bulrush/base";
+import { internString, weakCache } from "@bulrush/base";
 import {
   formatKey,
   isObject,
@@ -66,7 +66,7 @@ export class Dependencies {
   /** Returns the dependencies of a peer group, host endpoint or network set that a rule selects. */
   ofPeer(value: Selectable): Dependency[] {
     const hasDomains = (value as NetworkSet).allowedEgressDomains?.length;
-    return [...(value.profile_ids ?? []).map(profilePath), ...(hasDomains ? this.#ofDomainNames() : [])];
+    return (value.profile_ids ?? []).map<Dependency>(profilePath).concat(hasDomains ? this.#ofDomainNames() : NONE);
   }
 
   /** Returns the dependencies of an endpoint on its own node, except for its policies. */
@@ -117,8 +117,9 @@ export class Dependencies {
   }
 }
 
+/** The result is interned, because every peer group of a namespace keeps it. */
 function profilePath(name: string): string {
-  return formatKey({ type: "Resource", kind: "Profile", namespace: "", name });
+  return internString(formatKey({ type: "Resource", kind: "Profile", namespace: "", name }));
 }
 
 function servesDns({ spec }: ServiceResource): boolean {

@@ -114,12 +114,14 @@ export class Topics {
     update();
     this.#changing = [];
     const lists = new Map<Subscriber, KV[]>();
+    const send = (subscriber: Subscriber, kv: KV): void =>
+      paths.length === 1 ? subscriber(kv) : append(lists, subscriber, kv);
     for (const [i, path] of paths.entries()) {
       const audience = this.#touch(path);
       const kv = audience.size === 0 ? undefined : this.#kvAt(path);
-      if (kv !== undefined) for (const subscriber of audience) append(lists, subscriber, kv);
+      if (kv !== undefined) for (const subscriber of audience) send(subscriber, kv);
       for (const subscriber of audiences[i] ?? [])
-        if (kv === undefined || !audience.has(subscriber)) append(lists, subscriber, this.#deletionOf(path, revision));
+        if (kv === undefined || !audience.has(subscriber)) send(subscriber, this.#deletionOf(path, revision));
     }
     for (const [subscriber, kvs] of lists)
       for (const kv of kvs.length > 1 ? [REGROUPING, ...kvs, REGROUPED] : kvs) subscriber(kv);

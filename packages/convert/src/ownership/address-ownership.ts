@@ -57,8 +57,9 @@ export class AddressOwnership {
   readonly #conflicts = new Set<Claim>();
   #conflictChanges = 0;
   readonly #staleRanges: Cidr[] = [];
-  readonly #staleAddresses = new Set<string>();
-  readonly #staleClaimants = new Set<Claimant>();
+  /** Both sets are replaced, because `clear` allocates in the old generation once a set has been promoted. */
+  #staleAddresses = new Set<string>();
+  #staleClaimants = new Set<Claimant>();
   /** Set while the decisions wait for the end of the batch. */
   #isDeferring = false;
 
@@ -106,7 +107,8 @@ export class AddressOwnership {
       return;
     }
     if (old !== undefined) this.#staleClaimants.delete(old);
-    if (pool !== undefined) {
+    // Only a pool's existence matters, and deciding all its addresses again takes a second in the largest clusters.
+    if (pool !== undefined && (this.#pools[pool.family].get(pool) ?? false) !== (value !== undefined)) {
       if (value === undefined) this.#pools[pool.family].delete(pool);
       else this.#pools[pool.family].set(pool, true);
       this.#staleRanges.push(pool);
@@ -214,11 +216,11 @@ export class AddressOwnership {
       // Sorted claims make every replica name the same rival.
       contest(claims.length > 1 ? claims.toSorted(compareClaims) : claims, this.#decide);
     }
-    this.#staleAddresses.clear();
+    this.#staleAddresses = new Set();
     const gains: Update[] = [];
     for (const claimant of this.#staleClaimants)
       if (claimant !== cause) (claimant.claims.every(isGranted) ? gains : out).push(withGrantedClaims(claimant));
-    this.#staleClaimants.clear();
+    this.#staleClaimants = new Set();
     if (cause !== undefined) out.push("claims" in cause ? withGrantedClaims(cause) : cause);
     for (const gain of gains) out.push(gain);
   }

@@ -1,4 +1,4 @@
-import { compareStrings, messageOf, truncate } from "@bulrush/base";
+import { compareStrings, copyString, messageOf, truncate } from "@bulrush/base";
 import {
   errorAt,
   formatIssue,
@@ -211,7 +211,8 @@ export class KeyTracker {
   #replace(id: string, pairs: readonly KeyValue[], revision: string, details?: Details): Update[] {
     const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
     const writes = pairs.map(({ key, value }): Update => {
-      const path = formatKey(key);
+      // The copy is flat. The cache would otherwise keep a wrapper around every concatenated path.
+      const path = copyString(formatKey(key));
       return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new", ...details };
     });
     const deletions = [...obsolete].map(

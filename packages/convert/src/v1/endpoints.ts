@@ -38,6 +38,8 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const isIPv6 = (text: string): boolean => text.includes(":");
 const isIPv4 = (text: string): boolean => !isIPv6(text);
+/** Drops a list's spare capacity, which is 128 bytes after `filter`. */
+const compact = (list: string[]): readonly string[] => (list.length === 0 ? NONE : list.slice());
 
 /**
  * Creates a workload endpoint converter that interns labels and lists. An endpoint without addresses produces no key,
@@ -76,8 +78,8 @@ function workloadEndpointOf(
     state: "active",
     name: spec.interfaceName ?? "",
     profile_ids: interner.plain(spec.profiles ?? NONE),
-    ipv4_nets: networks.some(isIPv4) ? networks.filter(isIPv4) : NONE,
-    ipv6_nets: networks.some(isIPv6) ? networks.filter(isIPv6) : NONE,
+    ipv4_nets: compact(networks.filter(isIPv4)),
+    ipv6_nets: compact(networks.filter(isIPv6)),
     labels: interner.map(workloadLabels(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "")),
   };
   if (spec.mac) endpoint.mac = spec.mac;

@@ -25,7 +25,7 @@ const dataplane = createDataplane({
       if (message.msg !== "DataplaneInSync") return;
       // Free the garbage from startup now. An idle worker allocates too little to trigger a collection. The options
       // change first, or the next read-back would grow the young generation again, which then never shrinks.
-      tuneForSteadyState();
+      tuneForSteadyState("light");
       void collectGarbage();
     },
     onFlows: (batch) => post({ kind: "flows", batch }),

@@ -216,7 +216,14 @@ function jsonObject<T>(base: Schema, validator = base, prepare = (input: JsonObj
 /** Returns a schema for an object with arbitrary keys. */
 export function record<T>(value: Schema<T>, key = string()): Schema<Readonly<Record<string, T>>> {
   // v.record() skips keys such as "constructor", which are legal label names.
-  return jsonObject(v.record(v.string(), value), v.map(key, value), (input) => new Map(Object.entries(input)));
+  return jsonObject(v.record(v.string(), value), v.map(key, value), toMap);
+}
+
+/** Avoids the pairs and iterators of `new Map(Object.entries(input))`. */
+function toMap(input: JsonObject): Map<string, unknown> {
+  const map = new Map<string, unknown>();
+  Object.keys(input).forEach((name) => void map.set(name, input[name]));
+  return map;
 }
 
 type Present<T> = Schema<T> & { readonly presence: "required" | "expected" };

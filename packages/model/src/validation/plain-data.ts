@@ -12,31 +12,25 @@ export const MAX_RESOURCE_NESTING = 32;
  * to serialize.
  */
 export function plainDataIssue(value: unknown, maxNesting: number): Issue | undefined {
-  return walk(value, maxNesting, []);
-}
-
-function walk(value: unknown, remainingDepth: number, path: (string | number)[]): Issue | undefined {
   if (typeof value !== "object" || value === null) {
     if (typeof value === "function" || typeof value === "symbol" || typeof value === "bigint")
-      return errorAt([...path], `Expected plain data, found a ${typeof value}`);
+      return errorAt([], `Expected plain data, found a ${typeof value}`);
     return undefined;
   }
   const isPlain =
     Array.isArray(value) || value instanceof Map || Object.prototype.toString.call(value) === "[object Object]";
-  if (!isPlain) return errorAt([...path], `Expected plain data, found a ${value.constructor.name}`);
-  if (remainingDepth === 0) return errorAt([...path], "The value is nested too deeply");
-  for (const [key, item] of entriesOf(value)) {
-    // Fast path: primitive values need no recursion.
-    if (typeof item === "string" || typeof item === "number" || typeof item === "boolean") continue;
-    path.push(key);
-    const issue = walk(item, remainingDepth - 1, path);
-    if (issue !== undefined) return issue;
-    path.pop();
+  if (!isPlain) return errorAt([], `Expected plain data, found a ${value.constructor.name}`);
+  if (maxNesting === 0) return errorAt([], "The value is nested too deeply");
+  // Iterating over entries would allocate several times the size of the value.
+  const items = Array.isArray(value) ? value : value instanceof Map ? [...value.values()] : Object.values(value);
+  for (let i = 0; i < items.length; i++) {
+    const issue = plainDataIssue(items[i], maxNesting - 1);
+    if (issue !== undefined) return { ...issue, path: [keyAt(value, i), ...issue.path] };
   }
   return undefined;
 }
 
-function entriesOf(value: object): Iterable<readonly [string | number, unknown]> {
-  if (Array.isArray(value)) return value.entries();
-  return value instanceof Map ? (value as Map<string, unknown>).entries() : Object.entries(value);
+function keyAt(value: object, index: number): string | number {
+  if (Array.isArray(value)) return index;
+  return (value instanceof Map ? [...value.keys()] : Object.keys(value))[index] as string;
 }

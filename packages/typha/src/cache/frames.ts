@@ -7,18 +7,11 @@ export type FrameEncoder = (message: ServerMessage) => Buffer;
 export const MAX_FRAME_BYTES: number = 1024 * 1024;
 
 /**
- * Creates the encoder for frames that clients share. Compression has a fixed cost of about 50 µs per frame, so small
- * frames are compressed only when many clients receive them.
- *
- * @param retainsDeltas Returns false during the initial sync. Without clients, its deltas are never read.
+ * Encodes a frame that clients share. The deltas of pod churn stay uncompressed, because each compression leaves
+ * buffers that only a major collection frees.
  */
-export function createFrameEncoder(clientCount: () => number, retainsDeltas = (): boolean => true): FrameEncoder {
-  return (message) => {
-    const clients = clientCount();
-    if (message.type === "delta" && clients === 0 && !retainsDeltas()) return frameMessage(message);
-    return frameMessage(message, { compressFromBytes: clients >= 100 ? 400 : 4096 });
-  };
-}
+export const encodeSharedFrame: FrameEncoder = (message) =>
+  frameMessage(message, { compressFromBytes: message.type === "delta" ? 32_768 : 4096 });
 
 /** Encodes KVs as snapshot messages. */
 export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncoder): Buffer[] {

@@ -8,7 +8,7 @@ import { decodeServerMessage, encodeMessage } from "@bulrush/proto";
 import { encodeText } from "../testing/text-frames.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
-import { createFrameEncoder, MAX_FRAME_BYTES } from "./frames.ts";
+import { encodeSharedFrame, MAX_FRAME_BYTES } from "./frames.ts";
 import { type PublishResult, SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
 import { EMPTY_TRIE } from "./trie.ts";
 
@@ -131,7 +131,7 @@ test("requests that wait together share one encoding while the head moves", asyn
 });
 
 test("retains history from the first in-sync on, counting the uncompressed size of replaced values", () => {
-  const cache = createCache({ retainBytes: 1_050_000, encodeFrame: createFrameEncoder(() => 0) });
+  const cache = createCache({ retainBytes: 1_050_000, encodeFrame: encodeSharedFrame });
   publish(cache, manyKeys(300, "1"));
   assert.deepEqual(cache.history, { count: 1, oldestSequence: 3, bytes: 0 });
   for (let i = 0; i < 30; i++) publish(cache, { large: `${"x".repeat(100_000)}${i}` });
@@ -140,7 +140,7 @@ test("retains history from the first in-sync on, counting the uncompressed size 
 
 test("the heap grows by no more than the retention budget under sustained updates", async () => {
   const retainBytes = 8_000_000;
-  const cache = createCache({ retainBytes, encodeFrame: createFrameEncoder(() => 0) });
+  const cache = createCache({ retainBytes, encodeFrame: encodeSharedFrame });
   const update = (round: number): void => {
     publish(cache, manyKeys(1000, { nets: [`10.0.${round}.0/24`], labels: new Map([["round", `r-${round}`]]) }));
   };

@@ -33,8 +33,8 @@ interface Leaf extends Totals {
 /** A node of the hash trie that stores Typha's cache. Invariant: every leaf is at depth {@link DEPTH}. */
 export type TrieNode = Branch | Leaf;
 
-/** Depth of the trie. It gives 1,024 leaves. */
-const DEPTH = 10;
+/** Depth of the trie. It gives 4,096 leaves, so an update copies about 50 entries in the largest clusters. */
+const DEPTH = 12;
 /** Mask for the highest bit of a key path's hash. Hashes have 30 bits, so V8 stores them without boxing. */
 const TOP_BIT = 1 << 29;
 const NODE_BYTES = 56;

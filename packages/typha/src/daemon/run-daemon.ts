@@ -131,7 +131,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     isInCluster:
       datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in options.env),
     serverName: config.ReplicaName || hostname(),
-    onInSync: tuneForSteadyState,
+    onInSync: () => tuneForSteadyState("heavy"),
   });
   shutdown.onStop("typha", () => typha.stop());
   // An invalid limit does not block startup, but must appear in the status.

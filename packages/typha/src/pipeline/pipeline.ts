@@ -2,9 +2,9 @@ import type { Clock } from "@bulrush/base";
 import type { Backlog, KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
-import type { SyncerType } from "@bulrush/proto";
+import { frameMessage, type SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
-import { createFrameEncoder } from "../cache/frames.ts";
+import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
 import { ScopedStreams } from "../scope/scoped-streams.ts";
@@ -23,8 +23,6 @@ export interface PipelineOptions {
   /** Random identifier of this cache instance. */
   readonly epoch: string;
   readonly yieldToEventLoop: () => Promise<void>;
-  /** Returns the number of connected clients, which determines the compression threshold. */
-  readonly clients: () => number;
   /** Maximum number of key-value updates that the cache publishes as one batch (a breadcrumb). */
   readonly maxBatch: number;
   /**
@@ -68,7 +66,8 @@ export class Pipeline {
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
-      encodeFrame: createFrameEncoder(options.clients, () => this.cache.wasInSync),
+      // Clients rarely read the deltas of the initial sync, so these are not compressed.
+      encodeFrame: (message) => (this.cache.wasInSync ? encodeSharedFrame(message) : frameMessage(message)),
       yieldToEventLoop,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,

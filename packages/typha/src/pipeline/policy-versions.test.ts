@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatKey, type Key, type Update } from "@bulrush/model";
-import { createFrameEncoder } from "../cache/frames.ts";
+import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { PolicyVersions } from "./policy-versions.ts";
 
@@ -17,10 +17,7 @@ function policy(revision: string, order: number, rejection?: string, name = "web
 }
 
 function create() {
-  const encodeFrame = createFrameEncoder(
-    () => 0,
-    () => true,
-  );
+  const encodeFrame = encodeSharedFrame;
   const cache = new SnapshotCache({
     syncer: "felix",
     epoch: "e",

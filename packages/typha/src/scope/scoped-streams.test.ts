@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { seededRandom } from "@bulrush/base";
+import { AddressLog } from "@bulrush/calc";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
 import { formatKey, NAMESPACE_LABEL, parseKey, type PeerGroup, type Update } from "@bulrush/model";
 import type { Hello } from "@bulrush/proto";
@@ -332,12 +333,18 @@ test("stops matching a namespace's selectors that scan all peers, but not those 
   assert.equal(await peersWith((i) => `app contains 'z${i}' || !has(app)`), 4104);
 });
 
-test("tells a node that was away long before the initial sync that the address history is incomplete", async () => {
+test("reports no missed address to a node that was away for long, if no pod was created meanwhile", async () => {
   const typha = start(CLUSTER.map(set));
   const missed = async (addressesSinceMs: number) =>
     (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
-  assert.deepEqual(await missed(1e9 - 600_000), [{ address: "*", isOwned: true }]);
-  assert.deepEqual(await missed(1e9 - 20_000), []);
+  assert.deepEqual(await missed(1e9 - 7_200_000), []);
+});
+
+test("reports an incomplete address history only to a node that left before a pod that is too old to be logged", () => {
+  const [log, hourMs, nowMs] = [new AddressLog(), 3_600_000, 1e9];
+  for (const each of distinctPods(1)) log.assumeHandover(set(each), nowMs - 3 * hourMs, nowMs);
+  assert.deepEqual(log.since(nowMs - 4 * hourMs), [{ address: "*", isOwned: true }]);
+  assert.deepEqual(log.since(nowMs - 2 * hourMs), []);
 });
 
 test("slow, stalled and reconnecting nodes get deltas in order, and reach the current state", async () => {

@@ -1,16 +1,9 @@
 import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import { formatKey, sameValue, type Update } from "@bulrush/model";
-import {
-  type AddressChange,
-  frameMessage,
-  type KV,
-  MAX_ADDRESS_CHANGES,
-  type ScopeRequest,
-  type ServerMessage,
-} from "@bulrush/proto";
+import { type AddressChange, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
-import { encodeInFrames, encodeSnapshotFrames } from "../cache/frames.ts";
+import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Opening } from "../server/opening.ts";
 import { type Batch, estimateFrameBytes, toBatches } from "./batches.ts";
@@ -27,8 +20,6 @@ const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
 /** Covers the delay of a broadcast, and the clock difference between replicas. */
 const REPLAY_MARGIN_MS = 2000;
-/** How long before its start Typha assumes that new pods reused an address, for the nodes that were disconnected. */
-const ASSUMED_HISTORY_MS = 3_600_000;
 /** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
 const MAX_EAGER_KVS = 256;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
@@ -60,7 +51,8 @@ export class ScopedStreams {
     onWorkload: (old, next) => this.#addresses.onWorkload(old, next, this.#wasInSync ? this.#clock.nowMs() : undefined),
   });
   readonly #clients = new Set<Client>();
-  readonly #parts = new Map<Client, StreamPart[]>();
+  /** Replaced after each use, because a cleared map would keep its lists alive until a major collection. */
+  #parts = new Map<Client, StreamPart[]>();
   /** The requests that have not been applied. */
   readonly #requests = new Map<Client, ScopeRequest>();
   readonly #snapshotFrames = new WeakMap<Batch, readonly Buffer[]>();
@@ -88,10 +80,9 @@ export class ScopedStreams {
   /** Receives the syncer's updates, which unlike the cache's KVs have creation times. */
   onUpdates(updates: readonly Update[]): void {
     if (this.#wasInSync) return;
-    const sinceMs = this.#clock.nowMs() - ASSUMED_HISTORY_MS;
     for (const update of updates) {
-      const { key, createdAtMs = 0 } = update;
-      if (key.type === "WorkloadEndpoint" && createdAtMs > sinceMs)
+      const { key, createdAtMs } = update;
+      if (key.type === "WorkloadEndpoint" && createdAtMs !== undefined)
         this.#addresses.assumeHandover(update, createdAtMs, this.#clock.nowMs());
     }
   }
@@ -130,13 +121,13 @@ export class ScopedStreams {
     if (this.#wasInSync) client.subscription.request(request);
     else this.#requests.set(client, request);
     const batches = toBatches([...(this.#parts.get(client) ?? []), ...(this.#counts ? [this.#counts] : [])]);
-    this.#parts.clear();
+    this.#parts = new Map();
     const missed = this.#addresses.since(addressesSinceMs - REPLAY_MARGIN_MS);
     const frames: Buffer[] = [];
     try {
       for (const batch of batches) {
         if (!this.#snapshotFrames.has(batch)) {
-          this.#snapshotFrames.set(batch, encodeSnapshotFrames(batch, encode));
+          this.#snapshotFrames.set(batch, encodeSnapshotFrames(batch, encodeSharedFrame));
           await this.#yieldToEventLoop();
         }
         pushAll(frames, this.#snapshotFrames.get(batch) ?? []);
@@ -146,9 +137,9 @@ export class ScopedStreams {
       throw error;
     }
     pushAll(frames, [
-      encode({ type: "snapshot-end", sequence, count: countKVs(batches) }),
+      encodeSharedFrame({ type: "snapshot-end", sequence, count: countKVs(batches) }),
       ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
-      encode({ type: "status", sequence, status }),
+      encodeSharedFrame({ type: "status", sequence, status }),
     ]);
     return { resume: "snapshot", sequence, frames, cursor };
   }
@@ -179,7 +170,6 @@ export class ScopedStreams {
     const previous = this.#crumb;
     for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) this.#index.apply(crumb.deltas);
     const { sequence, status, seenAtMs } = (this.#crumb = this.#cache.head);
-    if (!this.#wasInSync && this.#cache.wasInSync) this.#addresses.onInSync(this.#clock.nowMs());
     this.#wasInSync = this.#cache.wasInSync;
     const nowMs = this.#clock.monotonicMs();
     if (this.#wasInSync)
@@ -193,18 +183,22 @@ export class ScopedStreams {
     if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
     const broadcast =
       isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
-    if (status !== previous.status) broadcast.push(encode({ type: "status", sequence, status }));
+    if (status !== previous.status) broadcast.push(encodeSharedFrame({ type: "status", sequence, status }));
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
     const framesOf = deltaEncoder(header);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
       const tail = isForAll || client.cursor.cleanSequence <= this.#releasedAfter ? broadcast : [];
-      if (tail.length === 0 && !this.#parts.has(client)) continue;
-      const batches = toBatches(this.#parts.get(client) ?? []);
+      const parts = this.#parts.get(client);
+      if (parts === undefined) {
+        if (tail.length > 0) client.cursor.push(tail, span);
+        continue;
+      }
+      const batches = toBatches(parts);
       const lazy = batches.map((batch, i) => framesOf(batch, tail.length === 0 && i === batches.length - 1));
       const frames = countKVs(batches) > MAX_EAGER_KVS ? lazy : lazy.flatMap((each) => each.encode());
       client.cursor.push([...frames, ...tail], span);
     }
-    this.#parts.clear();
+    this.#parts = new Map();
     if (this.#hasNews || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))
       this.#scheduleTick();
   }
@@ -241,10 +235,6 @@ function countKVs(batches: readonly Batch[]): number {
   return batches.reduce((sum, { length }) => sum + length, 0);
 }
 
-function encode(message: ServerMessage): Buffer {
-  return frameMessage(message, { compressFromBytes: 4096 });
-}
-
 /** Only the last frame of a change advances the client's position, so that it cannot acknowledge a part. */
 function deltaFrame(
   header: DeltaHeader,
@@ -253,7 +243,7 @@ function deltaFrame(
   addresses: readonly AddressChange[] = [],
 ): Buffer {
   const sequence = isLast ? header.sequence : header.fromSequence;
-  return encode({ type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) });
+  return encodeSharedFrame({ type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) });
 }
 
 /** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */

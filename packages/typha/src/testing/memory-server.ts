@@ -1,6 +1,6 @@
 import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
 import type { ManualClock } from "@bulrush/testkit";
-import { createFrameEncoder } from "../cache/frames.ts";
+import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { SessionContext } from "../server/client-session.ts";
@@ -33,7 +33,7 @@ export function memoryServer(
     syncer: "felix",
     epoch,
     nowMs: clock.nowMs(),
-    encodeFrame: createFrameEncoder(() => 0),
+    encodeFrame: encodeSharedFrame,
     yieldToEventLoop,
   });
   const server = new SyncServer({

@@ -14,7 +14,6 @@ export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline
     metrics: METRICS,
     epoch: "e",
     yieldToEventLoop: () => Promise.resolve(),
-    clients: () => 0,
     maxBatch: 100,
     retainBytes: 1 << 20,
     ...overrides,
