@@ -37,7 +37,7 @@ export class PodAddresses {
     if (changed.length === 0) return [];
     const prefixes = changed.length > MAX_PREFIXES ? [""] : changed.map(textPrefix);
     const mayChange = (net: string): boolean => prefixes.some((prefix) => net.startsWith(prefix));
-    const pods = [...this.#netsByPath.entries().filter(([, nets]) => nets.some(mayChange))];
+    const pods = Array.from(this.#netsByPath.entries().filter(([, nets]) => nets.some(mayChange)));
     const affected = pods.flatMap(([, nets]) => nets.filter(mayChange));
     this.#count(affected, -1);
     for (const network of changed) {
