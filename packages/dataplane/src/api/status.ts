@@ -3,8 +3,8 @@ import type { PodNotice, Protection } from "./protection.ts";
 import type { ReplyResult } from "./resolution.ts";
 
 /**
- * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Under sustained
- * churn of remote pods, the counters can lag until the heartbeat. Supports structured cloning.
+ * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Supports
+ * structured cloning.
  */
 export interface DataplaneStatus {
   /**

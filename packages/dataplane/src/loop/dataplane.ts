@@ -18,8 +18,6 @@ const HEARTBEAT_MS = 10_000;
 /** An idle dataplane applies a change immediately. After a burst, it applies changes once per interval. */
 const APPLY_BURST = 10;
 const APPLY_INTERVAL_MS = 100;
-/** After a burst of partial applies, a status in which only the counters differ is sent once per interval. */
-const COUNTERS_INTERVAL_MS = 5000;
 const MAX_LOGGED_FAILURES = 10;
 
 /** Dependencies of the apply loop. With fakes, the loop is deterministic. */
@@ -77,7 +75,6 @@ class DataplaneLoop implements InspectableDataplane {
   readonly #options: DataplaneOptions;
   readonly #startMs: number;
   readonly #throttle: Throttle;
-  readonly #countersThrottle: Throttle;
   readonly #retry: RetryPolicy;
   readonly #abort = new AbortController();
   readonly #counters = zeroCounters();
@@ -95,7 +92,6 @@ class DataplaneLoop implements InspectableDataplane {
     this.#options = options;
     this.#startMs = options.clock.monotonicMs();
     this.#throttle = new Throttle(this.#startMs, APPLY_BURST, APPLY_INTERVAL_MS);
-    this.#countersThrottle = new Throttle(this.#startMs, APPLY_BURST, COUNTERS_INTERVAL_MS, APPLY_BURST);
     this.#retry = new RetryPolicy(options.random);
     const heartbeat = (): void => this.#publishStatus({ force: true });
     repeat(options.clock, this.#abort.signal, () => HEARTBEAT_MS, heartbeat);
@@ -267,25 +263,20 @@ class DataplaneLoop implements InspectableDataplane {
 
   #publishStatus({ force = false } = {}): void {
     const state = this.#state;
-    const last = this.#lastStatus;
-    const status: Omit<DataplaneStatus, "counters"> = {
+    const status: DataplaneStatus = {
       ...describeState(state),
       ready: state.kind === "ready",
-      protection: state.kind === "ready" ? state.lastApply.protection : (last?.protection ?? NOT_ASSESSED),
+      protection: state.kind === "ready" ? state.lastApply.protection : (this.#lastStatus?.protection ?? NOT_ASSESSED),
       ...(state.kind === "ready" && {
         rejectedPolicies: state.lastApply.rejectedPolicies,
         notices: state.lastApply.notices,
         isClean: state.lastApply.isClean,
       }),
+      counters: structuredClone(this.#counters),
     };
-    if (!force && isDeepStrictEqual({ ...status, counters: last?.counters }, last)) {
-      if (isDeepStrictEqual(this.#counters, last?.counters)) return;
-      // The agent answers each status with `setInputStale`.
-      const mayWait = state.kind === "ready" && state.lastApply.isPartial && !this.#isInputStale;
-      if (mayWait && this.#countersThrottle.take(this.#options.clock.monotonicMs()) > 0) return;
-    }
-    this.#lastStatus = { ...status, counters: structuredClone(this.#counters) };
-    this.#options.events.onStatus?.(this.#lastStatus);
+    if (!force && isDeepStrictEqual(status, this.#lastStatus)) return;
+    this.#lastStatus = status;
+    this.#options.events.onStatus?.(status);
   }
 }
 

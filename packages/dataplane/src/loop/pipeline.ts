@@ -34,7 +34,6 @@ interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
 
 /** The combined outcome of all reconcilers in one apply. */
 export interface ApplyResult {
-  readonly isPartial: boolean;
   /** See `DataplaneStatus.isClean`. */
   readonly isClean: boolean;
   readonly failures: readonly (ApplyFailure & { readonly reconciler: string })[];
@@ -173,7 +172,6 @@ export class Pipeline {
     const requeueAtMs = minOf([this.#fullAtMs, ...ran.map((context) => context.requeueAtMs ?? Infinity)]);
     if (failures.length > 0) this.#fullAtMs = -Infinity;
     return {
-      isPartial,
       isClean: !this.#steps.some(({ reconciler }) => reconciler.isCleaningUp),
       failures,
       messages: ran.flatMap(({ messages }) => messages),
