@@ -73,7 +73,7 @@ export class ForwardingCheck implements Reconciler {
   #probes: readonly PodProbe[] = [];
   #vxlanProbes: readonly Probe[] = [];
   #probesExpireMs = -Infinity;
-  #listing = { generation: Number.NaN, nextMs: -Infinity, chains: IPTABLES_CHAINS };
+  #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
   /** The nftables generation that `#nftProblems` was computed for; undefined after the probes or chains change. */
   #generation: number | undefined;
   #nftProblems: readonly ProtectionProblem[] = [];
@@ -105,11 +105,6 @@ export class ForwardingCheck implements Reconciler {
     else if (message.msg === "HostMetadataRemove") this.#remote.delete(message.hostname);
     else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#host.config.FelixHostname)
       this.#remote.set(message.hostname, message.pod_cidrs ?? []);
-  }
-
-  /** An own transaction without effect does not advance the generation, and can hide one of another program. */
-  queueResync(): void {
-    this.#listing.generation = Number.NaN;
   }
 
   start(): void {
@@ -221,8 +216,7 @@ export class ForwardingCheck implements Reconciler {
   }
 
   #checkNftables(firewall: FirewallReader): readonly ProtectionProblem[] {
-    // The agent's own transactions, which pod churn causes all the time, change none of the checked tables.
-    const generation = this.#host.kernel.nft.generation() - this.#host.counters.nftTransactions;
+    const generation = this.#host.kernel.nft.generation();
     this.#refreshListing(firewall, generation);
     if (generation !== this.#generation)
       this.#nftProblems = this.#check(this.#listing.chains.flatMap((chain) => firewall.read(chain) ?? []));
