@@ -58,3 +58,4 @@ export type {
   Rollout,
   RolloutRequest,
 } from "./fleet-schemas.ts";
+export { flowPeer, flowQuery, flowRecord, recordedFlow } from "../flows/schemas.ts";

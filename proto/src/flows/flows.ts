@@ -1,0 +1,104 @@
+/** Identity, selection and sums of recorded flows. Agents, Typha, bulrushctl and the console share these. */
+import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
+
+/** Labels that a controller changes with every revision or run. */
+const PER_REVISION =
+  /^(?:(?:rollouts-)?pod-template-hash|pod-template-generation|controller-revision-hash|(?:batch\.kubernetes\.io\/)?(?:controller-uid|job-name|job-completion-index))$/;
+
+/** Returns the labels that a replacement of the peer's pod would also have, sorted by name. */
+export function lastingLabels({ labels = {} }: FlowPeer): [string, string][] {
+  return Object.entries(labels)
+    .filter(([name]) => !PER_REVISION.test(name))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** Returns `namespace/workload`, `node:NAME`, the address, or `namespace/*` for a hidden peer. */
+export function peerName({ kind, name, namespace }: FlowPeer): string {
+  if (kind === "node") return `node:${name}`;
+  return namespace === undefined ? name : `${namespace}/${name || "*"}`;
+}
+
+/** Returns a string that is equal for the replicas and replacements of a pod. */
+export function peerKey(peer: FlowPeer): string {
+  const { kind, address, serviceAccount, ports } = peer;
+  return JSON.stringify([kind, peerName(peer), kind === "node" && address, lastingLabels(peer), serviceAccount, ports]);
+}
+
+/** Returns a string that is equal for flows that {@link addFlows} may sum. */
+export function flowKey(flow: RecordedFlow): string {
+  const { direction, ipVersion, protocol, port, icmp, service, domain, loggedBy } = flow;
+  const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
+  const decisions = [flow.decision, flow.staged].map((each) => [each?.verdict, each?.tier, each?.policy, each?.rule]);
+  const rest = JSON.stringify([direction, packet, domain, loggedBy, decisions]);
+  return peerKey(flow.source) + peerKey(flow.destination) + rest;
+}
+
+/** Sums two flows with the same key. The details, such as the pod's name, are those of the later one. */
+export function addFlows(a: RecordedFlow | undefined, b: RecordedFlow): RecordedFlow {
+  if (a === undefined) return b;
+  return {
+    ...(a.lastMs > b.lastMs ? a : b),
+    count: a.count + b.count,
+    answered: a.answered + b.answered,
+    firstMs: Math.min(a.firstMs, b.firstMs),
+  };
+}
+
+/** Returns the end at which a flow was recorded. Its namespace owns the flow, for limits and for authorization. */
+export function localEnd(flow: RecordedFlow): FlowPeer {
+  return flow.direction === "egress" ? flow.source : flow.destination;
+}
+
+/** Returns true if a flow meets every condition of a query. */
+export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
+  const { sinceMs = 0, untilMs = Infinity, namespaces, workload, node, verdict, policy } = query;
+  const { decision, staged, loggedBy } = flow;
+  const ends = [flow.source, flow.destination];
+  const change = staged && staged.verdict !== decision.verdict && `staged-${staged.verdict}`;
+  const policies = [loggedBy, decision.policy, decision.isolatedBy, staged?.policy, staged?.isolatedBy];
+  return (
+    flow.lastMs >= sinceMs &&
+    flow.firstMs <= untilMs &&
+    (!node || flow.node === node) &&
+    (!namespaces || ends.some(({ namespace }) => namespace !== undefined && namespaces.includes(namespace))) &&
+    (!workload || flow.domain === workload || ends.some((end) => [end.name, peerName(end)].includes(workload))) &&
+    (!verdict || [decision.verdict, change, loggedBy && "log"].includes(verdict)) &&
+    (!policy || policies.flat().some((id) => id !== undefined && `/${id}`.endsWith(`/${policy}`)))
+  );
+}
+
+/** The traffic from one named peer to a port of another, from the flows of both ends. */
+export interface Connection {
+  /** The flow that best shows the present state: the latest denial that still stands, or else the latest flow. */
+  readonly latest: RecordedFlow;
+  /** Latest first. */
+  readonly flows: readonly RecordedFlow[];
+  /** Connections that were allowed. One that both ends recorded counts once. */
+  readonly allowed: number;
+  readonly answered: number;
+  /** Sampled packets that either end denied. */
+  readonly denied: number;
+}
+
+/** Groups flows by the names of their ends, their protocol and their port. Latest first. */
+export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
+  const groups = Map.groupBy(
+    all.toSorted((a, b) => b.lastMs - a.lastMs),
+    ({ source, destination, protocol, port }) => [peerName(source), peerName(destination), protocol, port].join(" "),
+  );
+  return [...groups.values()].flatMap((flows) => {
+    const sides = [...Map.groupBy(flows, ({ direction }) => direction).values()];
+    const [one = [], other = []] = sides;
+    const latest = [one[0], other[0]].find((flow) => flow?.decision.verdict === "deny") ?? one[0];
+    if (latest === undefined) return [];
+    const answered = Math.max(sum(one, "allow", "answered"), sum(other, "allow", "answered"));
+    const denied = sum(flows, "deny", "count");
+    // The source's node allows the attempts that the destination's node denies.
+    const allowed = denied > 0 ? answered : Math.max(sum(one, "allow", "count"), sum(other, "allow", "count"));
+    return { latest, flows, allowed, answered, denied };
+  });
+}
+
+function sum(flows: readonly RecordedFlow[], verdict: "allow" | "deny", field: "count" | "answered"): number {
+  return flows.reduce((total, flow) => total + (flow.decision.verdict === verdict ? flow[field] : 0), 0);
+}

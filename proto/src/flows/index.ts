@@ -1,0 +1,13 @@
+/** The entry point `@bulrush/proto/flows`. The schemas are in `@bulrush/proto/admin`, so that agents need not load them. */
+export {
+  addFlows,
+  type Connection,
+  connectionsOf,
+  flowKey,
+  lastingLabels,
+  localEnd,
+  matchesQuery,
+  peerKey,
+  peerName,
+} from "./flows.ts";
+export type { FlowDecision, FlowGap, FlowPeer, FlowQuery, FlowRecord, RecordedFlow } from "./schemas.ts";

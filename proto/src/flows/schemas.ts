@@ -1,0 +1,103 @@
+/** The flow record as agents store it and Typha serves it. See docs/design/flows.md. */
+import * as v from "valibot";
+import { count, doc, type Infer } from "../admin/schemas.ts";
+
+const optionalText = (description: string) => v.exactOptional(doc(v.string(), description));
+const unixMs = v.pipe(count, v.maxValue(8.64e15), v.description("Unix milliseconds."));
+const labels = v.record(v.string(), v.string());
+
+export const flowPeer = v.object({
+  kind: doc(
+    v.picklist(["workload", "node", "external", "unknown", "hidden"]),
+    "A node is also a host-network pod or a host endpoint. An unknown address may have been a pod's. A hidden peer is a workload in a namespace that the caller may not read.",
+  ),
+  name: doc(v.string(), "The pod's owner, such as its Deployment, or the node, or else the address. Empty if hidden."),
+  namespace: optionalText("Of a workload or a hidden peer."),
+  address: doc(v.string(), "In the latest connection. Empty if hidden."),
+  pod: optionalText("In the latest connection."),
+  node: optionalText("Where that pod ran."),
+  labels: v.exactOptional(doc(labels, "That pod's own labels, as in its metadata.")),
+  namespaceLabels: v.exactOptional(labels),
+  serviceAccount: v.exactOptional(v.string()),
+  ports: v.exactOptional(
+    doc(v.array(v.object({ name: v.string(), protocol: v.string(), port: count })), "That pod's named ports."),
+  ),
+});
+/** One end of a flow, as of the time of the flow. */
+export type FlowPeer = Infer<typeof flowPeer>;
+
+const decision = v.object({
+  verdict: v.picklist(["allow", "deny"]),
+  tier: v.string(),
+  policy: doc(v.string(), "KIND/NAMESPACE/NAME, KIND/NAME or profile/NAME. Empty if no policy's rule decided."),
+  rule: doc(v.nullable(count), "The zero-based index after conversion."),
+  by: doc(v.string(), 'The cause in words, such as "ingress rule 1 of NetworkPolicy shop/db". Empty if unknown.'),
+  isolatedBy: v.exactOptional(doc(v.array(v.string()), "For a default deny, the policies that select the endpoint.")),
+});
+export type FlowDecision = Infer<typeof decision>;
+
+export const recordedFlow = v.object({
+  direction: doc(v.picklist(["ingress", "egress"]), "Egress is seen at the source, and ingress at the destination."),
+  source: flowPeer,
+  destination: doc(flowPeer, "After DNAT: the backend, not the Service."),
+  ipVersion: v.picklist([4, 6]),
+  protocol: doc(v.string(), "A lowercase name such as tcp, or a number."),
+  port: v.exactOptional(doc(count, "The destination port after DNAT.")),
+  icmp: v.exactOptional(v.object({ type: count, code: count })),
+  service: v.exactOptional(
+    doc(
+      v.object({ name: optionalText("NAMESPACE/NAME, if known."), address: v.string(), port: v.exactOptional(count) }),
+      "The destination before DNAT, if the recording node translated it.",
+    ),
+  ),
+  domain: optionalText("The name for which the source resolved the destination."),
+  domainReason: optionalText("For a denial, why that name did not allow the flow."),
+  decision: doc(decision, "What happened to the flow at this end."),
+  staged: v.exactOptional(
+    doc(decision, "The decision with staged policies enforced, if any applies. In shadow mode, Bulrush's decision."),
+  ),
+  loggedBy: optionalText("The policy whose Log rule matched."),
+  count: doc(count, "Connections, or for a denial the sampled packets."),
+  answered: doc(count, "Connections to which the destination replied."),
+  firstMs: unixMs,
+  lastMs: unixMs,
+  node: doc(v.string(), "The node that recorded the latest connection."),
+});
+/** The totals of like connections, seen at one of their ends. A connection between two pods has two such flows. */
+export type RecordedFlow = Infer<typeof recordedFlow>;
+
+const gap = v.object({
+  kind: v.picklist(["not-recording", "lost-events", "over-limit", "storage", "no-answer", "truncated"]),
+  node: doc(v.string(), "Empty if the gap is not of one node."),
+  namespace: optionalText("Set if only this namespace is affected."),
+  fromMs: unixMs,
+  toMs: unixMs,
+  message: doc(v.string(), "The cause, without the node and the times."),
+});
+/** A period for which flows may be missing. */
+export type FlowGap = Infer<typeof gap>;
+
+const name = v.pipe(v.string(), v.maxLength(600));
+const names = v.pipe(v.array(name), v.maxLength(1000));
+
+export const flowQuery = v.strictObject({
+  sinceMs: v.exactOptional(unixMs),
+  untilMs: v.exactOptional(unixMs),
+  namespaces: v.exactOptional(doc(names, "Selects flows with either end in one of these namespaces.")),
+  workload: v.exactOptional(doc(name, "Either end, as NAME or NAMESPACE/NAME, or a domain name.")),
+  node: v.exactOptional(doc(name, "Reads only this node's record.")),
+  verdict: v.exactOptional(v.picklist(["allow", "deny", "staged-allow", "staged-deny", "log"])),
+  policy: v.exactOptional(doc(name, "NAME, NAMESPACE/NAME or the whole ID.")),
+  limit: v.exactOptional(doc(v.pipe(count, v.maxValue(100_000)), "Keeps the latest flows. The default is 10,000.")),
+});
+export type FlowQuery = Infer<typeof flowQuery>;
+
+export const flowRecord = v.object({
+  fromMs: doc(unixMs, "Start of the observed period: sinceMs, or later if no node recorded that early."),
+  toMs: unixMs,
+  nodes: doc(count, "Nodes that answered."),
+  flows: doc(v.array(recordedFlow), "Latest first."),
+  gaps: v.array(gap),
+});
+/** The answer to a {@link FlowQuery}, from one node or from all. */
+export type FlowRecord = Infer<typeof flowRecord>;
