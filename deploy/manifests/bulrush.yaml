@@ -444,7 +444,7 @@ spec:
             limits:
               memory: 2Gi
             requests:
-              cpu: 550m
+              cpu: 450m
               memory: 352Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}

@@ -143,7 +143,7 @@ typha:
   resources:
     # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 550m
+      cpu: 450m
       memory: 352Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
