@@ -376,3 +376,31 @@ test("the output depends only on the current objects, and no two pods ever have 
     { numRuns: 100 },
   );
 });
+
+test("a pool's addresses are ranked again when it is created or deleted, but not when it is rewritten", () => {
+  // Ranking an address reads the allocations of its block.
+  let reads = 0;
+  const counting = (value: object): object =>
+    new Proxy(value, {
+      get(target, field): unknown {
+        if (field === "allocations") reads++;
+        return Reflect.get(target, field);
+      },
+    });
+  const ownership = new AddressOwnership();
+  ownership.filter(updatesOf([A, WEB]));
+  ownership.filter(
+    updatesOf([block("10.0.1.0/26", "a")])
+      .filter(({ key }) => key.type === "Block")
+      .map((each) => ({ ...each, value: counting(each.value as object) })),
+  );
+  const ranksAgain = (updates: readonly Update[]): boolean => {
+    reads = 0;
+    assert.deepEqual(ownership.filter(updates), updates);
+    return reads > 0;
+  };
+  const created = updatesOf([POOL]).filter(({ key }) => key.type === "IPPool");
+  const edited = updatesOf([calico("IPPool", "pool", { cidr: "10.0.0.0/16", natOutgoing: true })]);
+  const deleted = created.map((update): Update => ({ ...update, type: "deleted", value: undefined }));
+  assert.deepEqual([created, created, edited, deleted, deleted].map(ranksAgain), [true, false, false, true, false]);
+});
