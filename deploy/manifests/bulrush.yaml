@@ -235,6 +235,25 @@ rules:
     verbs: [get]
 ---
 # Source: bulrush/templates/typha/rbac.yaml
+# Lets a tenant's bulrushctl reach Typha, which authorizes each flow query itself. The chart binds it to nobody.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: bulrush-flows
+  namespace: "kube-system"
+  labels:
+    k8s-app: calico-typha
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [""]
+    resources: [services/proxy]
+    resourceNames: ["https:calico-typha:calico-typha"]
+    verbs: [create]
+---
+# Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:

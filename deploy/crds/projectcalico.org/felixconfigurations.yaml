@@ -105,6 +105,9 @@ spec:
                 dataplaneWatchdogTimeout:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
+                flowLogsFlushInterval:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 prometheusWireGuardMetricsEnabled:
                   type: boolean
                 interfacePrefix:
@@ -705,9 +708,6 @@ spec:
                   type: string
                 flowLogsCollectorDebugTrace:
                   type: boolean
-                flowLogsFlushInterval:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 flowLogsGoldmaneServer:
                   type: string
                 flowLogsPolicyEvaluationMode:

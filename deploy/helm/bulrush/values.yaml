@@ -162,6 +162,14 @@ agent:
   terminateDeniedConnections: false
   # Report denied and logged flows, for "bulrushctl flows" and the console.
   flowLogs: false
+  # See docs/how-to/export-flows.md.
+  flowExport:
+    # Write JSON lines to /var/log/calico/flowlogs on each node.
+    file: false
+    # Base URL of an OTLP/HTTP receiver, such as http://$(NODE_IP):4318. The agent cannot resolve Service names.
+    otlpEndpoint: ""
+    # A Secret with certificates for that receiver, mounted at /etc/bulrush/otlp.
+    otlpSecret: ""
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
   logLevel: INFO

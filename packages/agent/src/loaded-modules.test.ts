@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { registerHooks } from "node:module";
 import { test } from "node:test";
 
-const HEAVY_LIBRARY = /^(?:@kubernetes\/client-node|@grpc\/grpc-js|fastify|js-yaml|yaml)(?:\/|$)/;
+const HEAVY_LIBRARY =
+  /^(?:@kubernetes\/client-node|@grpc\/grpc-js|@opentelemetry|rotating-file-stream|fastify|js-yaml|yaml)(?:\/|$)/;
 
 test("an agent that discovers Typha and publishes its network from a pod loads no heavy library", async () => {
   const loaded: string[] = [];

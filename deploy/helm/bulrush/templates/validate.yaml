@@ -52,3 +52,10 @@
   {{- end }}
   {{- $_ := set $hostPorts $port $field }}
 {{- end }}
+{{- $export := .Values.agent.flowExport | default dict }}
+{{- if and (or $export.file $export.otlpEndpoint) (not .Values.agent.flowLogs) }}
+  {{- fail "agent.flowExport needs agent.flowLogs=true" }}
+{{- end }}
+{{- if regexMatch `^https?://[^/]+\.svc(\.cluster\.local\.?)?([:/]|$)` ($export.otlpEndpoint | default "") }}
+  {{- fail "agent.flowExport.otlpEndpoint: the agent cannot resolve Service names; use the Service's cluster IP, or $(NODE_IP) and a host port" }}
+{{- end }}

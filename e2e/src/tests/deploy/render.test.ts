@@ -255,6 +255,20 @@ test("passes the agent's node selector and affinity to Typha", async () => {
   );
 });
 
+test("both kinds of agents get the flow export, and an endpoint that they cannot resolve is refused", async () => {
+  const exporting = (otlpEndpoint: string): string =>
+    `--set-json=agent.flowExport=${JSON.stringify({ file: true, otlpEndpoint, otlpSecret: "otlp" })}`;
+  await assert.rejects(render([exporting("http://otel.monitoring.svc:4318")]), { stderr: /cannot resolve Service/ });
+  const pods = podsOf(await render([...MIGRATION, exporting("http://$(NODE_IP):4318")]));
+  for (const name of ["bulrush-agent", "bulrush-shadow"]) {
+    const pod = JSON.stringify(pods.get(name));
+    // Kubernetes expands only the variables that are defined earlier.
+    assert.match(pod, /FELIX_FLOWLOGSFILEENABLED.*status\.hostIP.*FELIX_FLOWLOGSOTLPENDPOINT/);
+    assert.match(pod, /"mountPath":"\/var\/log\/calico\/flowlogs".*"path":"\/var\/log\/calico\/flowlogs"/);
+    assert.match(pod, /"mountPath":"\/etc\/bulrush\/otlp".*"secretName":"otlp"/);
+  }
+});
+
 test("a migration uses none of Calico's host ports, and gives each node either the agent or the shadow agent", async () => {
   await assert.rejects(render(["--namespace=bulrush", "--set=migration.enabled=true"]), { stderr: /Calico's Typha/ });
   const pool = { key: "pool", operator: "Exists" };

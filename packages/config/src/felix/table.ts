@@ -126,6 +126,33 @@ const STARTUP = settings(
   },
 );
 
+/** These are local settings, because a FelixConfiguration must not choose where the agent writes as root. */
+const FLOW_EXPORT = settings(
+  {},
+  {
+    FlowLogsFileEnabled: {
+      type: bool(),
+      doc: "[Export flows](../../docs/how-to/export-flows.md) as JSON lines to `flows.log`.",
+    },
+    FlowLogsFileDirectory: {
+      type: felix.absolutePath,
+      default: "/var/log/calico/flowlogs",
+      nonZero: true,
+      doc: "Directory of `flows.log`.",
+    },
+    FlowLogsFileMaxFileSizeMB: {
+      type: felix.positive(100_000),
+      default: 100,
+      doc: "Size in MiB at which `flows.log` is rotated.",
+    },
+    FlowLogsFileMaxFiles: { type: felix.positive(1000), default: 5, doc: "Number of rotated flow logs to keep." },
+    FlowLogsOTLPEndpoint: {
+      type: felix.httpUrl,
+      doc: "Base URL of an OTLP/HTTP receiver to which flows are exported, such as `http://127.0.0.1:4318`.",
+    },
+  },
+);
+
 const REPORTING = settings(
   { reload: "process" },
   {
@@ -143,6 +170,7 @@ const REPORTING = settings(
       doc: "Timeouts of health reporters, as durations or seconds: `CalculationGraph=1m30s,InternalDataplaneMainLoop=120`.",
     },
     DataplaneWatchdogTimeout: { type: seconds(), default: 90, doc: "Liveness timeout of the dataplane; at least 20." },
+    FlowLogsFlushInterval: { type: seconds(), default: 15, doc: "Interval at which flows are exported; at least 1." },
     PrometheusWireGuardMetricsEnabled: { type: bool(), default: true, doc: "Export `wireguard_*` metrics." },
   },
 );
@@ -387,6 +415,7 @@ const GRAPH = settings(
 
 const SUPPORTED = {
   ...STARTUP,
+  ...FLOW_EXPORT,
   ...commonSettings({ logFile: "/var/log/calico/felix.log", healthPort: 9099, metricsPort: 9091 }),
   ...REPORTING,
   ...ENFORCEMENT,

@@ -126,9 +126,8 @@ export const UNSUPPORTED: SettingsTable = {
     LocalSubnetL2ReachabilityRefreshInterval: seconds(),
   }),
   ...unsupported("kernel features are always probed", { FeatureGates: text() }),
-  ...unsupported("flow logs are not exported", {
+  ...unsupported("flows are recorded on each node, not by Goldmane", {
     FlowLogsCollectorDebugTrace: bool(),
-    FlowLogsFlushInterval: seconds(),
     FlowLogsGoldmaneServer: text(),
     FlowLogsPolicyEvaluationMode: text(),
   }),

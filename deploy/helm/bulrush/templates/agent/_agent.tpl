@@ -104,6 +104,15 @@ resources:
 {{- if .Values.agent.flowLogs }}
 - {name: FELIX_FLOWLOGSLOCALREPORTER, value: Enabled}
 {{- end }}
+{{- if (.Values.agent.flowExport).file }}
+- {name: FELIX_FLOWLOGSFILEENABLED, value: "true"}
+{{- end }}
+{{- with (.Values.agent.flowExport).otlpEndpoint }}
+- name: NODE_IP
+  valueFrom:
+    fieldRef: {fieldPath: status.hostIP}
+- {name: FELIX_FLOWLOGSOTLPENDPOINT, value: {{ quote . }}}
+{{- end }}
 {{- if .Values.agent.terminateDeniedConnections }}
 - {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
 {{- end }}
@@ -151,6 +160,27 @@ resources:
 {{- end }}
 - name: tmp
   emptyDir: {}
+{{- end }}
+
+{{- define "bulrush.agent.exportMounts" -}}
+{{- if (.Values.agent.flowExport).file }}
+- {name: flow-logs, mountPath: /var/log/calico/flowlogs}
+{{- end }}
+{{- if (.Values.agent.flowExport).otlpSecret }}
+- {name: otlp, mountPath: /etc/bulrush/otlp, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "bulrush.agent.exportVolumes" -}}
+{{- if (.Values.agent.flowExport).file }}
+- name: flow-logs
+  hostPath: {path: /var/log/calico/flowlogs, type: DirectoryOrCreate}
+{{- end }}
+{{- /* A missing Secret must not keep the agent from starting. */}}
+{{- with (.Values.agent.flowExport).otlpSecret }}
+- name: otlp
+  secret: {secretName: {{ quote . }}, optional: true}
+{{- end }}
 {{- end }}
 
 {{/* Lets the agent find Typha. Its permission on pods is in admission/early-addresses.yaml. */}}

@@ -26,3 +26,14 @@
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "Role" (include "bulrush.typha.namespaceRules" .) "ClusterRole" (include "bulrush.typha.rules" .)) }}
 ---
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-viewer" "ClusterRole" (include "bulrush.viewer.rules" .)) }}
+---
+# Lets a tenant's bulrushctl reach Typha, which authorizes each flow query itself. The chart binds it to nobody.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-flows" "calico-typha") | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [services/proxy]
+    resourceNames: ["https:calico-typha:calico-typha"]
+    verbs: [create]

@@ -1,0 +1,39 @@
+import { open, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { finished } from "node:stream/promises";
+import { ignoreMissing } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
+import { createStream } from "rotating-file-stream";
+import type { Line } from "./export-queue.ts";
+
+const FILE = "flows.log";
+
+/**
+ * Appends lines to flows.log and rotates it, with one file operation at a time. Each call opens the file again, so a
+ * deleted file or a failed write needs no recovery.
+ */
+export async function appendLines(config: FelixConfig, lines: readonly Line[]): Promise<void> {
+  const path = config.FlowLogsFileDirectory;
+  let written = join(path, FILE);
+  const { size, isCutOff } = await readEnd(written);
+  const bytes = Buffer.from((isCutOff ? "\n" : "") + lines.map(({ text }) => `${text}\n`).join(""));
+  const stream = createStream(FILE, {
+    path,
+    size: `${config.FlowLogsFileMaxFileSizeMB}M`,
+    rotate: config.FlowLogsFileMaxFiles,
+    mode: 0o640,
+  });
+  stream.on("rotated", () => (written = join(path, `${FILE}.1`)));
+  await finished(stream.end(bytes));
+  // The library does not report the short write that fills a disk.
+  if ((await stat(written)).size < size + bytes.length) throw new Error(`Incomplete write to ${written}`);
+}
+
+/** Returns the size of a file, and whether it ends in the middle of a line. */
+async function readEnd(path: string): Promise<{ size: number; isCutOff: boolean }> {
+  await using file = await open(path).catch(ignoreMissing);
+  const size = (await file?.stat())?.size ?? 0;
+  const last = Buffer.from("\n");
+  if (size > 0) await file?.read(last, 0, 1, size - 1);
+  return { size, isCutOff: last.toString() !== "\n" };
+}

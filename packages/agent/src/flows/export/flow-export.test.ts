@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { must } from "@bulrush/base";
+import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
+import { createMetrics } from "@bulrush/service";
+import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
+import { readLocalSettings } from "../../config/local-settings.ts";
+import { ExportQueue } from "./export-queue.ts";
+import { startFlowExport } from "./flow-export.ts";
+
+function flow(namespace: string, port: number, atMs = 1000): RecordedFlow {
+  return {
+    direction: "egress",
+    source: { kind: "workload", namespace, name: "web", address: "10.0.0.1" },
+    destination: { kind: "external", name: "192.0.2.1", address: "192.0.2.1" },
+    ipVersion: 4,
+    protocol: "tcp",
+    port,
+    decision: { verdict: "allow", tier: "", policy: "", rule: null, by: "" },
+    count: 1,
+    answered: 1,
+    firstMs: atMs,
+    lastMs: atMs,
+    node: "oak",
+  };
+}
+
+const scan = (namespace: string, length: number) => Array.from({ length }, (_, port) => flow(namespace, port));
+
+function queueWithTarget() {
+  const target = { isDown: false, flows: [] as RecordedFlow[], gaps: [] as FlowGap[], sent: 0, dropped: 0 };
+  const queue = new ExportQueue({
+    node: "oak",
+    logger: recordingLogger(),
+    sent: { inc: (by = 1) => void (target.sent += by) },
+    dropped: { inc: (by = 1) => void (target.dropped += by) },
+    send(lines) {
+      if (target.isDown) return Promise.reject(new Error("refused"));
+      for (const { entry } of lines) {
+        if ("gap" in entry) target.gaps.push(entry.gap);
+        else target.flows.push(entry);
+      }
+      return Promise.resolve();
+    },
+  });
+  return { queue, target };
+}
+
+function start(env: Record<string, string>, clock = new ManualClock(0)) {
+  const settings = { current: readLocalSettings({ env, configFile: "/dev/null" }).loaded };
+  return must(startFlowExport({ settings, clock, logger: recordingLogger(), metrics: createMetrics() }), "an export");
+}
+
+test("an outage costs one batch, which becomes a gap, and later flows arrive summed and once", async () => {
+  const { queue, target } = queueWithTarget();
+  for (const atMs of [1000, 2000, 3000, 4000, 5000]) {
+    target.isDown = atMs < 4000;
+    queue.add([flow("shop", 80, atMs)], []);
+    await queue.flush();
+  }
+  const message = "The export failed: refused";
+  assert.deepEqual(target.gaps, [{ kind: "storage", node: "oak", fromMs: 1000, toMs: 1000, message }]);
+  assert.deepEqual(target.flows, [
+    { ...flow("shop", 80, 4000), firstMs: 2000, count: 3, answered: 3 },
+    flow("shop", 80, 5000),
+  ]);
+  assert.deepEqual([target.sent, target.dropped, queue.size], [2, 1, 0]);
+});
+
+test("port scans in several namespaces leave room for another namespace, and are reported as gaps", async () => {
+  const { queue, target } = queueWithTarget();
+  const scanners = ["a", "b", "c", "d", "e", "f"];
+  for (const namespace of scanners) queue.add(scan(namespace, 2001), []);
+  queue.add(scan("shop", 100), []);
+  await queue.flush();
+  assert.equal(target.flows.filter(({ source }) => source.namespace === "shop").length, 100);
+  assert.deepEqual(
+    target.gaps.map(({ namespace }) => namespace),
+    scanners,
+  );
+  assert.equal(target.flows.length + target.dropped, 6 * 2001 + 100);
+});
+
+test("the file is rotated between lines, and old files are deleted across restarts", async () => {
+  const directory = join(tempDirectory(), "new");
+  for (let run = 0; run < 5; run++) {
+    const exporter = start({
+      FELIX_FLOWLOGSFILEENABLED: "true",
+      FELIX_FLOWLOGSFILEDIRECTORY: directory,
+      FELIX_FLOWLOGSFILEMAXFILESIZEMB: "1",
+      FELIX_FLOWLOGSFILEMAXFILES: "2",
+    });
+    exporter.add(scan("shop", 2000), []);
+    await exporter.stop();
+  }
+  assert.deepEqual(readdirSync(directory), ["flows.log", "flows.log.1", "flows.log.2"]);
+  for (const path of readdirSync(directory).map((name) => join(directory, name))) {
+    assert.ok(statSync(path).size < 1.2 * 2 ** 20);
+    for (const line of readFileSync(path, "utf8").trimEnd().split("\n"))
+      assert.equal((JSON.parse(line) as RecordedFlow).count, 1);
+  }
+});
+
+test("a line that was cut off does not spoil the next one", async () => {
+  const directory = tempDirectory();
+  writeFileSync(join(directory, "flows.log"), '{"dire');
+  const exporter = start({ FELIX_FLOWLOGSFILEENABLED: "true", FELIX_FLOWLOGSFILEDIRECTORY: directory });
+  exporter.add([flow("shop", 80)], []);
+  await exporter.stop();
+  assert.equal(readFileSync(join(directory, "flows.log"), "utf8"), `{"dire\n${JSON.stringify(flow("shop", 80))}\n`);
+});
+
+test("stop() does not wait for a receiver that never answers", async (t) => {
+  const server = createServer().listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const clock = new ManualClock(0);
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/otlp/`;
+  const exporter = start({ FELIX_FLOWLOGSOTLPENDPOINT: url }, clock);
+  exporter.add([flow("shop", 80)], []);
+  const stopped = exporter.stop();
+  const [request, response] = (await once(server, "request")) as [IncomingMessage, ServerResponse];
+  await clock.advance(1000);
+  await stopped;
+  assert.deepEqual([request.url, request.socket.destroyed], ["/otlp/v1/logs", false]);
+  response.end();
+});
