@@ -92,11 +92,12 @@ export * as gob from "./sync/gob.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
+export { NODE_REPORT_LIMITS, type NodeReport } from "./sync/reports.ts";
 export {
-  FLOW_REPORT_LIMITS,
-  flowKey,
-  type FlowReport,
-  NODE_REPORT_LIMITS,
-  type NodeReport,
-  type ReportedFlow,
-} from "./sync/reports.ts";
+  type AgedLookup,
+  FLOW_LIMITS,
+  type FlowPage,
+  type FlowRequest,
+  type NameReply,
+  type NameRequest,
+} from "./sync/flow-messages.ts";

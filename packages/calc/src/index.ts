@@ -13,6 +13,7 @@ export type { Rejection } from "./policy/policy-state.ts";
 export { isPodOf } from "./graph/local-sandboxes.ts";
 export { podCidrsOf } from "./passthrough/node-metadata.ts";
 export type { LabeledItem } from "./sets/member-index.ts";
+export { claimsOf } from "./domains/claims.ts";
 export { hostNets, workloadNets } from "./sets/nets.ts";
 export { ipSetsOfRule } from "./state/references.ts";
 export { AddressLog } from "./scope/address-log.ts";

@@ -60,11 +60,11 @@ const MAX_MESSAGE_LENGTH = 500;
 /**
  * Converts an HTTP error response or a watch ERROR event to a KubeError.
  *
- * @param body A meta/v1 `Status`, or the response text.
+ * @param body A meta/v1 `Status`, the `{error}` of a proxied Typha, or the response text.
  * @param retryAfter The Retry-After header, in seconds.
  */
 export function statusError(op: string, status: number, body: unknown, retryAfter?: string): KubeError {
-  const { reason, message, details } = isObject(body) ? body : ({ message: body } as JsonObject);
+  const { reason, error, message = error, details } = isObject(body) ? body : ({ message: body } as JsonObject);
   const { retryAfterSeconds, causes } = isObject(details) ? details : {};
   const text = typeof message === "string" ? message.trim().slice(0, MAX_MESSAGE_LENGTH) : "";
   const retryAfterMs = 1000 * Number(retryAfter ?? retryAfterSeconds);

@@ -1,4 +1,5 @@
 import { assert, CodedError, messageOf } from "@bulrush/base";
+import type { FlowName, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
 import { AckSender } from "./ack-sender.ts";
@@ -6,6 +7,7 @@ import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
 import { type DialFailure, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
+import { FlowChannel } from "./flow-channel.ts";
 import { Freshness } from "./freshness.ts";
 import { Link } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
@@ -23,7 +25,6 @@ import {
   type Welcome,
   type ProtectionReport,
   type NodeReport,
-  type ReportedFlow,
   type ScopeRequest,
 } from "@bulrush/proto";
 
@@ -97,6 +98,8 @@ class Client implements SyncClient {
    * current connection is lost.
    */
   #race: DialRace | undefined;
+  /** Undefined before the first connection, and with a version 1 server. */
+  #flows: FlowChannel | undefined;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
 
@@ -174,6 +177,7 @@ class Client implements SyncClient {
     this.#link?.connection.close();
     this.#acks.disconnect();
     this.#reports.disconnect();
+    this.#flows?.close();
     this.#staleTimer.stop();
     this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
@@ -202,8 +206,9 @@ class Client implements SyncClient {
     this.#reports.reportNode(report);
   }
 
-  reportFlows(flows: readonly ReportedFlow[], lost: number): void {
-    this.#reports.reportFlows(flows, lost);
+  async lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]> {
+    const names = await this.#flows?.lookUpNames(lookups);
+    return lookups.map((_, i) => names?.[i]);
   }
 
   ack(sequence: number, isClean?: boolean): void {
@@ -352,6 +357,7 @@ class Client implements SyncClient {
       onPing: (ping) => this.#onPing(ping),
       onGoodbye: () => this.#onGoodbye(link),
       onReceived: (message) => {
+        if (message.type === "name-reply" || message.type === "flow-request") this.#flows?.onMessage(message);
         this.#state.recordMessage(message);
         this.#delivery.kick();
         // A held snapshot cannot drain until the rest of it has been read.
@@ -386,6 +392,9 @@ class Client implements SyncClient {
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
     this.#reports.disconnect();
+    this.#flows?.close();
+    this.#flows =
+      welcome.version > 1 ? new FlowChannel(this.#options, (each) => link.connection.send(each)) : undefined;
     // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
     this.#acks.connect((ack) => {
       this.#reports.sendNodeReport();
@@ -431,6 +440,7 @@ class Client implements SyncClient {
     if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") this.#stream.position = undefined;
     this.#acks.disconnect();
     this.#reports.disconnect();
+    this.#flows?.close();
     this.#staleTimer.stop();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.

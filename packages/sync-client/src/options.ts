@@ -1,13 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type {
-  AddressChange,
-  ProtectionReport,
-  ScopeRequest,
-  SyncerType,
-  NodeReport,
-  ReportedFlow,
-} from "@bulrush/proto";
+import type { AddressChange, ProtectionReport, ScopeRequest, SyncerType, NodeReport } from "@bulrush/proto";
+import type { FlowName, FlowQuery, FlowRecord, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
@@ -71,6 +65,8 @@ export interface SyncClientOptions {
   readonly maxPendingUpdates?: number;
   /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
   readonly staleLeaveMs?: number;
+  /** Answers the server's queries of this node's flow record. The server reports a rejection's message as a gap. */
+  readonly queryFlows?: ((query: FlowQuery) => Promise<FlowRecord>) | undefined;
   /** Called whenever the connection phase changes. */
   readonly onStateChange?: (state: SyncClientState) => void;
 }
@@ -160,6 +156,9 @@ export interface SyncClient {
   reportProtection(report: ProtectionReport): void;
   /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server that accepts reports receives it. */
   reportNode(report: NodeReport): void;
-  /** Queues flows and a count of `lost` packets for the server. Flows that exceed the queue count as lost. */
-  reportFlows(flows: readonly ReportedFlow[], lost: number): void;
+  /**
+   * Asks the server for names, and resolves with one result per lookup. Never rejects. A result is undefined if the
+   * caller should ask again later: the name has not settled, or no server with protocol version 2 has answered.
+   */
+  lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]>;
 }

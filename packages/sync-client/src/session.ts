@@ -156,6 +156,10 @@ export class Session {
         if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
         this.#onPing(message);
         return;
+      case "name-reply":
+      case "flow-request":
+        if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
+        return;
       case "reject":
         this.#expect("handshake", message);
         throw disconnectError("SYNC_CLIENT_REJECTED", "rejected this client", message);

@@ -14,6 +14,7 @@ import { LiveLimits } from "./config/live-limits.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-table.ts";
 import { History } from "./fleet/history.ts";
+import { createFlows } from "./flows/create-flows.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
@@ -86,6 +87,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     service,
     history,
     fleet,
+    flows,
     health,
     views,
     auth,
@@ -97,7 +99,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
   /** Loads the webhook on demand, so that a Typha without it does not pay for the lint checks. */
   async function startWebhook(): Promise<HttpServerHandle> {
     const { serveWebhook } = await import("./webhook/webhook-server.ts");
-    return serveWebhook({ ...deps, config, pipeline: felix });
+    return serveWebhook({ ...deps, config, pipeline: felix, flows: flows.access });
   }
 
   function serveAdmin(): HttpServerHandle | undefined {
@@ -106,6 +108,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       ...views,
       state: () => fleet.local.state(),
       fleet: fleet.fleet,
+      flows: flows.routes,
       host: config.AdminHost || "0.0.0.0",
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
@@ -144,6 +147,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       listener.start();
       balancer?.start();
       history.start(() => fleet.measure());
+      void fleet.fleet.keepHistories(stopping.signal);
       health.report();
       void datastore.open(stopping.signal);
       if (config.WebhookCertFile !== "") webhook = startWebhook();
@@ -174,8 +178,8 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *       ^                                                                    |
  *       +----------------------------- /v1/load -----------------------------+
  *
- *  SyncServer --reports--> FlowCollector --+--> /v1/state, /v1/flows <-- Fleet of any replica <-- admin API
- *  SyncServer, Balancer ---> History ------+
+ *  SyncServer, Balancer --> History ----> /v1/state <-- Fleet of any replica <------- admin API
+ *  SyncServer <-----------> AgentFlows --> /v1/flows <-- FleetFlows of any replica <-- admin API, webhook
  * ```
  * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
  * load.
@@ -242,7 +246,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     logger,
     metrics: serverMetrics,
     suggestPeers: () => balancer?.suggestPeers() ?? [],
-    onReport: (session, report) => fleet.onReport(session, report),
+    onNameRequest: (session, request) => void flows.agents.onNameRequest(session, request),
     onShed: ({ hello }, cause, reason) =>
       history.record("shed", cause, `Shed ${hello?.hostname} (${hello?.syncer}): ${reason}`),
   });
@@ -266,6 +270,16 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });
 
   const auth = createAuth(config, deps);
+  const flows = createFlows({
+    clock,
+    felix,
+    fleet: fleet.fleet,
+    reviewer: auth.reviewer,
+    tls: syncTlsSettings(config),
+    tlsFiles,
+    sessions: () => server.sessions(),
+    nodes: () => nodes.agentNodes(),
+  });
   const listener: SyncListener = new SyncListener({
     host: config.ServerHost,
     port: syncPort(config),
@@ -281,6 +295,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
     peerViews: fleet.local,
+    flows: flows.routes,
     authorizer: auth.authorizer,
   });
   metrics.gaugeFrom(
@@ -315,6 +330,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     service,
     history,
     fleet,
+    flows,
     health,
     views,
     auth,

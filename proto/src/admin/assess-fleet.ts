@@ -149,7 +149,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   };
 }
 
-function isAgent(client: ClientView): boolean {
+export function isAgent(client: ClientView): boolean {
   return client.syncer === "felix" && !isToolClient(client);
 }
 

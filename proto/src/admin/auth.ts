@@ -6,3 +6,6 @@ export const ADMIN_SERVICE_ACCOUNT = "bulrush-viewer";
 
 /** The sessionStorage key of the console's bearer token. `bulrushctl console` sets it to sign a tab in. */
 export const CONSOLE_TOKEN_KEY = "bulrush-token";
+
+/** Replaces the Authorization header, which the API server's Service proxy removes. */
+export const TOKEN_HEADER = "x-bulrush-authorization";

@@ -1,5 +1,6 @@
 /** Schemas of the admin API routes that cover all replicas, and the types derived from them. */
 import * as v from "valibot";
+import { flowQuery } from "../flows/schemas.ts";
 import { client, count, doc, type Infer, propagation, status, timestamp } from "./schemas.ts";
 
 const certificate = v.object({
@@ -53,6 +54,19 @@ export const fleet = v.object({
       report: doc(v.nullable(replicaReport), "Null if the replica does not respond."),
     }),
   ),
+  stopped: v.exactOptional(
+    doc(
+      v.array(
+        v.object({
+          name: v.string(),
+          address: v.nullable(v.string()),
+          seenMs: doc(count, "The last response, in Unix milliseconds."),
+          ...v.pick(replicaReport, ["history", "events"]).entries,
+        }),
+      ),
+      "Typha processes that responded in the last 30 minutes and no longer do, oldest first.",
+    ),
+  ),
   agents: v.object({
     expected: v.nullable(count),
     connected: count,
@@ -76,49 +90,6 @@ export const fleetClients = v.object({
   unreachable: doc(v.array(v.string()), "Replicas whose clients are missing from the list."),
 });
 export type FleetClientsView = Infer<typeof fleetClients>;
-
-const flowEnd = v.object({
-  address: v.string(),
-  namespace: v.nullable(v.string()),
-  name: doc(v.nullable(v.string()), "The pod, the host endpoint, or node:NAME. Null for an unknown address."),
-});
-
-const deniedFlow = v.object({
-  id: doc(v.string(), "The same for as long as a replica aggregates this flow."),
-  firstAt: timestamp,
-  lastAt: timestamp,
-  node: v.string(),
-  verdict: v.picklist(["deny", "log"]),
-  direction: v.picklist(["ingress", "egress"]),
-  source: flowEnd,
-  destination: flowEnd,
-  protocol: v.string(),
-  port: doc(v.nullable(count), "The destination port."),
-  tier: v.string(),
-  policy: v.string(),
-  rule: v.string(),
-  packets: doc(count, "Sampled packets since firstAt."),
-  resolved: v.exactOptional(
-    doc(
-      v.object({ name: v.string(), reason: v.string() }),
-      "For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow.",
-    ),
-  ),
-});
-export type DeniedFlowView = Infer<typeof deniedFlow>;
-
-export const flowsQuery = v.object({
-  cursor: v.exactOptional(doc(v.string(), "From an earlier response. Selects the flows that have changed since.")),
-});
-
-export const flows = v.object({
-  flows: doc(v.array(deniedFlow), "Oldest lastAt first."),
-  cursor: v.string(),
-  lostPackets: doc(count, "Sampled packets that a limit has discarded."),
-  reportingAgents: doc(count, "Connected agents that have flow logs enabled."),
-  unreachable: doc(v.array(v.string()), "Replicas whose flows are missing from the list."),
-});
-export type FlowsView = Infer<typeof flows>;
 
 const instance = doc(v.string(), "Random per process, so that a replica can recognize its own response.");
 
@@ -158,8 +129,13 @@ export const fleetState = v.object({
 });
 export type FleetState = Infer<typeof fleetState>;
 
-export const peerFlows = v.object({ instance, ...v.omit(flows, ["unreachable"]).entries });
-export type PeerFlows = Infer<typeof peerFlows>;
+export const peerFlowQuery = v.object({
+  query: flowQuery,
+  caller: doc(v.string(), "The user, whose share of the replica's capacity the query takes."),
+  nodes: doc(v.array(v.string()), "The nodes to read."),
+  timeoutMs: v.pipe(count, v.maxValue(60_000)),
+});
+export type PeerFlowQuery = Infer<typeof peerFlowQuery>;
 
 export const rolloutRequest = v.object({
   policies: doc(v.pipe(v.array(v.string()), v.maxLength(1000)), "Key paths."),

@@ -5,6 +5,7 @@ export {
   type ClusterFacts,
   type FleetFacts,
   type HealthScope,
+  isAgent,
   isEnforcingAgent,
 } from "./assess-fleet.ts";
 export { type PolicyStatus, RolloutAssessment } from "./assess-rollout.ts";
@@ -42,16 +43,14 @@ export type {
   ServerLoad,
   StatusView,
 } from "./schemas.ts";
-export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT, CONSOLE_TOKEN_KEY } from "./auth.ts";
+export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT, CONSOLE_TOKEN_KEY, TOKEN_HEADER } from "./auth.ts";
 export type {
   BalanceEvent,
-  DeniedFlowView,
   FleetClientsView,
   FleetProblem,
   FleetState,
   FleetView,
-  FlowsView,
-  PeerFlows,
+  PeerFlowQuery,
   PeerState,
   PolicyVersion,
   ReplicaReport,

@@ -1,15 +1,6 @@
 import * as v from "valibot";
-import {
-  fleet,
-  fleetClients,
-  fleetState,
-  flows,
-  flowsQuery,
-  peerFlows,
-  peerState,
-  rollout,
-  rolloutRequest,
-} from "./fleet-schemas.ts";
+import { flowQuery, flowRecord } from "../flows/schemas.ts";
+import { fleet, fleetClients, fleetState, peerFlowQuery, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
@@ -23,6 +14,8 @@ import {
 } from "./schemas.ts";
 
 const error = (description: string) => doc(v.object({ error: v.string() }), description);
+/** The maximum size of a flow query, which fits 1,000 namespaces. */
+const MAX_QUERY_BYTES = 100_000;
 const probeResponses = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
 
 /**
@@ -65,13 +58,20 @@ export const ROUTES = {
     schema: { tags: ["admin"], summary: "List the clients of all replicas", response: { 200: fleetClients } },
   },
   flows: {
-    method: "GET",
+    method: "POST",
     url: "/api/v1/flows",
+    bodyLimit: MAX_QUERY_BYTES,
     schema: {
       tags: ["admin"],
-      summary: "List the denied and logged flows of all nodes",
-      querystring: flowsQuery,
-      response: { 200: flows },
+      summary: "Query the flow records of all nodes",
+      description: "A caller without the typha-admin permission sees the namespaces in which it may list pods.",
+      body: flowQuery,
+      response: {
+        200: flowRecord,
+        400: error("Invalid body."),
+        403: error("The caller may not read a namespace of the query."),
+        429: error("Too many queries are in progress."),
+      },
     },
   },
   forecast: {
@@ -153,17 +153,45 @@ export const ROUTES = {
     schema: {
       tags: ["sync"],
       summary: "Get the status and clients of this replica",
+      querystring: v.object({ brief: v.optional(doc(v.string(), "If set, the clients and objects are omitted.")) }),
       response: { 200: peerState, 403: error("The certificate is not a replica's.") },
     },
   },
-  peerFlows: {
+  peerFlowNodes: {
     method: "GET",
-    url: "/v1/flows",
+    url: "/v1/flows/nodes",
     schema: {
       tags: ["sync"],
-      summary: "List the flows that agents have reported to this replica",
-      querystring: flowsQuery,
-      response: { 200: peerFlows, 403: error("The certificate is not a replica's.") },
+      summary: "List the nodes whose agents are connected to this replica",
+      response: { 200: v.array(v.string()), 403: error("The certificate is not a replica's.") },
+    },
+  },
+  peerFlows: {
+    method: "POST",
+    url: "/v1/flows",
+    bodyLimit: 4_000_000,
+    schema: {
+      tags: ["sync"],
+      summary: "Query the flow records of this replica's agents",
+      body: peerFlowQuery,
+      produces: ["application/x-ndjson", "application/json"],
+      response: {
+        200: doc(v.unknown(), "JSON lines, as in the flow-page message."),
+        403: error("The certificate is not a replica's."),
+      },
+    },
+  },
+  tenantFlows: {
+    method: "POST",
+    url: "/v1/flows/tenant",
+    bodyLimit: MAX_QUERY_BYTES,
+    schema: {
+      tags: ["sync"],
+      summary: "Query the flow records of all nodes through the API server's Service proxy",
+      description:
+        "Requires no certificate, but a bearer token in the x-bulrush-authorization header. Served only if the admin API requires tokens.",
+      body: flowQuery,
+      response: { 200: doc(v.unknown(), "The responses are those of /api/v1/flows.") },
     },
   },
   rollout: {

@@ -29,7 +29,7 @@ export function flowKey(flow: RecordedFlow): string {
   const { direction, ipVersion, protocol, port, icmp, service, domain, loggedBy } = flow;
   const packet = [ipVersion, protocol, port, icmp?.type, icmp?.code, service?.name ?? service?.address, service?.port];
   const decisions = [flow.decision, flow.staged].map((each) => [each?.verdict, each?.tier, each?.policy, each?.rule]);
-  const rest = JSON.stringify([direction, packet, domain, loggedBy, decisions]);
+  const rest = JSON.stringify([direction, packet, domain, loggedBy, decisions, flow.unverified]);
   return peerKey(flow.source) + peerKey(flow.destination) + rest;
 }
 

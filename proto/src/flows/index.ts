@@ -11,3 +11,5 @@ export {
   peerName,
 } from "./flows.ts";
 export type { FlowDecision, FlowGap, FlowPeer, FlowQuery, FlowRecord, RecordedFlow } from "./schemas.ts";
+export type { FlowName, NameLookup } from "./names.ts";
+export { recordLines } from "./record-lines.ts";

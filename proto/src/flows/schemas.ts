@@ -22,6 +22,7 @@ export const flowPeer = v.object({
   ports: v.exactOptional(
     doc(v.array(v.object({ name: v.string(), protocol: v.string(), port: count })), "That pod's named ports."),
   ),
+  signature: optionalText("Only in a node's own record: Typha's proof that the node ran this workload."),
 });
 /** One end of a flow, as of the time of the flow. */
 export type FlowPeer = Infer<typeof flowPeer>;
@@ -62,6 +63,9 @@ export const recordedFlow = v.object({
   firstMs: unixMs,
   lastMs: unixMs,
   node: doc(v.string(), "The node that recorded the latest connection."),
+  unverified: v.exactOptional(
+    doc(v.literal(true), "Set if Typha cannot confirm that the node ran the workload at which it recorded the flow."),
+  ),
 });
 /** The totals of like connections, seen at one of their ends. A connection between two pods has two such flows. */
 export type RecordedFlow = Infer<typeof recordedFlow>;

@@ -1,4 +1,5 @@
 import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from "@bulrush/model";
+import type { FlowPage, FlowRequest, NameReply, NameRequest } from "./flow-messages.ts";
 import type { ProtectionReport } from "./protection-report.ts";
 import type { FlowReport, NodeReport } from "./reports.ts";
 
@@ -14,7 +15,8 @@ import type { FlowReport, NodeReport } from "./reports.ts";
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
  *    |  scope (if the stream is scoped)  ->
- *    |  node-report, flow-report (if the welcome accepts reports)  ->
+ *    |  node-report (if the welcome accepts reports)  ->
+ *    |  name-request  ->  <-- name-reply      <-- flow-request  flow-page  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
  */
@@ -36,9 +38,19 @@ export { SYNCER_TYPES, type SyncerType };
 
 export type SyncMessage = ClientMessage | ServerMessage;
 /** A message from a client. The hello is sent first and only once. */
-export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport | ScopeUpdate;
+export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport | ScopeUpdate | NameRequest | FlowPage;
 /** A message from a server. The first message is a welcome or a reject. */
-export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Status | Ping | Reject | Goodbye;
+export type ServerMessage =
+  | Welcome
+  | SnapshotChunk
+  | SnapshotEnd
+  | Delta
+  | Status
+  | Ping
+  | Reject
+  | Goodbye
+  | NameReply
+  | FlowRequest;
 
 /**
  * The `info` of an agent in shadow mode. Such an agent enforces nothing, never sends an ack, and may share its hostname
@@ -133,7 +145,7 @@ export interface Welcome {
   readonly staleSinceMs?: number;
   /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
   readonly pingIntervalMs?: number;
-  /** Whether the client may send node and flow reports. */
+  /** Whether the client may send node reports. */
   readonly acceptsReports?: boolean;
   /** Whether the stream is limited to the scope that the hello requested. */
   readonly scoped?: boolean;

@@ -25,31 +25,9 @@ export interface NodeReport {
   };
 }
 
-/** The packets of one flow that a rule denied or logged since the last report, from any source port. */
-export interface ReportedFlow {
-  readonly verdict: "deny" | "log";
-  readonly direction: "ingress" | "egress";
-  readonly source: string;
-  readonly destination: string;
-  readonly protocol: string;
-  readonly tier: string;
-  readonly policy: string;
-  readonly rule: string;
-  readonly packets: number;
-  /** The destination port. */
-  readonly port?: number;
-  /** For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow. */
-  readonly resolved?: { readonly name: string; readonly reason: string };
-}
-
-/**
- * An agent's recent flows. It has no node name and no times: the server uses the connection's identity and its clock.
- */
+/** The denied flows of a version 1 agent. A server ignores the message and its fields. */
 export interface FlowReport {
   readonly type: "flow-report";
-  readonly flows: readonly ReportedFlow[];
-  /** Sampled packets that the agent has discarded since the last report. */
-  readonly lost: number;
 }
 
 /**
@@ -57,22 +35,3 @@ export interface FlowReport {
  * and the sender must limit the notices to the bytes that remain.
  */
 export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500, notices: 20 } as const;
-
-/**
- * Limits of flow reports. `text` bounds the tier, policy and rule, which come from an NFLOG prefix of that size, and
- * `resolved` bounds a name and its reason. The sender must also limit the flows to the bytes of a client frame.
- */
-export const FLOW_REPORT_LIMITS = {
-  flows: 60,
-  text: 128,
-  resolved: 253,
-  packets: 1_000_000,
-  intervalMs: 1000,
-} as const;
-
-/** Returns a string that is equal for flows that differ only in their packet counts. */
-export function flowKey(flow: Omit<ReportedFlow, "packets">): string {
-  const { verdict, direction, source, destination, protocol, port, tier, policy, rule, resolved } = flow;
-  const cause = [tier, policy, rule, resolved?.name, resolved?.reason];
-  return [verdict, direction, source, destination, protocol, port, ...cause].join("\n");
-}

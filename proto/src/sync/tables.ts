@@ -12,6 +12,7 @@ import {
   truncated,
   uint,
 } from "./field.ts";
+import { type AgedLookup, FLOW_LIMITS } from "./flow-messages.ts";
 import { kvList } from "./kv.ts";
 import {
   type AddressChange,
@@ -24,7 +25,7 @@ import {
   type SyncMessage,
 } from "./message.ts";
 import { type ProtectionReport, REPORT_LIMITS, type ReportedProblem } from "./protection-report.ts";
-import { FLOW_REPORT_LIMITS, NODE_REPORT_LIMITS, type ReportedFlow } from "./reports.ts";
+import { NODE_REPORT_LIMITS } from "./reports.ts";
 
 /**
  * The wire layout of a message: an array of its ID followed by its fields. Never move, remove or redefine a field;
@@ -55,18 +56,12 @@ function ascii(max: number): FieldType<string> {
   );
 }
 
-const flow = group<ReportedFlow>({
-  verdict: oneOf(["deny", "log"]),
-  direction: oneOf(["ingress", "egress"]),
-  source: ascii(45),
-  destination: ascii(45),
-  protocol: ascii(16),
-  tier: ascii(FLOW_REPORT_LIMITS.text),
-  policy: ascii(FLOW_REPORT_LIMITS.text),
-  rule: ascii(FLOW_REPORT_LIMITS.text),
-  packets: uint(1, FLOW_REPORT_LIMITS.packets),
-  port: optional(uint(0, 65_535)),
-  resolved: optional(group({ name: ascii(FLOW_REPORT_LIMITS.resolved), reason: ascii(FLOW_REPORT_LIMITS.resolved) })),
+const lookup = group<AgedLookup>({
+  address: ascii(45),
+  fromAgeMs: milliseconds(),
+  toAgeMs: milliseconds(),
+  pod: optional(truncated(text(0, 512), 512)),
+  service: optional(group({ protocol: ascii(16), port: uint(0, 65_535) })),
 });
 
 const scope = group<ScopeRequest>({
@@ -146,13 +141,25 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     type: "flow-report",
     id: 5,
     from: "client",
-    fields: { flows: list(flow, FLOW_REPORT_LIMITS.flows), lost: uint(0, FLOW_REPORT_LIMITS.packets) },
+    fields: {},
   },
   scope: {
     type: "scope",
     id: 6,
     from: "client",
     fields: { scope },
+  },
+  "name-request": {
+    type: "name-request",
+    id: 7,
+    from: "client",
+    fields: { id: uint(), lookups: list(lookup, FLOW_LIMITS.lookups) },
+  },
+  "flow-page": {
+    type: "flow-page",
+    id: 8,
+    from: "client",
+    fields: { id: uint(), text: text(0, FLOW_LIMITS.page), isLast: boolean },
   },
   welcome: {
     type: "welcome",
@@ -225,5 +232,17 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     id: 23,
     from: "server",
     fields: { code: openOneOf(GOODBYE_CODES, "internal"), ...closeDetails },
+  },
+  "name-reply": {
+    type: "name-reply",
+    id: 24,
+    from: "server",
+    fields: { id: uint(), names: list(text(0, FLOW_LIMITS.line), FLOW_LIMITS.lookups) },
+  },
+  "flow-request": {
+    type: "flow-request",
+    id: 25,
+    from: "server",
+    fields: { id: uint(), query: optional(text(0, FLOW_LIMITS.line)) },
   },
 };

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { must } from "@bulrush/base";
 import type { FleetView } from "@bulrush/proto/admin";
+import type { FlowRecord } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import type { DualStack } from "../../harness/real-cluster/addresses.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
@@ -151,6 +152,11 @@ export class Testbed implements Disposable {
     const manifest = policy(++this.#policyVersion);
     await this.cluster.apply(manifest);
     await this.#bulrushctl(`wait -f - --timeout 60 --nodes ${nodes.join()}`, JSON.stringify(manifest));
+  }
+
+  /** Returns the recorded flows of the testbed's pods. */
+  async flows(): Promise<FlowRecord> {
+    return JSON.parse(await this.#bulrushctl("flows -n default -o json")) as FlowRecord;
   }
 
   /** Returns the problems that `bulrushctl status` reports, one line each. */

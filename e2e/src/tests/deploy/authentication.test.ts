@@ -3,14 +3,18 @@ import assert from "node:assert/strict";
 import { sign } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, before, describe, test, type TestContext } from "node:test";
+import { must } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { runCli } from "@bulrush/ctl/testing";
 import { decodeServerMessage, encodeMessage, type ServerMessage } from "@bulrush/proto";
+import { type FlowRecord, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
+import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -102,6 +106,62 @@ async function status(bearer: string | undefined, url = `${first.admin}/api/v1/s
   return response?.status ?? 0;
 }
 
+/** Connects as the agent of node elm, whose record has `flows`. */
+async function startAgent(t: TestContext, { port }: typeof first, flows: readonly RecordedFlow[]): Promise<SyncClient> {
+  const client = startTestClient({
+    scope: { allPeers: false, namespaces: [] },
+    servers: [{ host: "127.0.0.1", port }],
+    hostname: "elm",
+    tls: { ...certificates.client, serverCN: SERVER_NAME, token: await token("bulrush-agent", "bulrush-typha") },
+    queryFlows: async () => testRecord(flows),
+  });
+  t.after(() => client.stop());
+  await waitFor("the agent is in sync", () => client.state().status === "in-sync", WAIT);
+  return client;
+}
+
+/** Creates a pod in kube-system, and returns a function that sets its status. */
+async function createPod(name: string, nodeName: string) {
+  const spec = { nodeName, serviceAccountName: "bulrush-viewer", containers: [{ name, image: name }] };
+  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "kube-system" }, spec };
+  await kube.admin.create(pod);
+  return (phase: string, podIP: string) =>
+    kube.admin.request("PUT", `/api/v1/namespaces/kube-system/pods/${name}/status`, {
+      ...pod,
+      status: { phase, podIP },
+    });
+}
+
+/** Points Typha's Service at a replica on this machine, as the endpoint controllers would. */
+async function createService(ip: string, { port }: typeof first): Promise<void> {
+  await (await createPod("typha", "oak"))("Running", ip);
+  const [name, namespace] = ["calico-typha", "kube-system"];
+  const metadata = { name, namespace, labels: { "kubernetes.io/service-name": name } };
+  const [ports, targetRef] = [[{ name, port }], { kind: "Pod", namespace, name: "typha" }];
+  const endpoints = [{ addresses: [ip], targetRef }];
+  await kube.admin.create({ apiVersion: "v1", kind: "Service", metadata, spec: { ports } });
+  await kube.admin.request("POST", `/api/v1/namespaces/${namespace}/endpoints`, {
+    metadata,
+    subsets: [{ addresses: [{ ip, targetRef }], ports }],
+  });
+  await kube.admin.create({
+    apiVersion: "discovery.k8s.io/v1",
+    kind: "EndpointSlice",
+    metadata,
+    addressType: "IPv4",
+    endpoints,
+    ports,
+  });
+}
+
+/** Binds a Role to a ServiceAccount of namespace shop. With `rule`, creates the Role first. */
+async function grant(account: string, namespace: string, name: string, rule?: object): Promise<void> {
+  const object = { apiVersion: "rbac.authorization.k8s.io/v1", metadata: { namespace, name } };
+  if (rule) await kube.admin.create({ ...object, kind: "Role", rules: [{ apiGroups: [""], ...rule }] });
+  const subjects = [{ kind: "ServiceAccount", namespace: "shop", name: account }];
+  await kube.admin.create({ ...object, kind: "RoleBinding", roleRef: { kind: "Role", name }, subjects });
+}
+
 describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   before(async () => {
     kube = await KubeServer.start();
@@ -145,6 +205,77 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     assert.equal(await helloWithVersion1(await token("bulrush-agent", "bulrush-typha")), "welcome");
     const current = await token("bulrush-agent", "bulrush-typha", true, "new");
     assert.match(await helloWithVersion1(current), /its pod sets BULRUSH_SCOPED_AGENT/);
+  });
+
+  test("any replica verifies the flows of a node's finished pod, and none that the node invents", async (t) => {
+    const agent = await startAgent(t, first, []);
+    const [setJob, setVictim] = [await createPod("job", "elm"), await createPod("victim", "oak")];
+    const period = { fromMs: Date.now(), toMs: Date.now() };
+    await setJob("Succeeded", "10.0.1.5");
+    await setVictim("Succeeded", "10.0.2.5");
+    const lookups = [
+      { address: "10.0.1.5", pod: "kube-system/job", ...period },
+      { address: "10.0.2.5", ...period },
+    ];
+    await waitFor("the names settle", async () => (await agent.lookUpNames(lookups)).every(Boolean), WAIT);
+    const names = await agent.lookUpNames(lookups);
+    const [job, victim] = [must(names[0]?.peer, "the job"), must(names[1]?.peer, "the victim")];
+    assert.deepEqual([job.pod, victim.name, victim.pod], ["job", "victim", undefined]);
+
+    const forged = [
+      victim,
+      { ...job, name: "victim" },
+      { ...job, labels: { app: "victim" } },
+      { ...job, namespace: "bank" },
+    ];
+    await startAgent(
+      t,
+      second,
+      [job, ...forged].map((source, port) => testFlow(source, victim, { port, node: "oak" })),
+    );
+    const { out, err } = await runCli(["flows", "--admin", second.admin, "-o", "json"], "", {
+      KUBECONFIG: kube.kubeconfig,
+    });
+    assert.doesNotMatch(out, /^$|signature/, err);
+    assert.deepEqual(
+      (JSON.parse(out) as FlowRecord).flows.map(({ node, unverified }) => [node, unverified]),
+      [["elm", undefined], ...forged.map(() => ["elm", true])],
+    );
+  });
+
+  test("a tenant reads the flows of its namespace with bulrushctl, and no others", async (t) => {
+    const own = Object.values(networkInterfaces())
+      .flat()
+      .find((each) => each?.family === "IPv4" && !each.internal);
+    if (own === undefined) return t.skip("the API server does not proxy to loopback, and there is no other address");
+    await createService(own.address, first);
+    await kube.admin.create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } });
+    for (const name of ["alice", "bulrush-viewer"])
+      await kube.admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { namespace: "shop", name } });
+    await grant("alice", "kube-system", "bulrush-flows");
+    await grant("alice", "shop", "tokens", { resources: ["serviceaccounts/token"], verbs: ["create"] });
+    await grant("bulrush-viewer", "shop", "pods", { resources: ["pods"], verbs: ["list"] });
+    const [web, ledger] = [testPeer("shop/web"), testPeer("bank/ledger")];
+    await startAgent(t, first, [
+      testFlow(web, ledger, { lastMs: Date.now() }),
+      testFlow(ledger, web, { lastMs: Date.now() }),
+    ]);
+
+    const apiToken = await kube.admin.createToken("shop", "alice");
+    const env = { KUBECONFIG: kube.kubeconfigFor("alice", apiToken) };
+    const { out, err } = await runCli(["flows", "-n", "shop", "-o", "json"], "", env);
+    assert.notEqual(out, "", err);
+    const ends = (JSON.parse(out) as FlowRecord).flows.flatMap(({ source, destination }) => [source, destination]);
+    assert.deepEqual(ends.map(peerName), ["shop/web", "bank/*"]);
+
+    const file = join(tempDirectory(), "token");
+    for (const [bearer, error] of [
+      [await token("bulrush-agent", "bulrush-admin"), /403 .*cannot read the flows of namespace "bank"/],
+      [apiToken, /401 .*audience bulrush-admin/],
+    ] as const) {
+      writeFileSync(file, bearer);
+      assert.match((await runCli(["flows", "-n", "bank", "--token-file", file], "", env)).err, error);
+    }
   });
 
   test("a client connects only as the node that its agent token is bound to", async () => {
@@ -193,7 +324,7 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     await (await page.waitForSelector("input[type=password]"))?.focus();
     await page.keyboard.sendCharacter(await token("bulrush-viewer", "bulrush-admin"));
     await page.keyboard.press("Enter");
-    await page.waitForFunction("/\\d+ keys/.test(document.querySelector('main')?.innerText)");
+    await page.waitForFunction("/If no tier decides/.test(document.querySelector('main')?.innerText)");
   });
 
   test("without the API server, an expired token still proves its node to a replica that never saw it", async () => {

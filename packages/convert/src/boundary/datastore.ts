@@ -29,7 +29,13 @@ import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
-import { convertPod, isVisiblePod, type PodConversionOptions, podEndpointName } from "../kubernetes/pod.ts";
+import {
+  convertPod,
+  finalAddressesOf,
+  isVisiblePod,
+  type PodConversionOptions,
+  podEndpointName,
+} from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
 import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
 import { attachRollback } from "../rollback/attach.ts";
@@ -118,6 +124,8 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
+    const finalAddresses = usable?.kind === "Pod" ? finalAddressesOf(usable as PodResource) : undefined;
+    if (finalAddresses !== undefined) return { ...item, finalAddresses };
     return attachRollback(item, resource, (previous) => toItem(previous, options));
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];

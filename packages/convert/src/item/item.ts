@@ -24,6 +24,8 @@ export interface ConvertedItem extends ItemKey {
   readonly issues?: readonly Issue[];
   /** Set if `value` is an earlier, valid version from the same file. `issues` are those of the current version. */
   readonly isLastGood?: true;
+  /** The addresses in the status of a finished pod. It no longer has them, but they name its last flows. */
+  readonly finalAddresses?: readonly string[];
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

@@ -192,6 +192,13 @@ const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodReso
   ),
 ];
 
+/** Returns the addresses in the status of a finished pod, one per IP family, or undefined if there are none. */
+export function finalAddressesOf(pod: PodResource): readonly string[] | undefined {
+  if (!isFinishedPod(pod)) return undefined;
+  const inStatus = ADDRESS_SOURCES.filter(([field]) => field[0] === "status").map(([, read]) => read(pod));
+  return inStatus.find(({ length }) => length > 0)?.slice(0, 2);
+}
+
 /** Returns whether a valid pod has an IP address in its status or its annotations. */
 export function hasPodAddress(pod: PodResource): boolean {
   return ADDRESS_SOURCES.some(([, read]) => read(pod).length > 0);

@@ -35,6 +35,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
   if (given !== undefined) return { transport, namespace: given };
 
   const tried: string[] = [];
+  let refusal: unknown;
   /** Resolves with undefined if the user may not read the object or it does not exist. */
   const read = async <T>(operation: string, path: string, query = {}): Promise<T | undefined> => {
     try {
@@ -46,6 +47,7 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
       const { cause, message } = error as Error;
       const isForbidden = cause instanceof KubeError && cause.data["status"] === 403;
       if (!hasCode(cause, "KUBE_NOT_FOUND") && !isForbidden) throw error;
+      if (isForbidden) refusal = cause;
       tried.push(message);
       return undefined;
     }
@@ -74,7 +76,10 @@ export async function findInstallation(args: Arguments, io: CommandIo): Promise<
   }
   const { server } = await transport.credentials();
   const advice = "Install the chart, select another cluster with --context, or set --bulrush-namespace or --admin.";
-  throw inputError(`${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`);
+  throw inputError(
+    `${[`Cannot find Bulrush in the cluster at ${server}:`, ...tried].join("\n  ")}\n${advice}`,
+    refusal,
+  );
 }
 
 /** Lists the release's pods that have the labels, optionally on one node only. @throws CtlError CTL_INPUT. */

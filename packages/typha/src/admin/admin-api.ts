@@ -14,8 +14,10 @@ import {
   type StatusView,
 } from "@bulrush/proto/admin";
 import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import type { UserInfo } from "../auth/access-reviewer.ts";
 import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
 import type { Fleet } from "../fleet/fleet.ts";
+import type { FlowRoutes } from "../flows/create-flows.ts";
 import { createHttpApp, type HttpApp, requestListener } from "../server/http-app.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
@@ -31,7 +33,8 @@ export interface AdminViews {
 
 export interface AdminApiOptions extends AdminViews {
   readonly state: () => PeerState;
-  readonly fleet: Pick<Fleet, "state" | "view" | "clients" | "flows">;
+  readonly fleet: Pick<Fleet, "state" | "view" | "clients">;
+  readonly flows: Pick<FlowRoutes, "query">;
   readonly host: string;
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
@@ -75,7 +78,7 @@ export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | unde
   }
   const app = createHttpApp(logger);
   if (isLoopback) preventDnsRebinding(app);
-  app.decorateRequest("user", "");
+  app.decorateRequest("user", undefined);
   if (options.authorizer !== undefined) requireToken(app, options.authorizer);
   addJsonRoutes(app, options);
   addSnapshotRoute(app, options);
@@ -105,7 +108,9 @@ function requireToken(app: HttpApp, authorizer: AdminAuthorizer): void {
       proceed();
       return;
     }
-    void authorizer.authorize(request.headers.authorization, request.ip).then((decision) => {
+    // The flows route authorizes each namespace itself.
+    const check = request.routeOptions.url === ROUTES.flows.url ? "authenticate" : "authorize";
+    void authorizer[check](request.headers.authorization, request.ip).then((decision) => {
       // Skip the route handler if the client disconnected during authorization. The handler would miss the close event
       // and never release its resources.
       if (request.socket.destroyed) return;
@@ -128,7 +133,10 @@ function addJsonRoutes(app: HttpApp, views: AdminApiOptions): void {
   app.route({ ...ROUTES.fleetState, handler: () => views.fleet.state() });
   app.route({ ...ROUTES.fleet, handler: () => views.fleet.view() });
   app.route({ ...ROUTES.fleetClients, handler: () => views.fleet.clients() });
-  app.route({ ...ROUTES.flows, handler: ({ query }) => views.fleet.flows(query.cursor) });
+  app.route({
+    ...ROUTES.flows,
+    handler: (request, reply) => views.flows.query(request.body, request.getDecorator("user"), reply),
+  });
   // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
   app.route({ ...ROUTES.forecast, handler: ({ query }) => forecastLimit(query) });
@@ -146,7 +154,10 @@ function addSnapshotRoute(app: HttpApp, { snapshot, stalledReaderMs = 30_000 }: 
     ...ROUTES.snapshot,
     handler: (request, reply) => {
       const { params } = request;
-      const evicted = downloads.offer(request.getDecorator<string>("user") || request.ip, reply.raw);
+      const evicted = downloads.offer(
+        request.getDecorator<UserInfo | undefined>("user")?.username ?? request.ip,
+        reply.raw,
+      );
       if (evicted === reply.raw)
         return reply.code(503).header("retry-after", "5").send({ error: "Too many snapshot downloads; try again" });
       evicted?.destroy();

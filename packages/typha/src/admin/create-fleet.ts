@@ -1,24 +1,14 @@
 import { maxOf, must } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { objectName, type PolicyKey, rollbackOf, type Update } from "@bulrush/model";
-import {
-  isEnforcingAgent,
-  limitOf,
-  type PeerFlows,
-  type PeerState,
-  type Rollout,
-  type RolloutRequest,
-} from "@bulrush/proto/admin";
+import { isEnforcingAgent, limitOf, type PeerState, type Rollout, type RolloutRequest } from "@bulrush/proto/admin";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
-import { AddressIndex } from "../fleet/address-index.ts";
 import { certificateViews } from "../fleet/certificates.ts";
 import { Fleet } from "../fleet/fleet.ts";
-import { FlowCollector } from "../fleet/flow-collector.ts";
 import type { History } from "../fleet/history.ts";
 import type { TyphaService } from "../rebalance/typha-service.ts";
 import { staticReplicas, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
-import type { SessionContext } from "../server/client-session.ts";
 import type { TlsFiles } from "../server/tls-material.ts";
 import type { AdminViews } from "./admin-api.ts";
 import { type Components, loadView } from "./views.ts";
@@ -40,8 +30,6 @@ export function createFleet(components: FleetComponents) {
     pipelines.find(({ type }) => type === "felix"),
     "the felix pipeline",
   );
-  const addresses = new AddressIndex(felix.cache);
-  const collector = new FlowCollector(instance, clock, addresses);
   const propagation = server.propagation("felix");
   const load = () => ({ streams: server.sessions().length, limit: limitOf(loadView(components)) });
   const local = {
@@ -62,10 +50,6 @@ export function createFleet(components: FleetComponents) {
         staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
       };
     },
-    flows: (cursor: string | undefined): PeerFlows => ({
-      ...collector.view(cursor),
-      reportingAgents: server.sessions().filter(({ nodeReport }) => nodeReport?.flowLogs === true).length,
-    }),
     rollout: (request: RolloutRequest): Rollout => ({
       ...felix.policies.view(request),
       agents: views
@@ -79,15 +63,9 @@ export function createFleet(components: FleetComponents) {
       nodes: request.wantsNodes ? nodes.agentNodes() : undefined,
     }),
   };
-  const onReport: SessionContext["onReport"] = (session, report) => {
-    // A flow is named once, so the first reports wait for the index.
-    if (report.type === "flow-report") void addresses.start().then(() => collector.add(session, report));
-    else if (report.flowLogs) void addresses.start();
-  };
   let sampled = 0;
   return {
     local,
-    onReport,
     fleet: new Fleet({
       clock,
       instance,

@@ -1,33 +1,33 @@
 import { type Clock, messageOf } from "@bulrush/base";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import { FairPool } from "@bulrush/service";
+import {
+  type AccessReviewer,
+  ADMIN_PERMISSION,
+  REVIEW_CACHE_MS,
+  REVIEW_TIMEOUT_MS,
+  type UserInfo,
+} from "./access-reviewer.ts";
 import { bearerToken, type KubeFetch, type TokenVerifier } from "./token-verifier.ts";
 
-type Decision = { readonly user: string } | { readonly status: 401 | 403 | 429 | 503; readonly error: string };
+type Decision = { readonly user: UserInfo } | { readonly status: 401 | 403 | 429 | 503; readonly error: string };
 
-/** The fields of a TokenReview's or SubjectAccessReview's status that are used. */
+/** The fields of a TokenReview's status that are used. */
 interface ReviewStatus {
   readonly authenticated?: boolean;
-  readonly user?: { readonly username: string };
-  readonly allowed?: boolean;
+  readonly user?: UserInfo;
 }
 
 interface Options {
   readonly fetch: KubeFetch;
   readonly verifier: TokenVerifier;
+  readonly reviewer: AccessReviewer;
   readonly clock: Clock;
   /** Namespace of the ServiceAccount whose tokens users request to access Typha's admin API. */
   readonly namespace: string;
 }
 
-/**
- * The RBAC permission that callers of Typha's admin API need. It names a cluster-scoped virtual resource instead of the
- * request path, because Kubernetes lets every user get non-resource URLs under /api.
- */
-const PERMISSION = { verb: "get", group: "bulrush.io", resource: "typha-admin" };
 const MAX_REVIEWS = 16;
-const REVIEW_TIMEOUT_MS = 4000;
-const CACHE_MS = 10_000;
 const MAX_CACHED = 256;
 const BUSY: Decision = { status: 429, error: "Too many pending token reviews; try again" };
 
@@ -37,7 +37,7 @@ export class AdminAuthorizer {
   readonly challenge: string;
   readonly #options: Options;
   readonly #reviews = new FairPool<AbortController>(MAX_REVIEWS);
-  readonly #allowed = new Map<string, { readonly user: string; readonly untilMs: number }>();
+  readonly #users = new Map<string, { readonly user: UserInfo; readonly untilMs: number }>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -49,10 +49,23 @@ export class AdminAuthorizer {
    * unavailable, the decision has HTTP status 503.
    */
   async authorize(authorization: string | undefined, address: string): Promise<Decision> {
+    const decision = await this.authenticate(authorization, address);
+    try {
+      if (!("user" in decision) || (await this.#options.reviewer.isAdmin(decision.user))) return decision;
+      const { verb, resource, group } = ADMIN_PERMISSION;
+      const error = `User ${decision.user.username} cannot ${verb} ${resource}.${group}. Bind ClusterRole ${ADMIN_SERVICE_ACCOUNT}.`;
+      return { status: 403, error };
+    } catch (error) {
+      return { status: 503, error: messageOf(error) };
+    }
+  }
+
+  /** Like {@link authorize}, but accepts any user. */
+  async authenticate(authorization: string | undefined, address: string): Promise<Decision> {
     const { clock, verifier } = this.#options;
     const token = bearerToken(authorization);
     if (token === undefined) return this.#unauthenticated("A bearer token is required");
-    const cached = this.#allowed.get(token);
+    const cached = this.#users.get(token);
     if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached;
 
     // Share the concurrent token reviews fairly between callers. A caller with a validly signed token is identified by
@@ -74,36 +87,33 @@ export class AdminAuthorizer {
 
   async #review(token: string, hasAdminAudience: boolean, signal: AbortSignal): Promise<Decision> {
     const { fetch, clock } = this.#options;
-    const create = async (apiVersion: string, kind: string, spec: object): Promise<ReviewStatus> => {
-      const response = await fetch({
-        op: `Create ${kind}`,
-        method: "POST",
-        path: `/apis/${apiVersion}/${kind.toLowerCase()}s`,
-        body: JSON.stringify({ apiVersion, kind, spec }),
-        timeoutMs: REVIEW_TIMEOUT_MS,
-        skipRateLimit: hasAdminAudience,
-        signal,
-      });
-      return (response as { status: ReviewStatus }).status;
-    };
     // An empty `audiences` list selects the API server's own audience, for which ordinary user tokens are issued.
     const audiences = hasAdminAudience ? [ADMIN_AUDIENCE] : [];
-    const identity = await create("authentication.k8s.io/v1", "TokenReview", { token, audiences });
-    if (identity.authenticated !== true || identity.user === undefined)
+    const response = await fetch({
+      op: "Create TokenReview",
+      method: "POST",
+      path: "/apis/authentication.k8s.io/v1/tokenreviews",
+      body: JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token, audiences } }),
+      timeoutMs: REVIEW_TIMEOUT_MS,
+      skipRateLimit: hasAdminAudience,
+      signal,
+    });
+    const { authenticated, user } = (response as { status: ReviewStatus }).status;
+    if (authenticated !== true || user === undefined)
       return this.#unauthenticated("The token is invalid or has expired");
-    const { username: user, ...attributes } = identity.user;
-    const spec = { ...attributes, user, resourceAttributes: PERMISSION };
-    const { allowed } = await create("authorization.k8s.io/v1", "SubjectAccessReview", spec);
-    if (allowed !== true) {
-      const { verb, resource, group } = PERMISSION;
-      return {
-        status: 403,
-        error: `User ${user} cannot ${verb} ${resource}.${group}. Bind ClusterRole ${ADMIN_SERVICE_ACCOUNT}.`,
-      };
-    }
-    if (this.#allowed.size >= MAX_CACHED) this.#allowed.clear();
-    this.#allowed.set(token, { user, untilMs: clock.monotonicMs() + CACHE_MS });
+    if (this.#users.size >= MAX_CACHED) this.#users.clear();
+    this.#users.set(token, { user, untilMs: clock.monotonicMs() + REVIEW_CACHE_MS });
     return { user };
+  }
+
+  /** Like {@link authenticate}, for a port that anyone can reach: a forged token causes no request to the API server. */
+  async authenticateSigned(authorization: string, address: string): Promise<Decision> {
+    try {
+      await this.#options.verifier.verify(bearerToken(authorization) ?? "", ADMIN_AUDIENCE);
+    } catch {
+      return { status: 401, error: `A valid ServiceAccount token with audience ${ADMIN_AUDIENCE} is required` };
+    }
+    return this.authenticate(authorization, address);
   }
 
   #unauthenticated(reason: string): Decision {

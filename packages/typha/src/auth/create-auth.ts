@@ -1,6 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
 import type { TyphaConfig } from "../config/typha-table.ts";
+import { AccessReviewer } from "./access-reviewer.ts";
 import { AdminAuthorizer } from "./admin-authorizer.ts";
 import { identifyNode } from "./node-identity.ts";
 import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
@@ -25,6 +26,7 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
     return (transport ??= opened).fetch(request);
   };
   const verifier = new TokenVerifier(fetch, clock);
+  const reviewer = new AccessReviewer(fetch, clock);
   const agentUser = `system:serviceaccount:${namespace}:${account}`;
   const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
   return {
@@ -32,7 +34,8 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
     fetch: fetch as KubeFetch,
     identifyNode:
       account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, fetch, agentUser, header),
-    authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, clock, namespace }) : undefined,
+    reviewer,
+    authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,
     start(stopping: AbortSignal): void {
       if (account !== "") void verifier.run(stopping);
     },

@@ -1,16 +1,18 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { get } from "node:https";
+import { readFileSync, writeFileSync } from "node:fs";
+import { request as httpsRequest } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
-import type { ReportedFlow } from "@bulrush/proto";
-import type { FleetClientsView, FleetView, FlowsView } from "@bulrush/proto/admin";
+import type { FleetClientsView, FleetView } from "@bulrush/proto/admin";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import type { SyncClientOptions } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
-import { startTestTypha } from "../testing/index.ts";
+import { startTestTypha, testFlow, testPeer, testRecord } from "../testing/index.ts";
 import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
 
 const TLS = {
@@ -19,17 +21,7 @@ const TLS = {
   TYPHA_CAFILE: certificateFile("ca.crt"),
   TYPHA_CLIENTCN: "typha-client",
 };
-const FLOW: ReportedFlow = {
-  verdict: "deny",
-  direction: "ingress",
-  source: "10.0.0.2",
-  destination: "10.0.0.1",
-  protocol: "tcp",
-  tier: "t",
-  policy: "p",
-  rule: "r",
-  packets: 1,
-};
+const FLOW = testFlow(testPeer("shop/web"), testPeer("shop/db"));
 
 async function start(t: TestContext, directory: string, serverName: string, peers: readonly number[] = [], env = {}) {
   const clock = systemClock({ keepAlive: true });
@@ -40,7 +32,20 @@ async function start(t: TestContext, directory: string, serverName: string, peer
   await waitFor("Typha is ready", () => assert.ok(started.health.summary().ready));
   const query = async <T>(path: string) =>
     (await (await fetch(`http://127.0.0.1:${started.adminPort}/api/v1/${path}`)).json()) as T;
-  return { ...started, query };
+  const flows = async (body: FlowQuery = {}) => {
+    const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+    return (await (await fetch(`http://127.0.0.1:${started.adminPort}/api/v1/flows`, request)).json()) as FlowRecord;
+  };
+  return { ...started, query, flows };
+}
+
+async function startAgent(t: TestContext, port: number, hostname: string, options: Partial<SyncClientOptions>) {
+  const read = (name: string): string => readFileSync(certificateFile(name), "utf8");
+  const tls = { ca: read("ca.crt"), cert: read("client-cn.crt"), key: read("client-cn.key"), serverCN: "typha-server" };
+  const client = startTestClient({ servers: [{ host: "127.0.0.1", port }], hostname, tls, ...options });
+  t.after(() => client.stop());
+  await waitFor("the agent is in sync", () => client.state().status === "in-sync");
+  return client;
 }
 
 async function connect(port: number, node: string) {
@@ -87,8 +92,10 @@ test("a Typha reports the clients of its peers, and does not blame the agents of
 
   await other.typha.stop();
   await waitFor("the stopped replica is reported", async () => {
-    const { problems, agents } = await own.query<FleetView>("fleet");
+    const { problems, agents, stopped } = await own.query<FleetView>("fleet");
     assert.deepEqual([problems[0]?.kind, agents.missing, agents.unknown], ["TyphaUnreachable", 0, 2]);
+    assert.equal(problems[0]?.subject, "other");
+    assert.deepEqual(stopped?.[0]?.history[0], view.typhas[0]?.report?.history[0]);
   });
 });
 
@@ -118,50 +125,90 @@ test("many readers cause one request to a peer that never responds", async (t) =
 
 test("the routes for replicas accept no other certificate", async (t) => {
   const { port } = await start(t, tempDirectory(), "own");
-  for (const path of ["/v1/state", "/v1/flows"])
+  for (const [method, path, accepted] of [
+    ["GET", "/v1/state", 200],
+    ["GET", "/v1/flows/nodes", 200],
+    ["POST", "/v1/flows", 400],
+  ] as const)
     for (const [name, status] of [
-      ["server", 200],
+      ["server", accepted],
       ["client-cn", 403],
       [undefined, 403],
     ] as const) {
       const [response] = await once(
-        get({ host: "127.0.0.1", port, path, agent: false, ...clientTls(name) }),
+        httpsRequest({ host: "127.0.0.1", port, method, path, agent: false, ...clientTls(name) }).end(),
         "response",
       );
       assert.equal(response.resume().statusCode, status, `${path} with ${name}`);
     }
 });
 
-test("flows of a peer are named as of their time, and a node cannot report for another node's pod", async (t) => {
+test("an agent whose clock is a day ahead gets any number of names", async (t) => {
   const directory = tempDirectory();
-  writePod(directory, "first");
-  const other = await start(t, directory, "other");
-  const own = await start(t, directory, "own", [other.port]);
-  const [a, b] = [await connect(other.port, "a"), await connect(own.port, "b")];
-  const expectFlows = (...expected: string[]) =>
-    waitFor("the flows arrive", async () => {
-      const { flows } = await own.query<FlowsView>("flows");
-      assert.deepEqual(flows.map(({ node, destination }) => `${node} ${destination.name}`).sort(), expected);
-    });
-  for (const client of [a, b]) client.send({ type: "flow-report", flows: [FLOW], lost: 0 });
-  await expectFlows("a first", "b null");
-  writePod(directory, "second");
-  for (const [name, exists] of [
-    ["first", false],
-    ["second", true],
-  ] as const)
-    await a.when(
-      (message) =>
-        message.type === "delta" &&
-        message.kvs.some(({ path, value }) => path.includes(name) && (value !== undefined) === exists),
-    );
-  a.send({ type: "flow-report", flows: [FLOW], lost: 0 });
-  await expectFlows("a first", "a second", "b null");
-
-  a.send({ type: "flow-report", flows: [{ ...FLOW, rule: "\u001b[2J" }], lost: 0 });
-  b.send({ type: "flow-report", flows: Array.from({ length: 61 }, () => FLOW), lost: 0 });
-  assert.deepEqual(
-    [(await a.next("goodbye")).code, (await b.next("goodbye")).code],
-    ["bad-message", "message-too-big"],
+  writePod(directory, "web");
+  const { port } = await start(t, directory, "own");
+  const clock = { ...systemClock(), nowMs: () => Date.now() + 86_400_000 };
+  const agent = await startAgent(t, port, "b", { clock });
+  const period = { fromMs: clock.nowMs() - 5000, toMs: clock.nowMs() - 5000 };
+  const names = await agent.lookUpNames(
+    Array.from({ length: 600 }, (_, i) => ({ address: `10.0.0.${i % 2}`, ...period })),
   );
+  assert.deepEqual(
+    names.map((name) => name?.peer?.name),
+    Array.from({ length: 600 }, (_, i) => (i % 2 ? "web" : "10.0.0.0")),
+  );
+});
+
+test("a flow query counts each node of every replica once, and states what is missing", async (t) => {
+  const directory = tempDirectory();
+  writeFileSync(join(directory, "node.yaml"), "{apiVersion: v1, kind: Node, metadata: {name: absent}}");
+  const other = await start(t, directory, "other");
+  const own = await start(t, directory, "own", [other.port, 1]);
+  const queryFlows = async () =>
+    testRecord(Array.from({ length: 500 }, (_, port) => ({ ...FLOW, port, domain: "bücher" })));
+  for (const { port } of [own, own, other]) await startAgent(t, port, "a", { queryFlows });
+  await startAgent(t, other.port, "b", { queryFlows });
+  await startAgent(t, other.port, "broken", { queryFlows: () => Promise.reject(new Error("Disk error")) });
+  const old = dial(own.port, clientTls("client-cn"), { ...testHello("old"), version: 1 });
+  await old.next("welcome");
+  old.send({ type: "flow-report" });
+
+  const { nodes, flows, gaps } = await own.flows();
+  assert.deepEqual([nodes, flows.length], [2, 500]);
+  assert.ok(flows.every(({ count, domain }) => count === 2 && domain === "bücher"));
+  const text = gaps
+    .map(({ node, message }) => `${node}: ${message}`)
+    .sort()
+    .join("\n");
+  assert.match(text, /^: Cannot read Typha .*\nabsent: .*not connected.*\nbroken: Disk error\nold: .*older release.*$/);
+  assert.ok(!old.messages.some(({ type }) => type === "flow-request" || type === "goodbye"));
+  assert.deepEqual(
+    new Set((await own.flows({ node: "b" })).flows.map(({ node, count }) => `${node} ${count}`)),
+    new Set(["b 1"]),
+  );
+});
+
+test("a hostile answer costs only the flows of its own node", async (t) => {
+  const other = await start(t, tempDirectory(), "other");
+  const own = await start(t, tempDirectory(), "own", [other.port]);
+  await startAgent(t, other.port, "a", { queryFlows: async () => testRecord([FLOW]) });
+  const extreme = { ...FLOW, count: 1e308, lastMs: 8e15, domain: "\u001b[2J" };
+  const pages = {
+    deep: `${"[".repeat(14_000)}"\\n"${"]".repeat(14_000)}\n`,
+    empty: "",
+    endless: "x".repeat(30_000),
+    extreme: `${JSON.stringify(extreme)}\n`,
+    invalid: "null\n",
+  };
+  for (const [node, text] of Object.entries(pages)) {
+    const client = await connect(other.port, node);
+    client.socket.on("message", () => {
+      const request = client.messages.at(-1);
+      if (request?.type === "flow-request") client.send({ type: "flow-page", id: request.id, text, isLast: false });
+    });
+  }
+  const { nodes, flows, gaps } = await own.flows();
+  assert.deepEqual([nodes, gaps.map(({ node }) => node).sort()], [1, Object.keys(pages)]);
+  assert.partialDeepStrictEqual(flows, [{ node: "extreme", domain: "\\u001b[2J" }, FLOW]);
+  assert.ok(flows.every(({ lastMs }) => lastMs <= Date.now()));
 });

@@ -1,18 +1,16 @@
-import { type Clock, compareStrings, messageOf, withTimeout } from "@bulrush/base";
+import { type Clock, compareStrings, messageOf, sleep, withTimeout } from "@bulrush/base";
 import {
   assessFleet,
   type FleetClientsView,
   type FleetState,
   type FleetView,
-  type FlowsView,
-  type PeerFlows,
   type PeerState,
   ROUTES,
 } from "@bulrush/proto/admin";
 import type { TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import { fetchReplica } from "../server/fetch-replica.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import { FlowTable } from "./flow-table.ts";
+import { PastReplicas } from "./past-replicas.ts";
 
 /** A replica's response, or the reason why there is none. */
 type ReplicaResult<T> = { readonly name: string; readonly address: string | null } & (
@@ -28,44 +26,40 @@ export interface FleetOptions {
   readonly tls: SyncTlsSettings | undefined;
   /** Lists the replicas in any state, possibly including this one. May reject. */
   readonly listReplicas: (signal: AbortSignal) => Promise<readonly TyphaReplica[]>;
-  /** Reads this replica's own state and flows, without a request. */
-  readonly local: { readonly state: () => PeerState; readonly flows: (cursor: string | undefined) => PeerFlows };
+  /** Reads this replica's own state, without a request. */
+  readonly local: { readonly state: () => PeerState };
   /** Returns the Nodes that should run an agent, or undefined if they are unknown. */
   readonly nodes: () => readonly string[] | undefined;
 }
 
 /** How long results are reused. Any number of readers causes at most one round of requests in this time. */
 const STATE_TTL_MS = 2000;
-const FLOWS_TTL_MS = 500;
 /** Timeout per request. A list and both addresses of a replica fit in the 10 s that bulrushctl waits. */
 const TIMEOUT_MS = 3000;
+const FIRST_COPY_MS = 10_000;
+const COPY_INTERVAL_MS = 30_000;
 const MAX_ADDRESSES = 2;
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 /**
- * Combines the local state of all replicas into the fleet views. It sends requests only while a view is being read.
+ * Combines the local state of all replicas into the fleet views. It requests their clients only while a view is read.
  *
  * ```
  *  Service or Peers --> replicas --/v1/state--> state(), clients() --assessFleet--> view()
- *                               \--/v1/flows?cursor--> FlowTable --> flows(cursor)
  * ```
  */
 export class Fleet {
   readonly #options: FleetOptions;
-  readonly #flows: FlowTable;
+  readonly #past = new PastReplicas();
   readonly #discover = this.#cached(STATE_TTL_MS, () => this.#listReplicas());
   readonly #states = this.#cached(STATE_TTL_MS, () => this.#readStates());
-  readonly #flowTotals = this.#cached(FLOWS_TTL_MS, () => this.#pullFlows());
   /** The last list that succeeded. */
   #replicas: readonly TyphaReplica[] = [];
   /** The list entry under which this replica has responded to its own request. */
   #self: { readonly id: string; readonly address: string } | undefined;
-  /** The flow cursor of each replica by address, and of this replica under null. */
-  #cursors = new Map<string | null, string>();
 
   constructor(options: FleetOptions) {
     this.#options = options;
-    this.#flows = new FlowTable(`fleet-${options.instance}`);
   }
 
   /** Returns the states of all replicas, which may have been read up to {@link STATE_TTL_MS} ago. */
@@ -88,15 +82,31 @@ export class Fleet {
     return { clients, unreachable };
   }
 
-  /** Returns the flows that have changed since `cursor`, or all retained flows if the cursor is absent or unknown. */
-  async flows(cursor: string | undefined): Promise<FlowsView> {
-    const totals = await this.#flowTotals();
-    return { ...this.#flows.since(cursor, this.#options.clock.nowMs()), ...totals };
+  /** Returns the other known replicas, which include this one until it has recognized itself. */
+  async otherReplicas(): Promise<{ replicas: readonly TyphaReplica[]; discoveryError: string | undefined }> {
+    const discoveryError = await this.#discover();
+    return { replicas: this.#replicas.filter(({ id }) => id !== this.#self?.id), discoveryError };
+  }
+
+  /** Copies the other replicas' histories until `signal` aborts, because users open the console after one has failed. */
+  async keepHistories(signal: AbortSignal): Promise<void> {
+    for (let delayMs = FIRST_COPY_MS; ; delayMs = COPY_INTERVAL_MS) {
+      await sleep(this.#options.clock, delayMs, signal).catch(() => undefined);
+      if (signal.aborted) return;
+      await this.#readReplicas(`${ROUTES.peerState.url}?brief=true`);
+    }
   }
 
   async #readStates() {
-    const { clock, local, nodes } = this.#options;
-    const { url: path, schema } = ROUTES.peerState;
+    const { clock, nodes } = this.#options;
+    const { replicas, discoveryError, stopped } = await this.#readReplicas(ROUTES.peerState.url);
+    const view = { ...assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() }), stopped };
+    return { replicas, discoveryError, view, unreachable: unreachableNames(replicas, discoveryError) };
+  }
+
+  async #readReplicas(path: string) {
+    const { clock, local } = this.#options;
+    const { schema } = ROUTES.peerState;
     const { results, discoveryError } = await this.#queryAll<PeerState>(local.state, (address, signal) =>
       fetchReplica({ ...this.#requestOptions(address, signal), path, name: "state", schema: schema.response[200] }),
     );
@@ -108,35 +118,7 @@ export class Fleet {
         return isShared && result.address !== null ? { ...result, name: `${result.name} (${result.address})` } : result;
       })
       .sort((a, b) => compareStrings(a.name, b.name));
-    const view = assessFleet({ replicas, discoveryError, nodes: nodes(), nowMs: clock.nowMs() });
-    return { replicas, discoveryError, view, unreachable: unreachableNames(replicas, discoveryError) };
-  }
-
-  async #pullFlows(): Promise<Omit<FlowsView, "flows" | "cursor">> {
-    const { url, schema } = ROUTES.peerFlows;
-    const { results, discoveryError } = await this.#queryAll<PeerFlows>(
-      () => this.#options.local.flows(this.#cursors.get(null)),
-      (address, signal) => {
-        const path = `${url}?cursor=${encodeURIComponent(this.#cursors.get(address) ?? "")}`;
-        return fetchReplica({
-          ...this.#requestOptions(address, signal),
-          path,
-          name: "flows",
-          schema: schema.response[200],
-        });
-      },
-    );
-    const totals = { lostPackets: 0, reportingAgents: 0, unreachable: unreachableNames(results, discoveryError) };
-    this.#cursors = new Map();
-    for (const { address, value } of results) {
-      if (value === undefined) continue;
-      this.#cursors.set(value.instance === this.#options.instance ? null : address, value.cursor);
-      totals.lostPackets += value.lostPackets;
-      totals.reportingAgents += value.reportingAgents;
-      for (const flow of value.flows)
-        if (this.#flows.get(flow.id)?.packets !== flow.packets) this.#flows.set(flow.id, flow, flow.node);
-    }
-    return totals;
+    return { replicas, discoveryError, stopped: this.#past.update(replicas, clock.nowMs()) };
   }
 
   #requestOptions(address: string, signal: AbortSignal) {
@@ -149,8 +131,7 @@ export class Fleet {
     request: (address: string, signal: AbortSignal) => Promise<T>,
   ): Promise<{ readonly results: readonly ReplicaResult<T>[]; readonly discoveryError: string | undefined }> {
     const { instance, name } = this.#options;
-    const discoveryError = await this.#discover();
-    const others = this.#replicas.filter(({ id }) => id !== this.#self?.id);
+    const { replicas: others, discoveryError } = await this.otherReplicas();
     const results = await Promise.all(others.map((replica) => this.#query(replica, request)));
     const seen = new Set([instance]);
     const distinct = results.filter(
@@ -177,7 +158,12 @@ export class Fleet {
       }
     }
     const [address = id] = addresses;
-    return { name: name ?? address, address, error: errors.join("; "), isTerminating: state === "terminating" };
+    return {
+      name: name ?? this.#past.nameAt(address) ?? address,
+      address,
+      error: errors.join("; "),
+      isTerminating: state === "terminating",
+    };
   }
 
   /** Updates `#replicas`, or returns why it could not. */

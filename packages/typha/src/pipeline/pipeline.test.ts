@@ -24,3 +24,14 @@ test("Pipeline flushes pending updates before it reports its datastore revision"
   assert.equal(pipeline.cache.head.snapshot.size, 2);
   await pipeline.stop();
 });
+
+test("Pipeline compresses a snapshot before it is in sync, because later clients reuse the frames", async () => {
+  const clock = new ManualClock(1_000_000);
+  const pipeline = testPipeline({ clock });
+  await pipeline.consumer.callbacks.onUpdates([settingUpdate(`/calico/v1/config/a=${"x".repeat(10_000)}@1`)]);
+  await clock.advance(1000);
+  const { crumb, frames } = await pipeline.cache.encodeSnapshot();
+  assert.deepEqual([pipeline.cache.wasInSync, crumb.snapshot.size], [false, 1]);
+  assert.ok(Buffer.concat(frames).length < 1000);
+  await pipeline.stop();
+});

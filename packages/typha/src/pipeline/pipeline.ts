@@ -4,6 +4,7 @@ import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import { frameMessage, type SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
+import { AddressHistory } from "@bulrush/verdict/history";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
@@ -46,6 +47,8 @@ export class Pipeline {
   readonly type: SyncerType;
   readonly cache: SnapshotCache;
   readonly policies: PolicyVersions;
+  /** Empty unless this is the Felix stream. */
+  readonly addresses: AddressHistory;
   readonly stream: ServedStream;
   /** Describes the syncer to create for `start`. */
   readonly consumer: SyncerConsumer;
@@ -67,7 +70,8 @@ export class Pipeline {
       syncer: type,
       epoch: options.epoch,
       // Clients rarely read the deltas of the initial sync, so these are not compressed.
-      encodeFrame: (message) => (this.cache.wasInSync ? encodeSharedFrame(message) : frameMessage(message)),
+      encodeFrame: (message) =>
+        message.type === "delta" && !this.cache.wasInSync ? frameMessage(message) : encodeSharedFrame(message),
       yieldToEventLoop,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,
@@ -81,6 +85,8 @@ export class Pipeline {
     });
     const scopes = type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop) : undefined;
     this.policies = new PolicyVersions(this.cache);
+    this.addresses = new AddressHistory(clock);
+    let published = this.cache.head.snapshot;
     this.#feeder = new CacheFeeder({
       cache: this.cache,
       clock,
@@ -89,6 +95,9 @@ export class Pipeline {
       onPublished: (result, updates) => {
         metrics.onPublished(result);
         this.policies.onPublished(updates);
+        if (type === "felix") this.addresses.onUpdates(updates, (path) => published.get(path)?.value);
+        this.addresses.onStatusUpdated(this.status);
+        published = this.cache.head.snapshot;
       },
     });
     this.consumer = {
@@ -139,6 +148,11 @@ export class Pipeline {
   /** The use of each namespace's budget, or undefined until the stream has been in sync. */
   get ledger(): Syncer["ledger"] | undefined {
     return this.cache.wasInSync ? this.#syncer?.ledger : undefined;
+  }
+
+  /** Whether pods may have changed unnoticed, because their watch is interrupted or catching up. */
+  get mayMissPods(): boolean {
+    return this.#revisions.isBehind("WorkloadEndpoint");
   }
 
   get status(): SyncStatus {

@@ -64,6 +64,11 @@ export class RevisionTracker {
     return { revision, isCaughtUp, heldMs: maxOf(backlogs.map(({ ageMs }) => ageMs)) };
   }
 
+  /** Returns whether a kind's watch is interrupted, or may still be catching up after an error. */
+  isBehind(kind: string): boolean {
+    return this.#interrupted.has(kind) || this.#clock.monotonicMs() < (this.#lagging.get(kind) ?? 0);
+  }
+
   /** Wraps `driver` to record the revisions that it reads. Use the result only for the kinds of one syncer. */
   observe(driver: DatastoreDriver): DatastoreDriver {
     if (driver.type === "file") return driver;

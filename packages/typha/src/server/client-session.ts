@@ -1,12 +1,15 @@
-import { hasCode, messageOf, Throttle } from "@bulrush/base";
+import { abortable, hasCode, messageOf, Throttle } from "@bulrush/base";
 import {
   type ClientMessage,
   decodeClientMessage,
-  type FlowReport,
+  type FlowPage,
+  type FlowRequest,
   frameMessage,
   type GoodbyeCode,
   type Hello,
   MIN_PROTOCOL_VERSION,
+  type NameReply,
+  type NameRequest,
   type NodeReport,
   PROTOCOL_VERSION,
   ProtoError,
@@ -27,6 +30,8 @@ const HANDOVER_TIMEOUT_MS = 5000;
 /** The rate limit of a client's messages and WebSocket pings. A normal client sends a few per second. */
 const INBOUND_BURST = 500;
 const INBOUND_INTERVAL_MS = 10;
+/** Flow messages are dropped while this much waits for a client that does not read. */
+const MAX_QUEUED_BYTES = 128 * 1024;
 /** Final frame for a client that has already received its goodbye message. */
 const EMPTY_FRAME: Buffer = Buffer.alloc(0);
 /** WebSocket close codes for "going away" and "policy violation" (RFC 6455 section 7.4.1). */
@@ -56,7 +61,7 @@ export interface SessionContext extends StreamContext {
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
   isBehind(hello: Hello, revision: number): boolean;
-  onReport(session: ClientSession, report: NodeReport | FlowReport): void;
+  onNameRequest(session: ClientSession, request: NameRequest): void;
   /** Called when the server sheds a healthy client. `cause` is a stable identifier, and `reason` a sentence. */
   onShed(session: ClientSession, cause: string, reason: string): void;
   onStreaming(session: ClientSession): void;
@@ -113,6 +118,8 @@ export class ClientSession {
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
   readonly #throttle: Throttle;
+  /** The flow pages that the client owes, by query ID. */
+  readonly #pages = new Map<number, PromiseWithResolvers<FlowPage>>();
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
@@ -162,6 +169,22 @@ export class ClientSession {
       onViolation: (violation, detail) => this.#onViolation(violation, detail),
       onClose: () => this.#onClose(),
     });
+  }
+
+  /** Sends a flow message after the pending updates, unless the client has left or does not read. */
+  send(message: NameReply | FlowRequest): void {
+    if (this.state === "streaming" && this.#stream !== undefined && this.#stream.queuedBytes < MAX_QUEUED_BYTES)
+      this.#stream.send(frameMessage(message, { compressFromBytes: 4096 }));
+  }
+
+  /** Asks for a page of the client's flow record. Rejects if `signal` aborts or the client disconnects first. */
+  async requestPage(request: FlowRequest, signal: AbortSignal): Promise<FlowPage> {
+    signal.throwIfAborted();
+    if (this.state !== "streaming") throw new Error("the agent has disconnected");
+    const page = Promise.withResolvers<FlowPage>();
+    this.#pages.set(request.id, page);
+    this.send(request);
+    return abortable(page.promise, signal).finally(() => this.#pages.delete(request.id));
   }
 
   /** Sends a reject message and closes the connection. Does nothing after the welcome message. */
@@ -262,7 +285,7 @@ export class ClientSession {
   }
 
   #onMessage(bytes: Uint8Array, binary: boolean): void {
-    if (this.state === "closing" || this.state === "closed" || this.#enforceRateLimit()) return;
+    if (this.state === "closing" || this.state === "closed") return;
     let message: ClientMessage;
     try {
       if (!binary) throw new ProtoError("PROTO_MALFORMED", "Expected a binary message, but received text");
@@ -271,6 +294,13 @@ export class ClientSession {
       this.#onUndecodable(error);
       return;
     }
+    if (message.type === "flow-page" && this.#pages.has(message.id)) {
+      // The server sets the pace of the pages that it asks for, so they do not count against the rate limit.
+      this.#pages.get(message.id)?.resolve(message);
+      this.#pages.delete(message.id);
+      return;
+    }
+    if (this.#enforceRateLimit()) return;
     if (this.state === "hello") this.#onHello(message);
     else this.#onStreamMessage(message);
   }
@@ -341,12 +371,13 @@ export class ClientSession {
       this.reject("bad-message", `Received ${message.type} before the welcome`);
     } else if (message.type === "pong") {
       this.#stream?.onPong();
-    } else if (message.type === "node-report" || message.type === "flow-report") {
-      if (message.type === "node-report") this.#nodeReport = message;
-      this.#context.onReport(this, message);
+    } else if (message.type === "node-report") {
+      this.#nodeReport = message;
+    } else if (message.type === "name-request") {
+      this.#context.onNameRequest(this, message);
     } else if (message.type === "hello") {
       this.goodbye("bad-message", "Received a second hello message");
-    } else {
+    } else if (message.type === "scope" || message.type === "ack") {
       const problem = message.type === "scope" ? this.#stream?.onScope(message.scope) : this.#stream?.onAck(message);
       if (problem !== undefined) this.goodbye("bad-message", problem);
     }
@@ -386,6 +417,7 @@ export class ClientSession {
     const wasStreaming = this.#stream !== undefined;
     this.#stream?.stop();
     this.#state = { type: "closed" };
+    for (const page of this.#pages.values()) page.reject(new Error("the agent has disconnected"));
     if (wasStreaming) this.#context.logger.info("Client disconnected", this.describe());
     this.#context.onClosed(this);
   }

@@ -23,23 +23,37 @@ export interface ReplicaRequest<T> {
  * CA and have the same identity. Rejects if the request fails or the response is invalid.
  */
 export async function fetchReplica<T>(options: ReplicaRequest<T>): Promise<T> {
-  const { address, path, name, schema, maxBytes, tls, signal } = options;
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request =
-      tls === undefined
-        ? httpRequest(`http://${address}${path}`, { agent: false, signal })
-        : httpsRequest(`https://${address}${path}`, { agent: false, signal, ...tlsOptions(tls) });
-    request.on("response", resolve);
-    request.on("error", reject);
-    request.end();
-  });
+  const { address, name, schema, maxBytes } = options;
+  const response = await requestReplica(options);
   const bytes = await readAtMost(response, maxBytes);
   if (bytes === undefined) throw new Error(`The ${name} from replica ${address} exceeds ${maxBytes} bytes`);
-  if (response.statusCode !== 200)
-    throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
   const body = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), bytes.toString(), { abortEarly: true });
   if (!body.success) throw new Error(`Invalid ${name} from replica ${address}: ${body.issues[0].message}`);
   return body.output;
+}
+
+/** Sends a GET request, or a POST request with `body` as JSON. Rejects unless the response has status 200. */
+export async function requestReplica(
+  { address, path, name, tls, signal }: Omit<ReplicaRequest<unknown>, "schema" | "maxBytes">,
+  body?: object,
+): Promise<IncomingMessage> {
+  const options = {
+    agent: false,
+    signal,
+    ...(body && { method: "POST", headers: { "content-type": "application/json" } }),
+  };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const request =
+      tls === undefined
+        ? httpRequest(`http://${address}${path}`, options)
+        : httpsRequest(`https://${address}${path}`, { ...options, ...tlsOptions(tls) });
+    request.on("response", resolve);
+    request.on("error", reject);
+    request.end(body && JSON.stringify(body));
+  });
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  throw new Error(`The request for the ${name} of replica ${address} failed with HTTP ${response.statusCode}`);
 }
 
 function tlsOptions(settings: SyncTlsSettings): Parameters<typeof httpsRequest>[1] & object {

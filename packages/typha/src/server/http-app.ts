@@ -39,6 +39,11 @@ export function createHttpApp(logger: Logger): HttpApp {
   return app;
 }
 
+/** Creates an error that a handler throws to respond with this status. */
+export function httpError(statusCode: number, message: string): Error {
+  return Object.assign(new Error(message), { statusCode });
+}
+
 /** Lets `app` handle the requests of a server whose port and TLS the caller manages. Add all routes first. */
 export function requestListener(app: HttpApp): RequestListener {
   const ready = app.ready();

@@ -2,22 +2,24 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { FastifyReply } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { type Clock, hasCode, must } from "@bulrush/base";
 import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import {
-  type PeerFlows,
   type PeerState,
   type Rollout,
   type RolloutRequest,
   ROUTES,
   type ServerLoad,
+  TOKEN_HEADER,
 } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
+import type { UserInfo } from "../auth/access-reviewer.ts";
 import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
 import type { NodeIdentity } from "../auth/node-identity.ts";
+import type { FlowRoutes } from "../flows/create-flows.ts";
 import { type CertificateExpiry, clientCertificateExpiry, clientCertificateProblem } from "./client-identity.ts";
-import { createHttpApp, requestListener } from "./http-app.ts";
+import { createHttpApp, type HttpApp, httpError, requestListener } from "./http-app.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
@@ -46,10 +48,10 @@ export interface SyncEndpointOptions {
   /** Handles the routes for other replicas. The handlers must report local state only, so that requests cannot loop. */
   readonly peerViews?: {
     readonly state: () => PeerState;
-    readonly flows: (cursor: string | undefined) => PeerFlows;
     readonly rollout: (request: RolloutRequest) => Rollout;
   };
-  /** Checks the bearer token of `/v1/rollout`. If absent, a client certificate suffices. */
+  readonly flows?: FlowRoutes;
+  /** Checks bearer tokens. If absent, a client certificate suffices for `/v1/rollout`, and tenants have no route. */
   readonly authorizer?: AdminAuthorizer | undefined;
 }
 
@@ -67,6 +69,8 @@ interface Peer {
   requestProblem?: string;
   /** True if the peer sent Calico's sync protocol instead of HTTP. */
   isCalico?: boolean;
+  /** True if the peer has authenticated as a tenant, which needs no certificate. */
+  hasToken?: boolean;
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
@@ -75,7 +79,7 @@ const MAX_ROLLOUT_BYTES = 512 * 1024;
 
 /**
  * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
- * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas. `SyncListener` listens and enforces deadlines.
+ * upgrade, `/v1/load`, `/v1/rollout` or a route for replicas or tenants. `SyncListener` listens and enforces deadlines.
  *
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
@@ -184,16 +188,10 @@ export class SyncEndpoint {
       },
     });
     if (peerViews !== undefined) {
-      const isReplica = (socket: Socket): boolean => this.#peers.get(socket)?.isReplica === true;
-      const forbidden = { error: "A Typha certificate is required" };
       app.route({
         ...ROUTES.peerState,
-        handler: async ({ socket }, reply) => (isReplica(socket) ? peerViews.state() : reply.code(403).send(forbidden)),
-      });
-      app.route({
-        ...ROUTES.peerFlows,
-        handler: async ({ socket, query }, reply) =>
-          isReplica(socket) ? peerViews.flows(query.cursor) : reply.code(403).send(forbidden),
+        onRequest: this.#requireReplica,
+        handler: ({ query }) => ({ ...peerViews.state(), ...(query.brief && { clients: [], objects: [] }) }),
       });
       app.route({
         ...ROUTES.rollout,
@@ -211,6 +209,7 @@ export class SyncEndpoint {
         handler: ({ body }) => peerViews.rollout(body),
       });
     }
+    this.#addFlowRoutes(app);
     app.setNotFoundHandler(({ socket, url }, reply) => {
       const error = `Expected a WebSocket upgrade at ${SYNC_PATH}`;
       const peer = this.#peers.get(socket);
@@ -223,6 +222,32 @@ export class SyncEndpoint {
     return requestListener(app);
   }
 
+  readonly #requireReplica = async ({ socket }: Pick<FastifyRequest, "socket">): Promise<void> => {
+    if (this.#peers.get(socket)?.isReplica !== true) throw httpError(403, "A Typha certificate is required");
+  };
+
+  #addFlowRoutes(app: HttpApp): void {
+    const { flows, authorizer } = this.#options;
+    if (flows === undefined) return;
+    const onRequest = this.#requireReplica;
+    app.route({ ...ROUTES.peerFlowNodes, onRequest, handler: () => flows.nodes() });
+    app.route({ ...ROUTES.peerFlows, onRequest, handler: ({ body }, reply) => flows.queryAgents(body, reply) });
+    if (authorizer === undefined) return;
+    app.decorateRequest("user", undefined);
+    app.route({
+      ...ROUTES.tenantFlows,
+      onRequest: async (request) => {
+        const decision = await authorizer.authenticateSigned(String(request.headers[TOKEN_HEADER]), request.ip);
+        if ("error" in decision) throw httpError(decision.status, decision.error);
+        request.setDecorator("user", decision.user);
+        const peer = this.#peers.get(request.socket);
+        if (peer !== undefined) peer.hasToken = true;
+      },
+      handler: (request, reply) =>
+        flows.query(request.body, must(request.getDecorator<UserInfo>("user"), "the user"), reply),
+    });
+  }
+
   #track(socket: Socket, peer: Peer): void {
     this.#peers.set(socket, peer);
     // Node.js responds to a malformed HTTP request itself, then destroys the socket with the parser's error.
@@ -232,7 +257,7 @@ export class SyncEndpoint {
       peer.isCalico ||= error.rawPacket !== undefined && isCalicoProtocol(error.rawPacket);
     });
     socket.once("close", () => {
-      if (this.#peers.has(socket)) this.#reportRefusal(peer);
+      if (this.#peers.has(socket) && peer.hasToken !== true) this.#reportRefusal(peer);
     });
   }
 

@@ -62,7 +62,7 @@ export interface SyncServerOptions {
   readonly metrics: ServerMetrics;
   /** Returns other replicas to suggest to a departing client, best first. By default none are suggested. */
   readonly suggestPeers?: () => readonly string[];
-  readonly onReport?: SessionContext["onReport"];
+  readonly onNameRequest?: SessionContext["onNameRequest"];
   readonly onShed?: SessionContext["onShed"];
 }
 
@@ -179,7 +179,7 @@ export class SyncServer {
       isBehind: (hello, revision) => this.#isBehind(hello, revision),
       staleSinceMs: (type) => this.#staleSinceMs(type),
       propagation: (type) => this.propagation(type),
-      onReport: options.onReport ?? (() => {}),
+      onNameRequest: options.onNameRequest ?? (() => {}),
       onShed: options.onShed ?? (() => {}),
       onStreaming: (session) => this.#onStreaming(session),
       onClosed: (session) => this.#onClosed(session),

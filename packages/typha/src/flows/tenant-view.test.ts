@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type FlowQuery, matchesQuery, peerName } from "@bulrush/proto/flows";
+import { testFlow, testPeer, testRecord } from "../testing/flows.ts";
+import type { FlowAccess } from "./flow-access.ts";
+import { queryAs } from "./tenant-view.ts";
+
+const WEB = testPeer("shop/web");
+const NAMES = {
+  service: { name: "bank/secret", address: "10.96.0.1" },
+  domain: "secret.bank.svc",
+  domainReason: "secret",
+};
+const FLOWS = [
+  testFlow(WEB, testPeer("bank/secret-1"), NAMES),
+  testFlow(WEB, testPeer("bank/secret-2")),
+  testFlow(WEB, { kind: "external", name: "203.0.113.1", address: "203.0.113.1" }, NAMES),
+  testFlow(WEB, { ...testPeer("kube-system/coredns"), labels: { "k8s-app": "kube-dns" } }),
+  testFlow(WEB, testPeer("bank/secret-1"), { direction: "ingress" }),
+  testFlow({ kind: "node", name: "secret", address: "10.1.0.1" }, WEB),
+];
+const GAP = { kind: "no-answer", node: "secret", fromMs: 1, toMs: 2, message: "secret" } as const;
+const ACCESS: FlowAccess = {
+  canRead: async (_, namespace) => namespace === "shop",
+  query: async (query) => ({
+    ...testRecord(FLOWS.filter((flow) => matchesQuery(flow, query))),
+    gaps: [GAP, { ...GAP, namespace: "secret" }],
+  }),
+};
+const read = (query: FlowQuery) => queryAs({ username: "alice" }, query, ACCESS, async () => {});
+
+test("a tenant sees the flows of its own pods, and no name in another namespace", async () => {
+  const record = await read({});
+  assert.deepEqual(
+    record.flows.map(({ destination, count }) => `${peerName(destination)} ${count}`),
+    ["bank/* 2", "203.0.113.1 1", "kube-system/coredns 1"],
+  );
+  assert.equal(record.gaps.length, 1);
+  assert.doesNotMatch(JSON.stringify(record), /secret/);
+});
+
+test("a filter does not reveal whether a hidden name exists", async () => {
+  for (const workload of ["secret-1", "bank/secret-1", "secret.bank.svc"])
+    assert.deepEqual(await read({ workload, limit: 0 }), await read({ workload: "absent", limit: 0 }));
+});
+
+test("a forbidden namespace is an error that names it", async () => {
+  await assert.rejects(read({ namespaces: ["shop", "bank"] }), { statusCode: 403, message: /alice .*"bank"/ });
+});

@@ -1,0 +1,46 @@
+import {
+  NAME_LABEL,
+  NAMESPACE_LABEL,
+  NAMESPACE_LABEL_PREFIX,
+  ORCHESTRATOR_LABEL,
+  SERVICE_ACCOUNT_LABEL,
+  type StringMap,
+  type WorkloadEndpoint,
+  type WorkloadEndpointKey,
+} from "@bulrush/model";
+import type { FlowPeer } from "@bulrush/proto/flows";
+import { podOwner } from "../flow/pod-owner.ts";
+
+const DERIVED_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
+
+/** Describes a pod as the end of a flow. `inherited` is the `labelsToApply` of its namespace's profile. */
+export function workloadPeer(
+  { hostname, workload }: Pick<WorkloadEndpointKey, "hostname" | "workload">,
+  endpoint: WorkloadEndpoint,
+  address: string,
+  inherited?: StringMap,
+): FlowPeer {
+  const labels = endpoint.labels ?? new Map<string, string>();
+  const [namespace = ""] = workload.split("/");
+  const serviceAccount = labels.get(SERVICE_ACCOUNT_LABEL);
+  const ports = endpoint.ports?.map(({ name, protocol, port }) => ({
+    name,
+    protocol: String(protocol).toLowerCase(),
+    port,
+  }));
+  const namespaceLabels = Object.entries(inherited ?? {})
+    .map(([name, value]) => [name.slice(NAMESPACE_LABEL_PREFIX.length), value] as const)
+    .filter(([name]) => name !== NAME_LABEL);
+  return {
+    kind: "workload",
+    name: podOwner(workload, endpoint.generate_name, labels).slice(namespace.length + 1),
+    namespace,
+    address,
+    pod: workload.slice(namespace.length + 1),
+    node: hostname,
+    labels: Object.fromEntries([...labels].filter(([name]) => !DERIVED_LABELS.has(name))),
+    ...(inherited && { namespaceLabels: Object.fromEntries(namespaceLabels) }),
+    ...(serviceAccount !== undefined && { serviceAccount }),
+    ...(ports && { ports }),
+  };
+}
