@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DeniedFlowView, FleetClientsView, FleetView, LimitForecast } from "@bulrush/proto/admin";
+import type { FleetClientsView, FleetView, LimitForecast } from "@bulrush/proto/admin";
+import type { RecordedFlow } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { installCtl } from "../harness/bundle.ts";
@@ -163,8 +164,8 @@ async function checkWaitAndFlows(operator: Operator): Promise<void> {
     CLUSTER_WAIT,
   );
   progress(followed());
-  const [line = ""] = (await operator.run("flows", "-o", "ndjson")).split("\n");
-  const { node, source, destination, port } = JSON.parse(line) as DeniedFlowView;
+  const [line = ""] = (await operator.run("flows", "--verdict", "deny", "-o", "ndjson")).split("\n");
+  const { node, source, destination, port } = JSON.parse(line) as RecordedFlow;
   assert.deepEqual([node, source.name, destination.name, port], ["node-1", "guest", "web", 8080]);
 }
 

@@ -10,6 +10,6 @@ export {
   SKIP_REASONS,
   type SkippedInput,
 } from "./repository/repository.ts";
-export { asWorkloadProblem, isPodOf } from "./repository/workloads.ts";
+export { asWorkloadProblem, isPodOf, readWorkload } from "./repository/workloads.ts";
 export { buildKustomization, KUSTOMIZATION_NAMES } from "./repository/kustomize.ts";
 export { withClusterDns } from "./repository/cluster-dns.ts";

@@ -7,6 +7,7 @@ export { type FlowText, parseFlow } from "./flow/parse-flow.ts";
 export { type FlowTargets, Services } from "./service/services.ts";
 export { Explainer } from "./flow/explainer.ts";
 export type {
+  Evidence,
   ExplainStep,
   Flow,
   FlowEnd,
@@ -31,3 +32,5 @@ export { type Packet, endAddresses, parseProtocol, protocolNumber, resolveFlow }
 export { isAssumedSlice, type SelectablePod, selectablePods, selectedSlices } from "./service/selected-slices.ts";
 export { podOwner } from "./flow/pod-owner.ts";
 export { protocolText } from "./flow/packet.ts";
+export { allowingRule, labelChoices } from "./flow/missing-rule.ts";
+export { podsText } from "./flow/selector-text.ts";

@@ -56,11 +56,11 @@ async function checkReports(dns: DnsLab, { name, address, result, status }: (typ
   const verdict = new RegExp(`^${isOpen ? "allow" : "deny"} .*${status}`, "s");
   for (const to of [name, address]) assert.match(await explain(dns, to, ALLOWED_PORT), verdict);
   if (isOpen) assert.match(await explain(dns, name, 80), /^deny .* -> report\.allowed\.test to /s);
-  const reason = new RegExp(`-> ${address}:.*\\[${name}: .*${isOpen ? "not on this port" : status}`);
+  const reason = new RegExp(` ${name} +deny .*${isOpen ? "not on this port" : status}`);
   // The flow log samples packets, so one attempt may not be enough.
   await waitFor(`the denial of ${name} is logged`, async () => {
     await dns.expect(POD, [address], false, isOpen ? 80 : ALLOWED_PORT);
-    assert.match(await ctl(dns, "flows"), reason);
+    assert.match(await ctl(dns, "flows", "--to", address, "--verdict", "deny"), reason);
   });
 }
 

@@ -13,15 +13,21 @@ async function isolateWeb(reader: Reader): Promise<void> {
   await reader.shell("kubectl apply -f policy.yaml; bulrushctl wait -f policy.yaml");
 }
 
-export async function checkTheFleet(reader: Reader): Promise<void> {
+export async function viewFlows(reader: Reader): Promise<void> {
   await isolateWeb(reader);
-  assert.match(await reader.followGuide("fleet-status"), /is healthy \(namespace kube-system\)[^]*2 of 2 connected/);
-  const denied = /lab\/intern.*shop\/web/;
+  const denied = /lab\/intern.*shop\/web.* deny /;
   await reader.watchGuide("follow-flows", async (output) => {
     assert.equal(await reader.reachesWeb(), false);
     assert.match(output, denied);
   });
   assert.match(await reader.followGuide("filter-flows"), denied);
+  await reader.followGuide("list-unused-rules");
+  assert.match(await reader.followGuide("save-flows"), denied);
+}
+
+export async function checkTheFleet(reader: Reader): Promise<void> {
+  await isolateWeb(reader);
+  assert.match(await reader.followGuide("fleet-status"), /is healthy \(namespace kube-system\)[^]*2 of 2 connected/);
   assert.match(await reader.followGuide("inspect-node"), /No drift[^]*shop\/web/);
   const servesConsole = async (output: string): Promise<void> => {
     const [, origin] = /(http:\S+)\/sign-in#/.exec(output) ?? assert.fail(output);

@@ -7,6 +7,7 @@ import { backupAndRestore } from "./backup-and-restore.ts";
 import { addExampleZone, createExamplePods } from "./fixture.ts";
 import {
   checkTheFleet,
+  viewFlows,
   installWithoutHelm,
   migrateFromCalico,
   monitor,
@@ -31,6 +32,7 @@ import { rotateCertificates } from "./rotate-certificates.ts";
 /** Each page of docs/how-to, in the order of the run. A page comes after those that need what it turns off or removes. */
 const PAGES: Readonly<Record<string, (reader: Reader) => Promise<void>>> = {
   "check-the-fleet": checkTheFleet,
+  "view-flows": viewFlows,
   "change-policy": changePolicy,
   "confirm-changes": confirmChanges,
   "cluster-network-policy": clusterNetworkPolicy,

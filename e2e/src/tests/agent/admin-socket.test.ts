@@ -8,6 +8,7 @@ import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
+import type { RecordedFlow } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -34,17 +35,6 @@ const STAGED: Resource = {
 };
 /** Deadline for polling loops. It is generous because the machine may be busy. */
 const TIMEOUT_MS = 180_000;
-
-interface FlowLine {
-  readonly verdict: string;
-  readonly direction: string;
-  readonly tier: string;
-  readonly rule: string;
-  readonly endpoint: string;
-  readonly source: string;
-  readonly destination: string;
-  readonly destinationPort?: number;
-}
 
 interface HostReport {
   readonly phase: string;
@@ -101,11 +91,7 @@ labTests(import.meta.filename, () => {
   before(async () => {
     const manifestDir = join(WORK_DIR, "manifests");
     writeManifest(join(manifestDir, "world.json"), [...guardedResources(), STAGED]);
-    session = await LabSession.start({
-      workDir: WORK_DIR,
-      manifestDir,
-      agentEnv: { FELIX_FLOWLOGSLOCALREPORTER: "Enabled" },
-    });
+    session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
     await session.refresh();
   });
   after(async () => {
@@ -118,36 +104,26 @@ labTests(import.meta.filename, () => {
     const from = must(network.pod("world/stranger-near"), "the denied client").namespace;
     const probe = (): Promise<readonly boolean[]> =>
       prober.run([{ from, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: false }]);
-    flowsProcess = spawn(process.execPath, ctlArguments(["flows", "--follow", "-o", "json"]), {
+    flowsProcess = spawn(process.execPath, ctlArguments(["flows", "--verdict", "deny", "--follow", "-o", "json"]), {
       stdio: ["ignore", "pipe", "inherit"],
     });
-    const lines: FlowLine[] = [];
+    const lines: RecordedFlow[] = [];
     createInterface(must(flowsProcess.stdout, "stdout of bulrushctl")).on("line", (line) =>
-      lines.push(JSON.parse(line) as FlowLine),
+      lines.push(JSON.parse(line) as RecordedFlow),
     );
-    const denied = (): FlowLine | undefined =>
-      lines.find(({ destinationPort, source }) => source === DENIED_CLIENT && destinationPort === 7002);
+    const denied = (): RecordedFlow | undefined =>
+      lines.find(({ port, source }) => source.address === DENIED_CLIENT && port === 7002);
     const deadlineMs = performance.now() + TIMEOUT_MS;
     while (denied() === undefined) {
       assert.ok(performance.now() < deadlineMs, "Timed out waiting for the denied flow to be reported");
       assert.deepEqual(await probe(), [false]);
     }
-    const { destination, direction, endpoint, rule, tier, verdict } = denied() ?? assert.fail();
+    const { destination, direction, decision } = denied() ?? assert.fail();
     assert.deepEqual(
-      { destination, direction, endpoint, rule, tier, verdict },
-      {
-        destination: SERVER,
-        direction: "ingress",
-        endpoint: "world/server",
-        rule: "end of tier",
-        tier: "default",
-        verdict: "deny",
-      },
+      [destination.address, destination.name, direction, decision.tier, decision.rule],
+      [SERVER, "server", "ingress", "default", null],
     );
-    assert.match(
-      ctl("flows"),
-      new RegExp(`denied ingress world/server ${DENIED_CLIENT}:\\d+ -> ${SERVER}:7002 tcp by the end of tier default`),
-    );
+    assert.match(ctl("flows"), /world\/stranger-near +world\/server +7002\/TCP +- +deny /);
   });
 
   test("bulrushctl endpoints lists local endpoints with their policies and programming status", async () => {

@@ -6,6 +6,7 @@ import { parseAddress } from "@bulrush/ip";
 import type { FleetClientsView, FleetView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
 import { ClusterFixture } from "../../harness/cluster/cluster-fixture.ts";
+import { fetchFlows } from "../../harness/endpoints.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { guardedResources } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -14,7 +15,7 @@ import { CTL } from "../../harness/paths.ts";
 const SERVER = "10.65.1.10";
 
 labTests(import.meta.filename, () => {
-  test("each Typha reports every agent, a rejected policy and a stopped agent, and flows follows a denied connection", {
+  test("each Typha reports every agent, a rejected policy and a stopped agent, and serves flows across a restart of the agents", {
     skip: skipWithoutKube(),
   }, async (t) => {
     const fixture = await ClusterFixture.create(["host-a", "host-b"]);
@@ -24,7 +25,7 @@ labTests(import.meta.filename, () => {
       stopFollowing();
       return fixture.stop();
     });
-    await fixture.start(2, { FELIX_FLOWLOGSLOCALREPORTER: "Enabled", TYPHA_ADMINAUTHENTICATION: "none" });
+    await fixture.start(2, { TYPHA_ADMINAUTHENTICATION: "none" });
     await fixture.sync(guardedResources());
     const expectOnEach = async (description: string, check: (view: FleetView) => void): Promise<void> => {
       for (const typha of fixture.typhas)
@@ -57,7 +58,7 @@ labTests(import.meta.filename, () => {
     };
     let output = "";
     for (const stream of [follower.stdout, follower.stderr]) stream.on("data", (chunk) => (output += String(chunk)));
-    await waitFor("flows is following", () => assert.match(output, /Waiting for flows in namespace world/));
+    await waitFor("flows is following", () => assert.match(output, /Observed .* on 2 nodes/));
     const from = must(fixture.network.pod("world/stranger-far"), "the denied client").namespace;
     await fixture.prober.run([
       { from, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: false },
@@ -65,9 +66,33 @@ labTests(import.meta.filename, () => {
     await waitFor("the flow is printed", () =>
       assert.match(
         output,
-        /denied ingress world\/stranger-far \(\S+\) -> world\/server \(10.65.1.10:7002\) tcp on host-a by the end of tier default/,
+        /world\/stranger-far +world\/server +7002\/TCP +- +deny .*(?:end of tier default|no rule allows it)/,
       ),
     );
+
+    // The agents stop before the connection has its names.
+    const friend = must(fixture.network.pod("world/friend-far"), "the allowed client").namespace;
+    await fixture.prober.run([
+      { from: friend, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: true },
+    ]);
+    await fixture.rollAgents();
+    await waitFor("both ends have recorded both connections", async () => {
+      const { flows, gaps } = await fetchFlows(Number(new URL(forward.url).port), { workload: "world/server" });
+      assert.deepEqual(
+        flows.map((flow) => `${flow.source.name} ${flow.node} ${flow.decision.verdict} ${flow.answered}`).sort(),
+        [
+          "friend-far host-a allow 1",
+          "friend-far host-b allow 1",
+          "stranger-far host-a deny 0",
+          "stranger-far host-b allow 0",
+        ],
+      );
+      assert.ok(flows.every(({ unverified }) => !unverified));
+      assert.deepEqual(gaps.map(({ kind, node }) => `${kind} ${node}`).sort(), [
+        "not-recording host-a",
+        "not-recording host-b",
+      ]);
+    });
 
     const metadata = { name: "broken", namespace: "world" };
     await fixture.admin.apply({

@@ -42,6 +42,8 @@ export const WORKLOAD_KINDS: ReadonlyMap<string, WorkloadKind> = new Map(
       apiVersion: /^batch\//,
       podSuffix: /^-\d+-[a-z0-9]{5}$/,
       template: ["spec", "jobTemplate", "spec", "template"],
+      // Each run's Job is named after its time, so only the presence of these labels is certain.
+      labels: (name) => ({ "job-name": `${name}-00000000`, "batch.kubernetes.io/job-name": `${name}-00000000` }),
     },
     Job: {
       apiVersion: /^batch\//,

@@ -4,7 +4,6 @@ import { hasCode, messageOf } from "@bulrush/base";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 import { readText } from "../fleet/admin-http.ts";
-import { splitLines } from "../input/lines.ts";
 
 export const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
 const TIMEOUT_MS = 60_000;
@@ -16,17 +15,12 @@ export const SOCKET_OPTION: OptionSpec = {
 };
 
 /**
- * Sends a GET request to the local agent's admin socket and returns the parsed JSON response.
+ * Sends a GET request to the local agent's admin socket. Returns the parsed JSON.
  *
  * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
  */
 export async function queryAgent<T>(args: Pick<Arguments, "get">, path: string): Promise<T> {
   return JSON.parse(await readText(await open(args, path))) as T;
-}
-
-/** Yields the values of a newline-delimited JSON response until the agent ends it. Throws like {@link queryAgent}. */
-export async function* streamFromAgent<T>(args: Arguments, path: string): AsyncGenerator<T> {
-  for await (const line of splitLines(await open(args, path))) yield JSON.parse(line) as T;
 }
 
 async function open(args: Pick<Arguments, "get">, path: string): Promise<IncomingMessage> {

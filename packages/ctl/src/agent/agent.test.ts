@@ -13,7 +13,7 @@ let server: Server | undefined;
 async function startFakeAgent(responses: Readonly<Record<string, string>>): Promise<void> {
   const next = createServer((request, response) => {
     const text = responses[request.url ?? ""];
-    response.writeHead(text === undefined ? 404 : 200).end(text ?? "Flow logging is disabled\n");
+    response.writeHead(text === undefined ? 404 : 200).end(text ?? "Not found\n");
   });
   server = next;
   await new Promise<void>((resolve) => void next.listen(SOCKET, resolve));
@@ -37,34 +37,6 @@ const REPORT = {
       omitted: 1,
     },
   ],
-};
-const FLOW = {
-  verdict: "deny",
-  direction: "ingress",
-  tier: "default",
-  policy: "np/shop/web",
-  rule: "rule 0",
-  atMs: Date.UTC(2030, 0, 2, 3, 4, 5),
-  endpoint: "shop/web-0",
-  interfaceName: "calia",
-  source: "10.65.0.2",
-  destination: "10.65.0.3",
-  protocol: "tcp",
-  sourcePort: 40000,
-  destinationPort: 80,
-  packets: 3,
-};
-const PING = {
-  ...FLOW,
-  verdict: "log",
-  tier: "",
-  policy: "profile kns.shop",
-  source: "fd00::2",
-  protocol: "icmpv6",
-  icmp: { type: 128, code: 0 },
-  sourcePort: undefined,
-  destinationPort: undefined,
-  packets: 1,
 };
 
 describe("drift", () => {
@@ -212,76 +184,5 @@ describe("explain --agent", () => {
     const { code, err } = await runCli(["explain", "--agent", "--live", "--socket", SOCKET, ...flow]);
     assert.equal(code, 2);
     assert.match(err, /--agent cannot be used with --live/);
-  });
-});
-
-describe("staged", () => {
-  const change = {
-    from: "10.0.0.1",
-    to: "10.0.0.9",
-    protocol: 6,
-    port: 5432,
-    toPod: "shop/db",
-    now: "allow",
-    staged: "deny",
-    by: "p, rule 1",
-  };
-  const report = { evaluated: 7, skipped: 3, changes: [change, { ...change, protocol: 250, port: undefined }] };
-
-  it("prints changed connections with pod names, and the number of skipped connections", async () => {
-    await startFakeAgent({ "/api/v1/staged": JSON.stringify(report) });
-    const { code, out, err } = await runCli(["staged", "--socket", SOCKET]);
-    assert.deepEqual([code, err], [0, "3 more connections were not evaluated\n"]);
-    const rows = out
-      .trimEnd()
-      .split("\n")
-      .map((line) => line.split(/ {2,}/));
-    assert.deepEqual(rows.slice(1), [
-      ["10.0.0.1", "shop/db", "tcp", "5432", "allow", "deny", "p, rule 1"],
-      ["10.0.0.1", "shop/db", "250", "-", "allow", "deny", "p, rule 1"],
-      ["2 of 7 connections would change"],
-    ]);
-  });
-
-  it("reports no changes in text and JSON", async () => {
-    await startFakeAgent({ "/api/v1/staged": JSON.stringify({ evaluated: 7, skipped: 0, changes: [] }) });
-    assert.equal((await runCli(["staged", "--socket", SOCKET])).out, "0 of 7 connections would change\n");
-    const { out } = await runCli(["staged", "--socket", SOCKET, "-o", "json"]);
-    assert.deepEqual(JSON.parse(out), { evaluated: 7, skipped: 0, changes: [] });
-  });
-});
-
-describe("flows", () => {
-  const lines = [FLOW, PING, { lost: 7 }].map((line) => `${JSON.stringify(line)}\n`).join("");
-
-  it("prints one line per flow, with tier, policy and rule", async () => {
-    await startFakeAgent({ "/api/v1/flows?follow=1": lines });
-    const { code, out } = await runCli(["flows", "--follow", "--socket", SOCKET]);
-    assert.equal(code, 0);
-    assert.deepEqual(out.split("\n"), [
-      "2030-01-02T03:04:05.000Z denied ingress shop/web-0 10.65.0.2:40000 -> 10.65.0.3:80 tcp by tier default np/shop/web rule 0 (3 packets)",
-      "2030-01-02T03:04:05.000Z logged ingress shop/web-0 fd00::2 -> 10.65.0.3 icmpv6 type 128 code 0 by profile kns.shop rule 0",
-      "(7 packets were skipped)",
-      "",
-    ]);
-  });
-
-  it("prints one JSON object per line with -o json", async () => {
-    await startFakeAgent({ "/api/v1/flows": lines });
-    const { out } = await runCli(["flows", "--socket", SOCKET, "-o", "json"]);
-    assert.deepEqual(
-      out
-        .trimEnd()
-        .split("\n")
-        .map((line) => JSON.parse(line) as unknown),
-      [FLOW, JSON.parse(JSON.stringify(PING)), { lost: 7 }],
-    );
-  });
-
-  it("shows the agent's error when flow logging is disabled", async () => {
-    await startFakeAgent({});
-    const { code, err } = await runCli(["flows", "--socket", SOCKET]);
-    assert.equal(code, 1);
-    assert.match(err, /Flow logging is disabled/);
   });
 });

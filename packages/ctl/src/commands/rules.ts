@@ -1,24 +1,37 @@
+import { pluralize } from "@bulrush/base";
 import { policyIdText } from "@bulrush/calc";
 import { policyKeyOf } from "@bulrush/model";
+import { policyName } from "@bulrush/verdict";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
 import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
+import { readRecord, RECORD_OPTIONS, reportCoverage } from "../flows/read-record.ts";
+import { ruleUsage } from "../flows/unused-rules.ts";
+import { readVisibleState } from "../flows/visible-state.ts";
 import { readAnalysisState } from "../input/repository.ts";
 import { STATE_OPTIONS } from "../input/cluster-state.ts";
-import { printItems, withOutputFormat } from "../output/format.ts";
+import { printItems, type StructuredFormat, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 export const rules: Command = withOutputFormat({
-  usage: ["rules -f PATH | --live  [POLICY...] [-o FORMAT]"],
+  usage: [
+    "rules -f PATH | --live  [POLICY...] [-o FORMAT]",
+    "rules --unused [-n NAMESPACE] [--since TIME] [POLICY...] [-o FORMAT]",
+  ],
   description: [
     "Map rule numbers to the manifest fields that define them. Counters, flow logs, metrics, nftables comments and the JSON output of explain number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
     "POLICY is a policy name as counters prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
+    "With --unused, replay the flow record against the current policies, or those of -f, and list the rules that no flow matches. A rule that the record cannot judge is listed as unknown. -n selects the policies of one namespace.",
   ],
-  options: [...STATE_OPTIONS],
+  options: [
+    ...STATE_OPTIONS,
+    { name: "unused", doc: "List the rules that no recorded flow matches." },
+    ...RECORD_OPTIONS,
+  ],
   formats: ["text", "json", "ndjson", "yaml"],
   examples: [
     {
@@ -26,15 +39,13 @@ export const rules: Command = withOutputFormat({
       command: "bulrushctl rules --live KubernetesNetworkPolicy/shop/db",
     },
     { description: "List the rules of all policies in a directory", command: "bulrushctl rules -f policies/" },
+    { description: "List the rules that nothing used in a week", command: "bulrushctl rules --unused --since 7d" },
   ],
   async run(args, io, format) {
-    const all = new Map((await readPolicies(args, io)).map((manifest) => [nameOf(manifest), manifest]));
-    for (const query of args.positionals)
-      if (![...all.keys()].some((name) => matchesName(name, query))) throw inputError(`Policy "${query}" not found`);
-    const { positionals } = args;
-    const shown = [...all].filter(
-      ([name]) => positionals.length === 0 || positionals.some((query) => matchesName(name, query)),
-    );
+    if (args.has("unused")) return printUnused(args, io, format);
+    const stray = ["since", "until", "flows"].find((name) => args.has(name));
+    if (stray !== undefined) throw usageError(`--${stray} requires --unused`);
+    const shown = selectPolicies(await readPolicies(args, io), args.positionals);
     const rows = shown.flatMap(([policy, manifest]) =>
       sourcedRules(manifest).map(({ source, ...rule }): RuleRow => ({ policy, ...rule, ...source })),
     );
@@ -43,6 +54,34 @@ export const rules: Command = withOutputFormat({
     return 0;
   },
 });
+
+async function printUnused(args: Arguments, io: CommandIo, format: "text" | StructuredFormat): Promise<number> {
+  const namespace = args.has("all-namespaces") ? undefined : args.get("namespace");
+  const record = await readRecord(args, io, namespace === undefined ? {} : { namespaces: [namespace] });
+  const { resources, updates } = await readVisibleState(args, io, namespace);
+  const policies = resources.filter(
+    ({ resource }) => policyKeyOf(resource) && (namespace === undefined || resource.metadata.namespace === namespace),
+  );
+  const manifests = args.has("file") ? policies : policies.map(({ resource }) => ({ resource }));
+  const usage = ruleUsage(selectPolicies(manifests, args.positionals), updates, record);
+  const { used = [], unused = [], unknown = [] } = Object.groupBy(usage, ({ status }) => status);
+  const rows = [...unused, ...unknown];
+  const cells = rows.map((row) => [policyName(row.policy), sourceText(row), row.action, row.status, row.reason ?? "-"]);
+  if (format !== "text") await printItems(io.out, format, rows);
+  else if (rows.length > 0) await printRows(io.out, ["POLICY", "RULE", "ACTION", "STATUS", "REASON"], cells);
+  await reportCoverage(record, io);
+  const counts = `${used.length} used, ${unused.length} unused, ${unknown.length} unknown`;
+  await io.err.write(`${pluralize(usage.length, "rule")}: ${counts}.\n`);
+  return 0;
+}
+
+/** Returns the policies that match any query, or all, with their IDs. Throws CTL_INPUT if a query matches none. */
+function selectPolicies(manifests: readonly PolicyManifest[], queries: readonly string[]): [string, PolicyManifest][] {
+  const all = [...new Map(manifests.map((manifest) => [nameOf(manifest), manifest]))];
+  for (const query of queries)
+    if (!all.some(([name]) => matchesName(name, query))) throw inputError(`Policy "${query}" not found`);
+  return all.filter(([name]) => queries.length === 0 || queries.some((query) => matchesName(name, query)));
+}
 
 /** One row of `bulrushctl rules` output. */
 interface RuleRow extends Omit<SourcedRule, "source"> {

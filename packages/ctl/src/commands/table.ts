@@ -16,7 +16,7 @@ const MAIN: Groups = {
     },
     {
       name: "flows",
-      summary: "Show denied and logged connections across the cluster",
+      summary: "Show recorded connections and their verdicts",
       load: async () => (await import("../flows/flows.ts")).flows,
     },
     {
@@ -67,8 +67,13 @@ const MAIN: Groups = {
       load: async () => (await import("../connectivity/connectivity.ts")).connectivity,
     },
     {
+      name: "suggest",
+      summary: "Draft NetworkPolicies from recorded connections",
+      load: async () => (await import("../flows/suggest.ts")).suggest,
+    },
+    {
       name: "rules",
-      summary: "Map rule numbers to their source in manifests",
+      summary: "List unused rules, or map rule numbers to manifests",
       load: async () => (await import("./rules.ts")).rules,
     },
   ],
@@ -129,11 +134,6 @@ const DEBUG: Groups = {
       name: "dns",
       summary: "List the addresses that pods on this node have resolved",
       load: async () => (await import("../agent/dns.ts")).dns,
-    },
-    {
-      name: "staged",
-      summary: "Show connections on this node that staged policies would affect",
-      load: async () => (await import("../agent/staged.ts")).staged,
     },
     {
       name: "shadow",

@@ -1,14 +1,13 @@
 import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
-import type { DeniedFlowView } from "@bulrush/proto/admin";
+import { flowQuery } from "@bulrush/proto/admin";
+import { connectionsOf, type FlowPeer, type FlowQuery, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { parsePortOption } from "../cli/option-values.ts";
 import { usageError } from "../errors.ts";
+import { qualifiedEnd } from "../flow/kubectl-names.ts";
 
-export type FilteredFlow = Pick<DeniedFlowView, "source" | "destination" | "port" | "policy" | "verdict"> & {
-  readonly node?: string;
-};
-type End = FilteredFlow["source"];
-type Predicate<T> = (value: T) => boolean;
+const VERDICTS = flowQuery.entries.verdict.wrapped.options;
+const ENDS = { workload: ["source", "destination"], from: ["source"], to: ["destination"] } as const;
 
 export const FILTER_OPTIONS: readonly OptionSpec[] = [
   {
@@ -19,55 +18,101 @@ export const FILTER_OPTIONS: readonly OptionSpec[] = [
   },
   { name: "all-namespaces", short: "A", doc: "Select flows of all namespaces, and of nodes." },
   {
-    name: "pod",
+    name: "workload",
     value: "PEER",
-    doc: "Select flows from or to PEER: [NAMESPACE/]NAME, node:NAME, an IP address or a CIDR. NAME also selects the pods whose names start with NAME-.",
+    doc: "Select flows from or to PEER: [NAMESPACE/]NAME, TYPE/NAME as in deploy/web, svc/db or node/a, a domain name, an IP address or a CIDR. pod/NAME stands for the pod's workload.",
   },
   { name: "from", value: "PEER", doc: "Select flows from PEER." },
   { name: "to", value: "PEER", doc: "Select flows to PEER." },
-  { name: "port", value: "PORT", doc: "Select flows to this destination port." },
-  { name: "policy", value: "NAME", doc: "Select flows that a rule of the policy [NAMESPACE/]NAME decided." },
-  { name: "verdict", value: "VERDICT", doc: "Select flows with this verdict: deny or log.", choices: ["deny", "log"] },
-  { name: "node", value: "NAME", doc: "Select flows that this node reported." },
+  { name: "port", value: "PORT", doc: "Select flows to this target port or Service port." },
+  { name: "policy", value: "NAME", doc: "Select flows that the policy [NAMESPACE/]NAME decided or logged." },
+  {
+    name: "verdict",
+    value: "VERDICT",
+    doc: `Select flows by verdict: ${VERDICTS.join(", ")}. staged-deny is allowed now, and denied once staged policies are enforced.`,
+    choices: VERDICTS,
+  },
+  { name: "node", value: "NAME", doc: "Select flows that this node recorded." },
 ];
 
-/** Returns whether an option names a namespace or an address, so that the default namespace must not hide its flows. */
-export function hasOwnScope(args: Arguments): boolean {
-  const peers = ["pod", "from", "to"].flatMap((name) => args.all(name));
-  return (
-    args.has("node") ||
-    [...peers, ...args.all("policy")].some((text) => text.includes("/") || parseAddress(text) !== undefined)
-  );
+export interface FlowFilter {
+  /** The conditions that the nodes evaluate. */
+  readonly query: FlowQuery;
+  /** Applies the other conditions to their answer. */
+  readonly select: (flows: readonly RecordedFlow[]) => RecordedFlow[];
 }
 
-/** Parses the filters other than the namespace. A flow must match every option, and any value of a repeated option. */
-export function flowFilter(args: Arguments): Predicate<FilteredFlow> {
+/**
+ * Parses {@link FILTER_OPTIONS}. A flow must match every option. Throws CTL_USAGE for an invalid value.
+ *
+ * @param defaultNamespace Applies unless an option names a namespace, a node or an address.
+ */
+export function flowFilter(args: Arguments, defaultNamespace: string | undefined): FlowFilter {
+  for (const { name, value } of FILTER_OPTIONS)
+    if (value !== undefined && name !== "namespace" && name !== "port" && args.all(name).length > 1)
+      throw usageError(`--${name} cannot be repeated`);
   const ports = args.all("port").map(parsePortOption);
-  for (const text of args.all("verdict"))
-    if (text !== "deny" && text !== "log") throw usageError(`--verdict ${text} is neither deny nor log`);
-  const selects = (option: string, matches: Predicate<string>): boolean =>
-    !args.has(option) || args.all(option).some(matches);
-  return ({ source, destination, node, policy, port, verdict }) =>
-    selects("pod", (text) => [source, destination].some(peerFilter(text))) &&
-    selects("from", (text) => peerFilter(text)(source)) &&
-    selects("to", (text) => peerFilter(text)(destination)) &&
-    selects("node", (text) => node === text) &&
-    selects("policy", (text) => `/${policy}`.endsWith(`/${text}`)) &&
-    selects("port", () => ports.some((wanted) => port === wanted)) &&
-    selects("verdict", (text) => verdict === text);
+  const [node, policy] = [args.get("node"), args.get("policy")];
+  const verdict = VERDICTS.find((name) => name === args.get("verdict"));
+  if (args.has("verdict") && verdict === undefined)
+    throw usageError(`--verdict ${args.get("verdict")} is not one of ${VERDICTS.join(", ")}`);
+  const selected = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? defaultNamespace);
+  const peers = Object.entries(ENDS).flatMap(([option, ends]) =>
+    args.all(option).map((text) => ({ ends, ...peerFilter(text, selected) })),
+  );
+  const hasOwnScope = node !== undefined || policy?.includes("/") === true || peers.some((peer) => peer.hasOwnScope);
+  const namespace = hasOwnScope && !args.has("namespace") ? undefined : selected;
+  const workload = peers.find((peer) => peer.workload !== undefined)?.workload;
+  const matches = (flow: RecordedFlow): boolean =>
+    peers.every((peer) => peer.ends.some((end) => peer.matches(flow[end], end === "destination" ? flow : {}))) &&
+    (ports.length === 0 || ports.some((port) => port === flow.port || port === flow.service?.port));
+  return {
+    query: {
+      ...(namespace && { namespaces: [namespace] }),
+      ...(workload && { workload }),
+      ...(node && { node }),
+      ...(policy && { policy }),
+      // A source's node also allows what the destination's node denies, so "allow" depends on the flows of both.
+      ...(verdict && verdict !== "allow" && { verdict }),
+    },
+    // Both ends of a connection are kept, although only the source's flow has the Service.
+    select: (all) =>
+      connectionsOf(all)
+        .filter(({ flows, allowed, denied }) => flows.some(matches) && (verdict !== "allow" || allowed > 0 || !denied))
+        .flatMap(({ flows }) => flows.filter(({ decision }) => verdict !== "allow" || decision.verdict === "allow"))
+        .sort((a, b) => b.lastMs - a.lastMs),
+  };
 }
 
-/** Returns whether either end of a flow is in `namespace`. Undefined means all namespaces. */
-export function isInNamespace({ source, destination }: FilteredFlow, namespace: string | undefined): boolean {
-  return namespace === undefined || source.namespace === namespace || destination.namespace === namespace;
+interface PeerFilter {
+  readonly hasOwnScope: boolean;
+  /** The same condition for a query, if it has one. */
+  readonly workload?: string;
+  readonly matches: (end: FlowPeer, via: Pick<RecordedFlow, "service" | "domain">) => boolean;
 }
 
-function peerFilter(text: string): Predicate<End> {
+function peerFilter(text: string, namespace: string | undefined): PeerFilter {
   const cidr = parseCidr(text) ?? parseCidr(`${text}/${text.includes(":") ? 128 : 32}`);
-  return ({ address, namespace, name }) => {
-    if (cidr === undefined)
-      return name !== null && `${text.includes("/") ? `${namespace}/` : ""}${name}-`.startsWith(`${text}-`);
-    const parsed = parseAddress(address);
-    return parsed !== undefined && containsAddress(cidr, parsed);
+  if (cidr !== undefined) {
+    const contains = (address = ""): boolean => {
+      const parsed = parseAddress(address);
+      return parsed !== undefined && containsAddress(cidr, parsed);
+    };
+    return { hasOwnScope: true, matches: (end, { service }) => contains(end.address) || contains(service?.address) };
+  }
+  const qualified = text.includes("/") ? String(qualifiedEnd(text, namespace ?? "*", () => false)) : text;
+  const name = qualified.replace(/^(?:service:)?(?:\*\/)?/, "");
+  const hasOwnScope = name.startsWith("node:") || (qualified === text && text.includes("/"));
+  const isNamed = (id = ""): boolean => `/${id}`.endsWith(`/${name}`);
+  if (qualified.startsWith("service:")) return { hasOwnScope, matches: (_, { service }) => isNamed(service?.name) };
+  if (/^(?:po|pods?)\//.test(text)) {
+    // The record keeps only the name of a workload's latest pod.
+    const owners = [name, name.replace(/-(?:\d+|\w{5})$/, ""), name.replace(/-[\db-df-hj-np-tv-z]+-\w{5}$/, "")];
+    return { hasOwnScope, matches: (end) => owners.includes(end.name) || owners.includes(peerName(end)) };
+  }
+  return {
+    hasOwnScope,
+    workload: name,
+    matches: (end, { domain }) => [end.name, peerName(end), domain].includes(name),
   };
 }

@@ -1,84 +1,83 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ReportedFlow } from "@bulrush/proto";
-import type { DeniedFlowView } from "@bulrush/proto/admin";
-import { waitFor } from "@bulrush/testkit";
+import type { FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
 import { runCli } from "../testing/run-cli.ts";
-import { runTypha } from "../testing/running-typha.ts";
-import { formatLocalFlow } from "./format-flow.ts";
 
-function pod(namespace: string, name: string, nodeName: string, podIP: string): string {
-  return JSON.stringify({
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { namespace, name },
-    spec: { nodeName, containers: [{ name: "c", image: "i" }] },
-    status: { phase: "Running", podIP },
-  });
+const [WEB, DB, JOB] = [testPeer("shop/web"), testPeer("shop/db"), testPeer("batch/job")];
+const OUTSIDE: FlowPeer = { kind: "external", name: "192.0.2.7", address: "192.0.2.7" };
+const POLICY = "KubernetesNetworkPolicy/shop/db";
+const ALLOW = { verdict: "allow", tier: "default", policy: POLICY, rule: 0, by: "rule 1" } as const;
+const DENY = { verdict: "deny", tier: "default", policy: "", rule: null, by: "no rule" } as const;
+const FLOWS: readonly RecordedFlow[] = [
+  testFlow(WEB, DB, { port: 5432, count: 7, service: { name: "shop/sql", address: "10.96.0.5", port: 1433 } }),
+  testFlow(WEB, DB, { port: 5432, count: 7, direction: "ingress", decision: ALLOW, staged: DENY }),
+  testFlow(JOB, WEB, { answered: 0, lastMs: 1500, node: "b" }),
+  testFlow(JOB, WEB, { answered: 0, lastMs: 1400, direction: "ingress", decision: DENY, count: 3 }),
+  testFlow(WEB, OUTSIDE, { answered: 0, lastMs: 2000, port: 443, domain: "api.example.com" }),
+];
+const GAP: FlowGap = { kind: "not-recording", node: "b", fromMs: 1000, toMs: 2000, message: "the agent was down" };
+const RECORD = JSON.stringify({ ...testRecord(FLOWS), gaps: [GAP] });
+
+function run(options: string, input = RECORD) {
+  return runCli(`flows --flows - ${options}`.trim().split(" "), input);
 }
 
-const FILES = { "web.json": pod("shop", "web-1", "a", "10.0.0.1"), "job.json": pod("batch", "job", "b", "10.0.0.2") };
-const DENIED: ReportedFlow = {
-  verdict: "deny",
-  direction: "ingress",
-  source: "10.0.0.2",
-  destination: "10.0.0.1",
-  protocol: "tcp",
-  tier: "default",
-  policy: "np/shop/web",
-  rule: "rule 0",
-  packets: 3,
-  port: 80,
-};
-
-test("flows names both workloads and the rule, and applies filters", async (t) => {
-  const typha = await runTypha(t, FILES);
-  const run = (...argv: string[]) => runCli(["flows", "--admin", typha.admin, ...argv]);
-  const disabled = await run("-A");
-  assert.equal(disabled.code, 1);
-  assert.match(disabled.err, /agent\.flowLogs=true/);
-
-  const agent = typha.connectAgent("a");
-  agent.reportFlows([DENIED, { ...DENIED, verdict: "log", source: "192.0.2.7", policy: "gnp/audit", port: 443 }], 0);
-  await waitFor("the flows arrive", async () => assert.equal((await run("-A")).code, 0));
-  assert.match(
-    (await run("-n", "batch")).out,
-    /^\S+ denied ingress batch\/job \(10.0.0.2\) -> shop\/web-1 \(10.0.0.1:80\) tcp on a by tier default np\/shop\/web rule 0 \(3 packets\)\n$/,
-  );
-  assert.match((await run()).err, /No flows found in namespace default\. Use -A to list 2/);
-  const cases: readonly [argv: string, ports: readonly number[]][] = [
-    ["-n shop", [80, 443]],
-    ["--to shop/web", [80, 443]],
-    ["--to shop/we", []],
-    ["--from shop/web", []],
-    ["-A --pod job", [80]],
-    ["--from 192.0.2.0/24", [443]],
-    ["--from 10.0.0.2", [80]],
-    ["-A --port 443 --port 1", [443]],
-    ["-A --policy audit", [443]],
-    ["--policy shop/web --verdict log", []],
-    ["--node a --verdict deny", [80]],
-    ["--node b", []],
-  ];
-  for (const [argv, ports] of cases) {
-    const lines = (await run(...argv.split(" "), "-o", "json")).out.split("\n").slice(0, -1);
-    assert.deepEqual(
-      lines.map((line) => (JSON.parse(line) as DeniedFlowView).port),
-      ports,
-      argv,
-    );
-  }
-  assert.equal((await run("--port", "http")).code, 2);
+test("flows prints one row for both ends of a connection, and the period with its gaps", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: 61_000 });
+  const { out, err } = await run("");
+  assert.deepEqual(out.replaceAll(/ {2,}/g, "|").split("\n").slice(1, -1), [
+    "shop/web|shop/db|5432/TCP|svc/sql:1433|allow (staged: deny)|7|60s|rule 1; staged: no rule",
+    "batch/job|shop/web|80/TCP|-|deny|3|59s|no rule",
+    "shop/web|192.0.2.7|443/TCP|api.example.com|allow (no reply)|1|59s|unknown",
+  ]);
+  assert.match(err, /^Observed 1970-01-01T00:00:01Z to \S+02Z \(1s\) on 2 nodes\.\n.* on b .*the agent was down\n$/);
 });
 
-test("flows shows the name that a denied pod resolved, without its control characters", async (t) => {
-  const typha = await runTypha(t, FILES);
-  const flow = { ...DENIED, direction: "egress", resolved: { name: "api.example.com", reason: "the reason" } } as const;
-  typha.connectAgent("b").reportFlows([flow], 0);
-  await waitFor("the flow arrives", async () => {
-    const { out } = await runCli(["flows", "--admin", typha.admin, "-A"]);
-    assert.match(out, / \[api\.example\.com: the reason\]\n$/);
-  });
-  const local = { ...flow, atMs: 0, endpoint: "", interfaceName: "", resolved: { name: "\x1b[2J\n", reason: "r" } };
-  assert.match(formatLocalFlow(local), / \[\\u001b\[2J\\u000a: r\]$/);
+test("flows filters by time, workload, verdict, policy and node", async () => {
+  const cases = {
+    "-n batch": [80],
+    "--workload deploy/db": [5432],
+    "--workload deploy/db -n batch": [],
+    "--workload pod/db-5d9c7b-x2x4z -n shop": [5432],
+    "--workload svc/sql": [5432],
+    "--workload api.example.com": [443],
+    "--to shop/web": [80],
+    "--to shop/we": [],
+    "--to 192.0.2.0/24": [443],
+    "--from web --port 1433 --port 80": [5432],
+    "--verdict allow": [443, 5432],
+    "--verdict deny": [80],
+    "--verdict staged-deny": [5432],
+    "--policy shop/db": [5432],
+    "--node b": [80],
+    "--since 1970-01-01T00:00:02Z": [443],
+    "--since 7d": [],
+    "--until 1970-01-01T00:00:00Z": [],
+  };
+  for (const [options, ports] of Object.entries(cases)) {
+    const { flows } = JSON.parse((await run(`${options} -o json`)).out) as FlowRecord;
+    assert.deepEqual([...new Set(flows.map(({ port }) => port))], ports, options);
+  }
+  for (const options of ["--port http", "--since 5", "--since 1h --until 2h", "--verdict drop", "--follow"])
+    assert.equal((await run(options)).code, 2, options);
+});
+
+test("flows reads its own output, sums exported lines, and reports a line that was cut off", async () => {
+  const saved = (await run("-o json")).out;
+  assert.equal((await run("-o json", saved)).out, saved);
+  const lines = (await run("-o ndjson")).out;
+  assert.equal((await run("-o json", lines)).out, saved);
+  const { out, err } = await run("--to db", `${lines}{"direction":"in\n\n{\n${lines}`);
+  assert.match(out, / 14 /);
+  assert.match(err, /2 incomplete lines/);
+  for (const input of ["", "kind: Pod\n", saved.slice(0, 500), RECORD.slice(0, 500), '{"direction":"up"}'])
+    assert.equal((await run("", input)).code, 1, input);
+});
+
+test("flows escapes the control characters that a node sends", async () => {
+  const text = "\x1b[2J";
+  const record = { ...testRecord([testFlow(WEB, OUTSIDE, { domain: text })]), gaps: [{ ...GAP, message: text }] };
+  const { out, err } = await run("", JSON.stringify(record));
+  for (const printed of [out, err]) assert.ok(printed.includes("\\u001b[2J") && !printed.includes(text), printed);
 });

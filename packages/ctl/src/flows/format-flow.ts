@@ -1,37 +1,56 @@
-import { joinHostPort, printable } from "@bulrush/base";
-import type { FlowRecord } from "@bulrush/dataplane";
-import type { DeniedFlowView } from "@bulrush/proto/admin";
+import { formatList, joinHostPort } from "@bulrush/base";
+import { type Connection, type FlowDecision, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { policyName } from "@bulrush/verdict";
 
-/** Formats a flow of the cluster as one line that is safe to print to a terminal. */
-export function formatClusterFlow(flow: DeniedFlowView): string {
-  const ends = `${formatEnd(flow.source, null)} -> ${formatEnd(flow.destination, flow.port)}`;
-  return formatLine(flow.lastAt, flow, `${ends} ${flow.protocol} on ${flow.node}`);
+export const TITLES: readonly string[] = [
+  "SOURCE",
+  "DESTINATION",
+  "PORT",
+  "VIA",
+  "VERDICT",
+  "COUNT",
+  "LAST SEEN",
+  "RULE",
+];
+
+/** Returns the cells of a connection under {@link TITLES}. They contain text from nodes, which the caller must escape. */
+export function connectionCells(connection: Connection, formatTime: (ms: number) => string): string[] {
+  const { latest, flows, allowed, answered, denied } = connection;
+  const { verdict } = latest.decision;
+  const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
+  const stagedVerdict = sides.some(({ decision, staged = decision }) => staged.verdict === "deny") ? "deny" : "allow";
+  const remarks = [
+    verdict === "allow" && answered === 0 && "no reply",
+    stagedVerdict !== verdict && `staged: ${stagedVerdict}`,
+  ].filter(Boolean);
+  const [count, earlier] = verdict === "allow" ? [allowed, denied] : [denied, allowed];
+  return [
+    ...[latest.source, latest.destination].map((end) => peerName(end) + (end.kind === "unknown" ? " (unknown)" : "")),
+    `${latest.port === undefined ? "" : `${latest.port}/`}${latest.protocol.toUpperCase()}`,
+    formatList([...new Set(flows.flatMap(viaText))], 2) || "-",
+    remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`,
+    earlier === 0 ? String(count) : `${count} (+${earlier} ${verdict === "allow" ? "denied" : "allowed"})`,
+    formatTime((flows[0] ?? latest).lastMs),
+    causes(connection, sides).join("; "),
+  ];
 }
 
-/** Formats a record of the local agent as one line that is safe to print to a terminal. */
-export function formatLocalFlow(flow: FlowRecord): string {
-  const ends = `${withPort(flow.source, flow.sourcePort)} -> ${withPort(flow.destination, flow.destinationPort)}`;
-  const icmp = flow.icmp === undefined ? "" : ` type ${flow.icmp.type} code ${flow.icmp.code}`;
-  return formatLine(new Date(flow.atMs).toISOString(), flow, `${flow.endpoint || "-"} ${ends} ${flow.protocol}${icmp}`);
+function viaText({ service, domain, destination }: RecordedFlow): string | [] {
+  if (domain !== undefined || service === undefined) return domain ?? [];
+  const name = service.name?.replace(`${destination.namespace}/`, "");
+  const host = name === undefined ? service.address : `svc/${name}`;
+  return service.port === undefined ? host : joinHostPort(host, service.port);
 }
 
-function formatLine(at: string, flow: DeniedFlowView | FlowRecord, traffic: string): string {
-  const { verdict, direction, tier, policy, rule, packets, resolved } = flow;
-  const parts = rule === "end of tier" ? ["the end of tier", tier] : [tier && `tier ${tier}`, policy, rule];
-  const decider = parts.filter((part) => part !== "");
-  const count = packets === 1 ? [] : [`(${packets} packets)`];
-  const name = resolved === undefined ? [] : [`[${resolved.name}: ${resolved.reason}]`];
-  return [at, verdict === "deny" ? "denied" : "logged", direction, traffic, "by", ...decider, ...count, ...name]
-    .map((part) => printable(part))
-    .join(" ");
-}
-
-function formatEnd({ address, namespace, name }: DeniedFlowView["source"], port: number | null): string {
-  const text = withPort(address, port ?? undefined);
-  return name === null ? text : `${namespace === null ? "" : `${namespace}/`}${name} (${text})`;
-}
-
-function withPort(address: string, port: number | undefined): string {
-  if (port === undefined) return address;
-  return joinHostPort(address, port);
+/** @param sides The latest flow of each end. */
+function causes({ latest, flows }: Connection, sides: readonly RecordedFlow[]): string[] {
+  const cause = ({ by }: FlowDecision): string => by || "unknown";
+  // An end that no policy selects says little if the other end has a rule.
+  const byRule = sides.filter(({ decision }) => decision.verdict === latest.decision.verdict && decision.tier !== "");
+  const texts = [
+    ...(byRule.length > 0 ? byRule : [latest]).flatMap(({ decision, domainReason }) => [cause(decision), domainReason]),
+    ...sides.map(({ decision, staged }) => staged && staged.verdict !== decision.verdict && `staged: ${cause(staged)}`),
+    ...flows.map(({ loggedBy }) => loggedBy && `logged by ${policyName(loggedBy)}`),
+  ];
+  return [...new Set(texts.flatMap((text) => text || []))];
 }

@@ -27,7 +27,7 @@ export async function* readLines(path: string, io: CommandIo): AsyncGenerator<In
 }
 
 /** Yields the lines of a stream. Throws if one is longer than {@link MAX_LINE_BYTES}. */
-export async function* splitLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+async function* splitLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let rest: Buffer<ArrayBufferLike> = Buffer.alloc(0);
   for await (const chunk of source) {
     let start = 0;

@@ -38,7 +38,7 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
 }
 
 /** Lists a collection. A type that the API server does not serve has no objects. */
-async function list<T>(config: KubernetesDatastoreConfig, collection: Collection): Promise<T[]> {
+export async function listCollection<T>(config: KubernetesDatastoreConfig, collection: Collection): Promise<T[]> {
   const transport = await openTransport(config, systemClock({ keepAlive: true }));
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const found: T[] = [];
@@ -64,7 +64,7 @@ export async function servesAdmissionPolicies(config: KubernetesDatastoreConfig)
 /** Lists KubeVirt's migrations. Without permission there are none, and the machines' pods are the only evidence. */
 export async function readMigrations(config: KubernetesDatastoreConfig): Promise<Resource[]> {
   const collection = { apiVersion: "kubevirt.io/v1", plural: "virtualmachineinstancemigrations" };
-  return list<Resource>(config, collection).catch((error: unknown) => {
+  return listCollection<Resource>(config, collection).catch((error: unknown) => {
     if (hasCode(error, "KUBE_UNAUTHORIZED")) return [];
     throw error;
   });
@@ -72,7 +72,7 @@ export async function readMigrations(config: KubernetesDatastoreConfig): Promise
 
 /** Lists the Nodes, with the status and annotations that the datastore drops. Throws a coded error on failure. */
 export function readNodes(config: KubernetesDatastoreConfig): Promise<V1Node[]> {
-  return list<V1Node>(config, { apiVersion: "v1", plural: "nodes" });
+  return listCollection<V1Node>(config, { apiVersion: "v1", plural: "nodes" });
 }
 
 /** A container of a DaemonSet. */
@@ -89,11 +89,12 @@ export interface NodeContainer {
 
 /** Lists the containers of all DaemonSets. Throws a coded error if they cannot be listed. */
 export async function readNodeContainers(config: KubernetesDatastoreConfig): Promise<readonly NodeContainer[]> {
-  const daemonSets = await list<V1DaemonSet>(config, { apiVersion: "apps/v1", plural: "daemonsets" });
+  const daemonSets = await listCollection<V1DaemonSet>(config, { apiVersion: "apps/v1", plural: "daemonsets" });
   return daemonSets.flatMap((daemonSet) => {
     const { namespace = "", name: daemonSetName } = daemonSet.metadata ?? {};
     const configMap = async (name: string): Promise<Readonly<Record<string, string>>> =>
-      (await list<V1ConfigMap>(config, { apiVersion: "v1", plural: "configmaps", namespace, name }))[0]?.data ?? {};
+      (await listCollection<V1ConfigMap>(config, { apiVersion: "v1", plural: "configmaps", namespace, name }))[0]
+        ?.data ?? {};
     return (daemonSet.spec?.template.spec?.containers ?? []).map((container) => ({
       owner: `DaemonSet ${namespace}/${daemonSetName}`,
       daemonSet,

@@ -21,19 +21,27 @@ export async function printResourceTable(
   await printRows(out, titles, rows);
 }
 
-/** Prints an aligned table with a header. Control characters are escaped because cells may contain untrusted text. */
+/**
+ * Prints an aligned table with a header. Control characters are escaped because cells may contain untrusted text.
+ *
+ * @param continued The column widths that an earlier call returned, to add rows to its table.
+ */
 export async function printRows(
   out: Output,
   titles: readonly string[],
   texts: readonly (readonly string[])[],
-): Promise<void> {
+  continued?: readonly number[],
+): Promise<readonly number[]> {
   const rows = texts.map((cells) => cells.map(printable));
-  const widths = titles.map((title, i) => rows.reduce((max, row) => Math.max(max, row[i]?.length ?? 0), title.length));
+  const widths = titles.map((title, i) =>
+    rows.reduce((max, row) => Math.max(max, row[i]?.length ?? 0), continued?.[i] ?? title.length),
+  );
   const line = (cells: readonly string[]): string =>
     cells
       .map((cell, i) => cell.padEnd(widths[i] ?? 0))
       .join("   ")
       .trimEnd();
-  await out.write(`${out.style("bold", line(titles))}\n`);
+  if (continued === undefined) await out.write(`${out.style("bold", line(titles))}\n`);
   for (const row of rows) await out.write(`${line(row)}\n`);
+  return widths;
 }

@@ -1,4 +1,13 @@
-import { type DocumentOptions, type ParseOptions, type ScalarTag, type SchemaOptions, stringify } from "yaml";
+import {
+  Document,
+  type DocumentOptions,
+  isScalar,
+  type ParseOptions,
+  type ScalarTag,
+  type SchemaOptions,
+  stringify,
+  visit,
+} from "yaml";
 import { mapTag, seqTag, stringTag } from "yaml/util";
 
 type ScalarValue = string | number | boolean | null;
@@ -78,4 +87,14 @@ export const YAML_OPTIONS: DocumentOptions & ParseOptions & SchemaOptions = {
 /** Formats JSON data as one YAML document, ending in a newline, that kubectl and Bulrush read back unchanged. */
 export function formatYaml(value: unknown): string {
   return stringify(value, { ...YAML_OPTIONS, aliasDuplicateObjects: false, lineWidth: 0 });
+}
+
+/** Like {@link formatYaml}, but in flow style on one line, without a newline. */
+export function formatInlineYaml(value: unknown): string {
+  const document = new Document(value, { ...YAML_OPTIONS, aliasDuplicateObjects: false });
+  visit(document, (_, node) => {
+    // In flow style, kubectl's parser rejects an unquoted "::/0".
+    if (isScalar(node) && String(node.value).includes(":")) node.type = "QUOTE_DOUBLE";
+  });
+  return document.toString({ collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
 }

@@ -1,14 +1,27 @@
+import { printable } from "@bulrush/base";
 import type { LabeledItem } from "@bulrush/calc";
-import { cidrOf, formatCidr } from "@bulrush/ip";
+import { type Address, cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
 import { hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
+import { lastingLabels, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Direction } from "./evaluate-policies.ts";
 import { type Packet, protocolText } from "./packet.ts";
 import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 
+type Label = readonly [name: string, value: string];
+
 /** Labels that conventionally identify an application. */
 const IDENTITY = /^(?:app|k8s-app|component|app\.kubernetes\.io\/(?:name|instance|component))$/;
 /** Labels that differ between the replicas or versions of an application. */
-const VOLATILE = /(?:hash|uid|pod-name|-index|generation|version|chart|job-name)$/;
+const VOLATILE = /(?:hash|uid|pod-name|-index|generation|revision|version|chart|job-name|run[-_]id)$/;
+
+/**
+ * Returns the subsets of a pod's labels that can select its application in every replica and version, shortest first.
+ * Returns none if the pod has no such label.
+ */
+export function labelChoices(labels: readonly Label[]): Label[][] {
+  const stable = labels.filter(([name]) => scopeOf(name) === "own" && !VOLATILE.test(name));
+  return [stable.filter(([name]) => IDENTITY.test(name)), stable].filter(({ length }) => length > 0);
+}
 
 /**
  * Returns a NetworkPolicy rule that allows a packet, as one line of YAML. A trailing comment says why the rule has to
@@ -23,31 +36,72 @@ export function missingRule(
   pod: LabeledItem | undefined,
   isUnknown: boolean,
 ): string {
-  const comments: string[] = [];
   const address = direction === "ingress" ? packet.source : packet.destination;
-  let peer: string;
+  const traffic = { direction, protocol: protocolText(packet.protocol), port: packet.port };
   if (pod !== undefined && address !== undefined) {
     const own = [...pod.labels].filter(([name]) => scopeOf(name) === "own");
-    const choices = [own.filter(([name]) => IDENTITY.test(name)), own.filter(([name]) => !VOLATILE.test(name)), own];
-    const labels = choices.find(({ length }) => length > 0) ?? [];
-    if (labels.length === 0)
-      comments.push(`${itemName(pod, address)} has no labels, so this selects its whole namespace`);
-    const namespace = selectorYaml([[NAMESPACE_NAME_LABEL, pod.labels.get(NAMESPACE_LABEL) ?? ""]]);
-    peer = `namespaceSelector: ${namespace}, podSelector: ${selectorYaml(labels)}`;
-  } else {
-    if (address === undefined) comments.push("a NetworkPolicy cannot name the peer; narrow the CIDR to its addresses");
-    if (isUnknown) comments.push("if the peer is a pod, use --live for a rule that selects it by label");
-    const cidr = address === undefined ? (packet.ipVersion === 4 ? "0.0.0.0/0" : "::/0") : formatCidr(cidrOf(address));
-    peer = `ipBlock: {cidr: ${scalar(cidr)}}`;
+    return ruleYaml(traffic, podPeer(itemName(pod, address), pod.labels.get(NAMESPACE_LABEL) ?? "", own));
   }
-  const protocol = protocolText(packet.protocol).toUpperCase();
-  const ports = `, ports: [{protocol: ${protocol}${packet.port ? `, port: ${packet.port}` : ""}}]`;
-  if (!hasPorts(packet.protocol)) comments.push(`a NetworkPolicy cannot name protocol ${protocol}, so this allows all`);
-  const rule = `{${direction === "ingress" ? "from" : "to"}: [{${peer}}]${hasPorts(packet.protocol) ? ports : ""}}`;
+  if (address !== undefined) {
+    const comment = isUnknown ? "if the peer is a pod, use --live for a rule that selects it by label" : "";
+    return ruleYaml(traffic, addressPeer(address, comment));
+  }
+  return ruleYaml(traffic, {
+    yaml: `ipBlock: {cidr: ${scalar(packet.ipVersion === 4 ? "0.0.0.0/0" : "::/0")}}`,
+    comment: "a NetworkPolicy cannot name the peer; narrow the CIDR to its addresses",
+  });
+}
+
+/**
+ * Like {@link missingRule}, for the end at which a flow was recorded. The rule belongs under `spec.ingress` or
+ * `spec.egress`, as in `flow.direction`. Returns undefined if that end is not a pod, or the peer has no valid address.
+ */
+export function allowingRule(flow: RecordedFlow): string | undefined {
+  const [own, peer] = flow.direction === "ingress" ? [flow.destination, flow.source] : [flow.source, flow.destination];
+  if (own.kind !== "workload") return undefined;
+  if (peer.namespace !== undefined) {
+    const pods = podPeer(peerName(peer), peer.namespace, lastingLabels(peer));
+    const comment = "you may not read the peer's labels, so this selects its whole namespace";
+    return ruleYaml(flow, peer.kind === "hidden" ? { ...pods, comment } : pods);
+  }
+  let comment = "";
+  if (peer.kind === "node") comment = "this is one address of one node; add the other nodes that the peer can run on";
+  else if (peer.kind === "unknown") comment = "the address may have been a pod's; if so, select the pod by label";
+  else if (flow.domain !== undefined) comment = "the domain name may have other addresses";
+  const address = parseAddress(peer.address);
+  return address && ruleYaml(flow, addressPeer(address, comment));
+}
+
+interface RulePeer {
+  readonly yaml: string;
+  readonly comment: string;
+}
+
+function podPeer(name: string, namespace: string, own: readonly Label[]): RulePeer {
+  const labels = labelChoices(own)[0] ?? own;
+  return {
+    yaml: `namespaceSelector: ${selectorYaml([[NAMESPACE_NAME_LABEL, namespace]])}, podSelector: ${selectorYaml(labels)}`,
+    comment: labels.length === 0 ? `${printable(name)} has no labels, so this selects its whole namespace` : "",
+  };
+}
+
+function addressPeer(address: Address, comment: string): RulePeer {
+  return { yaml: `ipBlock: {cidr: ${scalar(formatCidr(cidrOf(address)))}}`, comment };
+}
+
+function ruleYaml(
+  { direction, protocol, port }: { direction: Direction; protocol: string; port?: number | undefined },
+  peer: RulePeer,
+): string {
+  const name = printable(protocol.toUpperCase());
+  const ports = hasPorts(protocol) ? `, ports: [{protocol: ${name}${port ? `, port: ${port}` : ""}}]` : "";
+  const rule = `{${direction === "ingress" ? "from" : "to"}: [{${peer.yaml}}]${ports}}`;
+  const widening = ports === "" ? `a NetworkPolicy cannot name protocol ${name}, so this allows all` : "";
+  const comments = [peer.comment, widening].filter((comment) => comment !== "");
   return comments.length === 0 ? rule : `${rule}  # ${comments.join("; ")}`;
 }
 
-function selectorYaml(labels: readonly (readonly [string, string])[]): string {
+function selectorYaml(labels: readonly Label[]): string {
   const pairs = labels.map(([name, value]) => `${scalar(name)}: ${scalar(value)}`);
   return pairs.length === 0 ? "{}" : `{matchLabels: {${pairs.join(", ")}}}`;
 }

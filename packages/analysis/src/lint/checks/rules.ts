@@ -3,6 +3,9 @@ import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
+/** Lists the policy types that have no rules on purpose. An empty list cannot say so, because the API server drops it. */
+export const DENY_ALL_ANNOTATION = "bulrush.io/deny-all";
+
 /** Warns about mistakes within a policy: types that do not match the rules, log-only rules and unreachable rules. */
 export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
   for (const policy of policies) {
@@ -16,8 +19,9 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
         yield { code: "rules-without-type", entry, path: ["spec", direction], message };
         continue;
       }
+      const isIntended = entry.resource.metadata.annotations?.[DENY_ALL_ANNOTATION]?.includes(typeOf(view)) === true;
       // Do not warn about a policy that has no rules at all, because that is the usual way to write a default deny.
-      if (isInTypes && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
+      if (isInTypes && rules.length === 0 && hasRules && !isIntended && deniesWithoutRules(policy, endsInDeny)) {
         const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied unless another policy allows or passes it`;
         yield { code: "type-without-rules", entry, path: typesField(policy), message };
       }

@@ -1,0 +1,118 @@
+/** Tells the reader of a draft what the record could not show. */
+import { formatList } from "@bulrush/base";
+import { peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import type { DraftPolicy } from "./policy-yaml.ts";
+import { remoteEnd } from "./rules.ts";
+import type { Surroundings } from "./surroundings.ts";
+import type { Term, Workload } from "./workloads.ts";
+
+/** The pods to which one drafted policy applies. */
+export interface Subject {
+  readonly workload: Workload;
+  readonly selector: readonly Term[];
+  /** That workload, and the others that the selector cannot exclude. */
+  readonly members: readonly Workload[];
+  /** Their flows that need a rule. */
+  readonly flows: readonly RecordedFlow[];
+}
+
+export function flowText({ source, destination, domain, protocol, port }: RecordedFlow): string {
+  return `${peerName(source)} -> ${domain ?? peerName(destination)} ${protocol.toUpperCase()}${port ? ` ${port}` : ""}`;
+}
+
+/** Returns the message "TITLE: a, b", or none if there are no names. */
+export function listed(title: string, names: Iterable<string>): string[] {
+  const sorted = [...new Set(names)].sort();
+  return sorted.length === 0 ? [] : [`${title}: ${formatList(sorted, 10)}`];
+}
+
+export function blindSpots(
+  namespace: string,
+  subjects: readonly Subject[],
+  policies: readonly DraftPolicy[],
+  around: Surroundings,
+): string[] {
+  const { workloads, dnsCache } = around;
+  const where = (title: string, test: (subject: Subject) => boolean): string[] => {
+    const names = subjects.filter(test).map(({ members }) => members.map(({ name }) => name).join(" and "));
+    return listed(title, names);
+  };
+  const covered = new Set(subjects.flatMap(({ members }) => members));
+  const idle = workloads
+    .in(namespace)
+    .filter((each) => !covered.has(each) && !workloads.isGone(each))
+    .map(({ kind, name }) => `${kind} ${name}${kind === "CronJob" ? " (it may not have run)" : ""}`);
+  const gone = subjects
+    .flatMap(({ flows }) => flows.flatMap((flow) => workloads.of(remoteEnd(flow)) ?? []))
+    .concat(workloads.in(namespace))
+    .flatMap((peer) => (workloads.isGone(peer) ? `${peer.namespace}/${peer.name}` : []));
+  const ofRules = policies.flatMap(({ name, directions }) =>
+    directions.flatMap(({ rules }) => rules.flatMap(({ warnings }) => warnings.map((text) => ({ name, text })))),
+  );
+  const lacksDns = ({ flows }: Subject): boolean => {
+    const ports = flows
+      .filter(({ direction }) => direction === "egress")
+      .map(({ port, service }) => service?.port ?? port);
+    return ports.length > 0 && !ports.includes(53) && dnsCache.length === 0;
+  };
+  return [
+    ...listed("No policy for workloads without answered traffic, and no rule lets them reach the others", idle),
+    ...listed(
+      "No policy for workloads that no longer exist. Unless they will run again, delete the rules that allow them",
+      gone,
+    ),
+    ...where(
+      "Workloads share a policy, because no lasting label tells them apart",
+      ({ members }) => members.length > 1,
+    ),
+    ...where(
+      "A policy also selects future pods, because its workload has no lasting label. Add one to",
+      ({ workload }) => workload.identity.length === 0,
+    ),
+    ...where(
+      "Selectors have extra terms, because they would also select other workloads",
+      ({ workload: { identity }, selector }) => identity.length > 0 && selector.length > identity.length,
+    ),
+    ...where(
+      "DNS is denied where no lookup was recorded. Add a rule if they resolve names only at startup, or use a node-local cache",
+      lacksDns,
+    ),
+    ...listed(
+      "A domain name rule opens an address at its next lookup. Restart the clients that cache addresses",
+      policies.filter(hasDomains).map(({ name }) => name),
+    ),
+    ...serviceWarnings(subjects, around),
+    ...Array.from(
+      Map.groupBy(ofRules, ({ text }) => text),
+      ([text, group]) => {
+        return `In ${formatList([...new Set(group.map(({ name }) => name))])}: ${text}`;
+      },
+    ),
+  ];
+}
+
+function hasDomains({ directions }: DraftPolicy): boolean {
+  return directions.some(({ rules }) => rules.some(({ peers }) => "domain" in peers));
+}
+
+function serviceWarnings(subjects: readonly Subject[], { services }: Surroundings): string[] {
+  const exposed: string[] = [];
+  const uneven: string[] = [];
+  const clientsOf = ({ flows }: Subject): string[] =>
+    flows.flatMap(({ direction, source }) => (direction === "ingress" && source.namespace ? peerName(source) : []));
+  for (const [name, { backends, isExposed }] of services) {
+    const drafted = subjects.filter(({ members }) => members.some((member) => backends.includes(member)));
+    if (isExposed && drafted.length > 0) exposed.push(name);
+    const clients = new Set(drafted.flatMap(clientsOf));
+    for (const subject of drafted)
+      for (const client of clients.difference(new Set(clientsOf(subject))))
+        uneven.push(`${client} -> ${subject.workload.name} (Service ${name})`);
+  }
+  return [
+    ...listed("New external clients of these Services are denied, unless an ipBlock covers them", exposed),
+    ...listed(
+      "Some backends of a Service deny a client that has so far reached only the others. Add rules for",
+      uneven,
+    ),
+  ];
+}

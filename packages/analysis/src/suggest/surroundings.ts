@@ -1,0 +1,103 @@
+/** What a draft needs to know besides the flows. Every part may be missing, because a tenant may not read it. */
+import type { Cidr } from "@bulrush/ip";
+import {
+  allNodeAddresses,
+  isObject,
+  type NodeResource,
+  nodeAddresses,
+  type StringMap,
+  type Update,
+} from "@bulrush/model";
+import type { RecordedFlow } from "@bulrush/proto/flows";
+import { listOf } from "../lint/policy-view.ts";
+import { CLUSTER_DNS } from "../peers/cluster-dns.ts";
+import { objectAt } from "../repository/object-at.ts";
+import type { RepositoryResource } from "../repository/repository.ts";
+import { addressCover, type Block, parseNetworks } from "./networks.ts";
+import { selectsAnyPod, termsOf, type Workload, Workloads } from "./workloads.ts";
+
+/** The address of NodeLocal DNSCache in the Kubernetes documentation. */
+const NODE_LOCAL_DNS = "169.254.20.10";
+
+export interface KnownState {
+  /** The resources that could be read, with a stand-in Pod for each controller. */
+  readonly resources: readonly RepositoryResource[];
+  /** The key-value pairs of those resources, without the stand-ins. */
+  readonly updates: readonly Update[];
+}
+
+interface Service {
+  readonly backends: readonly Workload[];
+  /** The addresses in its EndpointSlices. */
+  readonly endpoints: readonly string[];
+  /** Whether it has a node port or a load balancer. */
+  readonly isExposed: boolean;
+  /** Whether external clients keep their addresses, because no node forwards them to another. */
+  readonly isLocal: boolean;
+}
+
+export interface Surroundings {
+  readonly workloads: Workloads;
+  /** By `namespace/name`. */
+  readonly services: ReadonlyMap<string, Service>;
+  /** False if the nodes' addresses are only those in the record. */
+  readonly hasNodes: boolean;
+  /** The nodes' own addresses, and all their addresses, including those of tunnels and gateways. */
+  readonly nodes: { readonly own: ReadonlySet<string>; readonly all: ReadonlySet<string> };
+  /** The addresses of NodeLocal DNSCache, if the cluster has it. */
+  readonly dnsCache: readonly string[];
+  readonly cover: (addresses: readonly Cidr[]) => Block[];
+}
+
+export function surroundingsOf({ resources, updates }: KnownState, flows: readonly RecordedFlow[]): Surroundings {
+  const peers = flows.flatMap(({ source, destination }) => [source, destination]);
+  const addressesOf = (kind: string): string[] => peers.flatMap((peer) => (peer.kind === kind ? peer.address : []));
+  const ofKind = (kind: string) => resources.flatMap(({ resource }) => (resource.kind === kind ? resource : []));
+  const workloads = new Workloads(resources, peers);
+  const nodes = updates.flatMap(({ key, value }) =>
+    key.type === "Resource" && key.kind === "Node" ? (value as NodeResource) : [],
+  );
+  const recorded = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
+  const slices = Map.groupBy(
+    ofKind("EndpointSlice"),
+    ({ metadata }) => `${metadata.namespace}/${metadata.labels?.["kubernetes.io/service-name"]}`,
+  );
+  const services = ofKind("Service").map(({ metadata: { namespace = "default", name }, spec }): [string, Service] => {
+    const terms = termsOf(Object.entries(objectAt(spec, "selector") as StringMap));
+    const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listOf(slice, "endpoints")) ?? [];
+    const { type, externalTrafficPolicy } = objectAt(spec);
+    const service = {
+      backends: workloads.in(namespace).filter((each) => terms.length > 0 && each.exists && selectsAnyPod(terms, each)),
+      endpoints: endpoints.filter(isObject).flatMap((endpoint) => listOf(endpoint, "addresses").map(String)),
+      isExposed: type === "NodePort" || type === "LoadBalancer",
+      isLocal: externalTrafficPolicy === "Local",
+    };
+    return [`${namespace}/${name}`, service];
+  });
+  const ofSystem = (kind: string) =>
+    ofKind(kind).filter(({ metadata }) => metadata.namespace === CLUSTER_DNS.namespace);
+  const hasDnsCache = ofSystem("Pod").some(({ metadata }) => metadata.labels?.["k8s-app"] === "node-local-dns");
+  const dns = ofSystem("Service").find(({ metadata }) => metadata.name === CLUSTER_DNS.service);
+  const podNetworks = [
+    ...addressesOf("workload"),
+    ...nodes.flatMap(({ status }) => listOf(status, "podCIDRs").map(String)),
+    ...ofKind("IPPool").map(({ spec }) => String(objectAt(spec)["cidr"])),
+  ];
+  return {
+    workloads,
+    services: new Map(services),
+    hasNodes: nodes.length > 0,
+    nodes: {
+      own: new Set(nodes.map(nodeAddresses).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6])),
+      all: new Set([...recorded, ...nodes.flatMap(allNodeAddresses)]),
+    },
+    // In kube-proxy's iptables mode, the cache also listens at the Service's address.
+    dnsCache: hasDnsCache ? [NODE_LOCAL_DNS, String(objectAt(dns?.spec)["clusterIP"])] : [],
+    cover: addressCover(parseNetworks(podNetworks)),
+  };
+}
+
+/** Returns true for an address that means the same on every node, such as a DNS cache or a metadata server. */
+export function isLinkLocal(address: string): boolean {
+  return /^(?:169\.254\.|fe80:)/.test(address);
+}

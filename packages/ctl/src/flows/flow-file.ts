@@ -1,0 +1,95 @@
+import { messageOf, pluralize, printable, pushAll } from "@bulrush/base";
+import { isObject } from "@bulrush/model";
+import { flowRecord, recordedFlow } from "@bulrush/proto/admin";
+import {
+  addFlows,
+  type FlowGap,
+  flowKey,
+  type FlowQuery,
+  type FlowRecord,
+  matchesQuery,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
+import * as v from "valibot";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError } from "../errors.ts";
+import { readLines } from "../input/lines.ts";
+
+const MAX_DOCUMENT_CHARS = 400_000_000;
+
+/**
+ * Answers a query from files that hold a saved record or exported JSON lines. A line that was cut off becomes a gap.
+ *
+ * @throws CtlError CTL_INPUT if a file is unreadable or has other content, or if all files are empty.
+ */
+export async function readFlowFiles(paths: readonly string[], query: FlowQuery, io: CommandIo): Promise<FlowRecord> {
+  const { sinceMs = 0, untilMs = Infinity, limit = Infinity } = query;
+  const flows = new Map<string, RecordedFlow>();
+  const gaps: FlowGap[] = [];
+  const losses = new Map<string, FlowGap["kind"]>();
+  const nodeNames = new Set<string>();
+  let [fromMs, toMs, nodes] = [Infinity, 0, 0];
+  for (const path of paths)
+    for await (const part of readParts(path, io, (message) => losses.set(message, "storage"))) {
+      fromMs = Math.min(fromMs, part.fromMs);
+      toMs = Math.max(toMs, part.toMs);
+      nodes = Math.max(nodes, part.nodes);
+      pushAll(gaps, part.gaps);
+      for (const flow of part.flows) {
+        nodeNames.add(flow.node);
+        if (!matchesQuery(flow, query)) continue;
+        const key = flowKey(flow);
+        if (flows.size < limit || flows.has(key)) flows.set(key, addFlows(flows.get(key), flow));
+        else losses.set(`only the first ${limit} flows were read`, "truncated");
+      }
+    }
+  if (fromMs === Infinity) throw inputError(`No flows found in ${paths.join(", ")}`);
+  toMs = Math.min(toMs, untilMs);
+  fromMs = Math.min(Math.max(fromMs, sinceMs), toMs);
+  return {
+    fromMs,
+    toMs,
+    nodes: Math.max(nodes, nodeNames.size),
+    flows: [...flows.values()].sort((a, b) => b.lastMs - a.lastMs),
+    gaps: [
+      ...Array.from(losses, ([message, kind]) => ({ kind, node: "", fromMs, toMs, message })),
+      ...gaps.filter((gap) => gap.toMs >= sinceMs && gap.fromMs <= untilMs),
+    ],
+  };
+}
+
+/** Yields each JSON value of a file as a record. A value is one line, or is indented between the lines `{` and `}`. */
+async function* readParts(path: string, io: CommandIo, onLoss: (message: string) => void): AsyncGenerator<FlowRecord> {
+  let document = "";
+  let cutLines = 0;
+  for await (const { number, text } of readLines(path, io)) {
+    // The export can be cut off after its first character.
+    if (document === "{" && text.startsWith("{")) [document, cutLines] = ["", cutLines + 1];
+    const isIndented = document !== "" || text === "{";
+    document += text.trim();
+    if (document.length > MAX_DOCUMENT_CHARS) throw inputError(`${path} is too large; save a shorter period`);
+    if (isIndented && text !== "}") continue;
+    try {
+      yield asRecord(JSON.parse(document));
+    } catch (error) {
+      const field = v.isValiError(error) && v.getDotPath(error.issues[0]);
+      const reason = printable(`${field ? `${field}: ` : ""}${messageOf(error)}`);
+      if (error instanceof SyntaxError && !isIndented && text.startsWith("{")) cutLines++;
+      else throw inputError(`${path}:${number}: Not a flow record or an exported flow: ${reason}`, error);
+    }
+    document = "";
+  }
+  if (document !== "") throw inputError(`${path} ends in the middle of a flow record`);
+  if (cutLines > 0) onLoss(`${path} has ${pluralize(cutLines, "incomplete line")}`);
+}
+
+function asRecord(value: unknown): FlowRecord {
+  if (isObject(value) && "flows" in value) return v.parse(flowRecord, value);
+  if (isObject(value) && "gap" in value) {
+    const gaps = v.parse(flowRecord.entries.gaps, [value["gap"]]);
+    // A gap does not extend the observed period.
+    return { fromMs: Infinity, toMs: 0, nodes: 0, flows: [], gaps };
+  }
+  const flow = v.parse(recordedFlow, value);
+  return { fromMs: flow.firstMs, toMs: flow.lastMs, nodes: 0, flows: [flow], gaps: [] };
+}

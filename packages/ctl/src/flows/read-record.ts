@@ -1,0 +1,130 @@
+/** Reads the flow record from a cluster, from the agent on this host, or from files. */
+import { existsSync } from "node:fs";
+import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
+import type { FlowGap, FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import { DEFAULT_SOCKET, queryAgent, SOCKET_OPTION } from "../agent/agent-client.ts";
+import { namesCluster } from "../cli/cluster-options.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { withProgress } from "../cli/progress.ts";
+import { usageError } from "../errors.ts";
+import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
+import { flowReader } from "../fleet/flow-reader.ts";
+import { addressesLocalHost, needsDirectory } from "../standalone/find-host.ts";
+import { readFlowFiles } from "./flow-file.ts";
+
+/** The largest limit that a query may have. */
+const MAX_FLOWS = 100_000;
+const MAX_GAP_LINES = 10;
+
+/** The options that select the source and the period of the record. */
+export const RECORD_OPTIONS: readonly OptionSpec[] = [
+  {
+    name: "since",
+    value: "TIME",
+    doc: "Use the flows since a time, such as 2030-01-01T12:00:00Z, or of a last period, such as 30m or 7d. Default: the whole record.",
+  },
+  { name: "until", value: "TIME", doc: "Use the flows until a time, in the forms of --since." },
+  {
+    name: "flows",
+    value: "FILE",
+    doc: 'Read flows from the output of "flows -o json" or from exported JSON lines, or - for standard input. Can be repeated.',
+  },
+  SOCKET_OPTION,
+  ...ADMIN_OPTIONS,
+];
+
+export interface RecordSource {
+  readonly kind: "cluster" | "host" | "file";
+  /** Returns the latest 100,000 matching flows of the selected period. Throws CTL_INPUT if the source fails. */
+  read(query: FlowQuery): Promise<FlowRecord>;
+}
+
+/** Returns the source that {@link RECORD_OPTIONS} select. Throws CTL_USAGE if they are invalid. */
+export async function openRecord(args: Arguments, io: CommandIo): Promise<RecordSource> {
+  const sources = ["flows", "socket", "admin"].filter((name) => args.has(name));
+  if (sources.length > 1) throw usageError(`--${sources[0]} cannot be used with --${sources[1]}`);
+  const [sinceMs, untilMs] = [timeOption(args, "since"), timeOption(args, "until")];
+  if ((sinceMs ?? 0) > (untilMs ?? Date.now())) throw usageError("--since must be in the past, and before --until");
+  const defaults = {
+    limit: MAX_FLOWS,
+    ...(sinceMs !== undefined && { sinceMs }),
+    ...(untilMs !== undefined && { untilMs }),
+  };
+  const clock = systemClock({ keepAlive: false });
+  const source = (kind: RecordSource["kind"], read: RecordSource["read"]): RecordSource => ({
+    kind,
+    read: (query) => withProgress(io.err, clock, () => "Reading the flow record", read({ ...defaults, ...query })),
+  });
+  if (args.has("flows")) return source("file", (query) => readFlowFiles(args.all("flows"), query, io));
+  const hasNoCluster = !args.has("admin") && !namesCluster(args) && needsDirectory(io.env);
+  if ((hasNoCluster && existsSync(DEFAULT_SOCKET)) || (await addressesLocalHost(args, io)))
+    return source("host", (query) =>
+      queryAgent(args, `/api/v1/flows?query=${encodeURIComponent(JSON.stringify(query))}`),
+    );
+  return source("cluster", flowReader(args, io));
+}
+
+/** Reads the record once. See {@link openRecord}. */
+export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<FlowRecord> {
+  return (await openRecord(args, io)).read(query);
+}
+
+function timeOption(args: Arguments, name: string): number | undefined {
+  const text = args.get(name);
+  if (text === undefined) return undefined;
+  const agoNs = parseDurationNs(text.replace(/^(\d+)d/, (_, days: string) => `${Number(days) * 24}h`));
+  if (agoNs !== undefined && agoNs >= 0) return Math.max(0, Math.floor(Date.now() - agoNs / 1e6));
+  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
+  if (ms >= 0) return ms;
+  throw usageError(`--${name} ${text} is neither a duration, such as 30m or 7d, nor a time in RFC 3339 format`);
+}
+
+/** Formats Unix milliseconds as an RFC 3339 time in whole seconds. */
+export function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** Formats a duration in one unit, such as 90s, 5m, 36h or 7d. */
+export function ageText(ms: number): string {
+  const units = [["d", 86_400_000] as const, ["h", 3_600_000] as const, ["m", 60_000] as const];
+  const [unit, size] = units.find(([, length]) => ms >= 2 * length) ?? ["s", 1000];
+  return `${Math.max(0, Math.floor(ms / size))}${unit}`;
+}
+
+/** Returns "FROM to TO (7d) on 3 nodes". */
+export function periodText({ fromMs, toMs, nodes }: Pick<FlowRecord, "fromMs" | "toMs" | "nodes">): string {
+  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}`;
+}
+
+/** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */
+export function gapTexts(gaps: readonly FlowGap[]): string[] {
+  const causes = Map.groupBy(gaps, ({ namespace, message }) => JSON.stringify([namespace, message]));
+  const lines = [...causes.values()].map((group) => {
+    const { namespace, message } = group[0] as FlowGap;
+    const nodes = [...new Set(group.flatMap(({ node }) => node || []))].sort();
+    const fromMs = group.reduce((min, gap) => Math.min(min, gap.fromMs), Infinity);
+    const toMs = group.reduce((max, gap) => Math.max(max, gap.toMs), 0);
+    const longestMs = group.reduce((max, gap) => Math.max(max, gap.toMs - gap.fromMs), 0);
+    const whose = namespace === undefined ? "" : ` of namespace ${namespace}`;
+    const where = nodes.length === 0 ? "" : ` on ${formatList(nodes)}`;
+    const parts = longestMs < toMs - fromMs ? ` (${group.length} gaps of up to ${ageText(longestMs)})` : "";
+    const when = `from ${timeText(fromMs)} to ${timeText(toMs)}${parts}`;
+    return printable(`Flows${whose} may be missing${where} ${when}: ${message}`);
+  });
+  if (lines.length <= MAX_GAP_LINES) return lines;
+  return [...lines.slice(0, MAX_GAP_LINES), `"bulrushctl flows -o json" lists all ${gaps.length} gaps`];
+}
+
+/** Prints warnings to standard error. */
+export async function reportWarnings(warnings: readonly string[], { err }: CommandIo): Promise<void> {
+  for (const warning of warnings) await err.write(`${err.style("yellow", "warning:")} ${printable(warning)}\n`);
+  await err.flush();
+}
+
+/** Prints the observed period and the gaps to standard error. */
+export async function reportCoverage(record: FlowRecord, io: CommandIo): Promise<void> {
+  await io.out.flush();
+  await io.err.write(`Observed ${periodText(record)}.\n`);
+  await reportWarnings(gapTexts(record.gaps), io);
+}

@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
+import { tempDirectory } from "@bulrush/testkit";
+import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
+import { runCli, TESTDATA } from "../testing/run-cli.ts";
+
+const CLUSTER = join(TESTDATA, "suggest", "cluster.yaml");
+const DRAFT = join(tempDirectory(), "draft.yaml");
+const WEB = { ...testPeer("shop/web"), address: "10.244.1.5", labels: { app: "web", "pod-template-hash": "x" } };
+const DB = { ...testPeer("shop/db"), address: "10.244.1.6", labels: { store: "db" } };
+const REPORT = { ...testPeer("shop/report"), address: "10.244.1.7", labels: { "job-name": "report-29000000" } };
+const DNS = { ...testPeer("kube-system/coredns"), address: "10.244.1.8", labels: { "k8s-app": "kube-dns" } };
+
+const external = (address: string): FlowPeer => ({ kind: "external", name: address, address });
+const node = (name: string, address: string): FlowPeer => ({ kind: "node", name, address });
+const via = (name: string) => ({ service: { name, address: "10.96.0.9", port: 443 } });
+const ingress: typeof testFlow = (from, to, fields) => testFlow(from, to, { ...fields, direction: "ingress" });
+const both = (...flow: Parameters<typeof testFlow>) => [testFlow(...flow), ingress(...flow)];
+
+const FLOWS: readonly RecordedFlow[] = [
+  ...both(WEB, DB, { port: 5432 }),
+  ...both(REPORT, WEB, { port: 8080, ...via("shop/web") }),
+  ...both(WEB, DNS, { protocol: "udp", port: 53 }),
+  ...both(WEB, DB, { protocol: "icmp", icmp: { type: 8, code: 0 } }).map(({ port: _port, ...flow }) => flow),
+  testFlow(WEB, node("a", "192.168.0.1"), { port: 6443, ...via("default/kubernetes") }),
+  testFlow(WEB, node("a", "192.168.0.1"), { port: 8126 }),
+  testFlow(WEB, external("198.51.100.7"), { port: 443, domain: "api.example.com" }),
+  testFlow({ ...WEB, address: "fd00::5" }, external("2001:db8::7"), { ipVersion: 6 }),
+  testFlow(WEB, external("198.51.100.9"), { protocol: "udp", port: 8125, answered: 0 }),
+  ...Array.from({ length: 20 }, (_, i) => ingress(external(`203.0.${i}.1`), WEB, { port: 8080, ...via("shop/web") })),
+  ingress(node("b", "10.244.2.0"), DB, { port: 9187 }),
+  ingress(node("a", "10.244.1.1"), DB, { port: 8081 }),
+  ingress({ kind: "hidden", namespace: "audit", name: "", address: "" }, DB, { port: 9000 }),
+  ingress({ ...external("10.244.2.77"), kind: "unknown" }, DB, { port: 5432 }),
+];
+
+function suggest(flows: readonly RecordedFlow[], ...options: string[]) {
+  return runCli(
+    ["suggest", "-n", "shop", "-f", CLUSTER, "--flows", "-", ...options],
+    JSON.stringify(testRecord(flows)),
+  );
+}
+
+for (const kind of ["kubernetes", "calico"])
+  test(`a ${kind} draft has no lint warning, and allows the same traffic after a failover`, async () => {
+    const { code, out, err } = await suggest(FLOWS, "--kind", kind);
+    assert.equal(code, 0, err);
+    assert.match(out, /"2001:db8::7\/128"/);
+    writeFileSync(DRAFT, out);
+    const files = ["-f", CLUSTER, "-f", DRAFT];
+    const lint = await runCli(["validate", ...files]);
+    assert.equal(lint.code, 0, lint.out + lint.err);
+    assert.doesNotMatch(lint.out + lint.err, /warning:/);
+    const cases = {
+      "shop/web shop/db 5432": "allow",
+      "shop/web shop/db 5433": "deny",
+      "shop/canary shop/db 5432": "deny",
+      "shop/report shop/canary 8080": "allow",
+      "shop/backup shop/web 8080": "deny",
+      "shop/web kube-system/coredns 53": "allow",
+      "shop/web 192.168.0.3 6443": "allow",
+      "shop/web 192.168.0.2 6443": "deny",
+      "shop/web 192.168.0.2 8126": "allow",
+      "shop/web api.example.com 443": kind === "calico" ? "allow" : "deny",
+      "8.8.8.8 shop/web 8080": "allow",
+      "10.244.2.0 shop/web 8080": "allow",
+      "10.244.2.9 shop/web 8080": "deny",
+      "10.244.1.0 shop/db 9187": "allow",
+      "10.244.1.1 shop/db 8081": "deny",
+      "10.244.2.77 shop/db 5432": "deny",
+    };
+    for (const [flow, verdict] of Object.entries(cases)) {
+      const [from = "", to = "", port = ""] = flow.split(" ");
+      const result = await runCli(["explain", ...files, "--from", from, "--to", to, "--port", port]);
+      assert.equal(result.out.split(" ")[0], verdict, `${flow}\n${result.out}${result.err}`);
+    }
+  });
+
+test("suggest says what the record could not show", async () => {
+  const { err } = await suggest(FLOWS);
+  for (const expected of [
+    /^Observed /,
+    /without answered traffic.*CronJob backup \(it may not have run\), Deployment canary/,
+    /no reply.*shop\/web -> 198.51.100.9 UDP 8125/,
+    /may have been a pod's: 10.244.2.77/,
+    /no lasting label.*: report/,
+    /DNS is denied.*: report/,
+    /widened \d+ addresses to all public IPv4 addresses/,
+    /may allow more: .*shop\/debug/,
+    /apply -f policies.yaml --confirm-within/,
+  ])
+    assert.match(err, expected);
+});
+
+test("another node's claim opens no ingress, and suggest fails on the connection that would break", async () => {
+  const intruder = testPeer("lab/intern");
+  const injected = { ...intruder, labels: { app: "x' || all() || app == 'x" } };
+  for (const claim of [testFlow(intruder, DB), ingress(intruder, DB, { unverified: true }), ingress(injected, DB)]) {
+    const { code, out, err } = await suggest([...FLOWS, claim]);
+    assert.deepEqual([code, out], [1, ""]);
+    assert.match(err, /Breaks lab\/intern -> shop\/db TCP 80/);
+    assert.equal((await suggest([...FLOWS, claim], "--force")).out, (await suggest(FLOWS)).out);
+  }
+});
+
+test("a draft allows NodeLocal DNSCache, whose traffic is not in the record", async () => {
+  const metadata = { name: "cache", namespace: "kube-system", labels: { "k8s-app": "node-local-dns" } };
+  writeFileSync(DRAFT, JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata, spec: { hostNetwork: true } }));
+  assert.match((await suggest(FLOWS, "-f", DRAFT)).out, /169\.254\.20\.10\/32/);
+});

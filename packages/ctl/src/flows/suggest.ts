@@ -1,0 +1,76 @@
+import { suggestPolicies } from "@bulrush/analysis/suggest";
+import { pluralize, printable } from "@bulrush/base";
+import type { Command } from "../cli/command.ts";
+import { selectedNamespace } from "../cluster/connection.ts";
+import { inputError, usageError } from "../errors.ts";
+import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
+import { EXCLUDE_OPTION, reportNotes } from "../input/repository.ts";
+import { readRecord, RECORD_OPTIONS, reportCoverage, reportWarnings } from "./read-record.ts";
+import { readVisibleState } from "./visible-state.ts";
+
+const KINDS = ["kubernetes", "calico"] as const;
+const MAX_LISTED = 20;
+
+export const suggest: Command = {
+  usage: ["suggest [-n NAMESPACE] [--since TIME] [--kind KIND] [--flows FILE] [-f PATH]"],
+  description: [
+    "Draft one NetworkPolicy for each workload of a namespace, which allows its recorded connections and denies its other ingress and egress. Denied and unanswered flows get no rule. The draft goes to standard output, and what the record could not show to standard error.",
+    "The command replays the record against the draft and the existing policies. If a connection that works now would break, it prints no draft and exits with 1.",
+    "Read the draft before you apply it: it also allows the unwanted connections that succeeded during the period.",
+  ],
+  options: [
+    RESOURCE_NAMESPACE_OPTION,
+    {
+      name: "kind",
+      value: "KIND",
+      doc: "Kind of NetworkPolicy: kubernetes, or calico, which can allow domain names. Default: kubernetes.",
+      choices: KINDS,
+    },
+    { name: "force", doc: "Print the draft even if it breaks recorded connections, or the record is truncated." },
+    { ...FILE_OPTION, doc: "Read workloads, Services and existing policies from manifests instead of the cluster." },
+    EXCLUDE_OPTION,
+    ...RECORD_OPTIONS,
+  ],
+  examples: [
+    { description: "Draft the policies of a namespace", command: "bulrushctl suggest -n shop > policies.yaml" },
+    { description: "Allow external services by name", command: "bulrushctl suggest -n shop --kind calico --since 7d" },
+  ],
+  async run(args, io) {
+    if (args.positionals.length > 0 || args.has("all-namespaces"))
+      throw usageError("suggest drafts the policies of one namespace. Use -n NAMESPACE");
+    const kind = KINDS.find((name) => name === (args.get("kind") ?? "kubernetes").toLowerCase());
+    if (kind === undefined) throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
+    const namespace = await selectedNamespace(args, io);
+    const record = await readRecord(args, io, { namespaces: [namespace] });
+    await reportCoverage(record, io);
+    const state = await readVisibleState(args, io, namespace);
+    const draft = suggestPolicies({ namespace, kind, flows: record.flows, state });
+    await reportNotes(draft.notes, io);
+    await reportWarnings([...draft.warnings, ...draft.broken.slice(0, MAX_LISTED).map((text) => `Breaks ${text}`)], io);
+    if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
+    if (draft.policies === 0)
+      throw inputError(`Nothing to draft: no workload in namespace ${namespace} has an answered connection`);
+    const result = `breaks ${pluralize(draft.broken.length, "answered connection")}`;
+    if (!args.has("force")) {
+      const advice = "Select another period with --since, or print the draft with --force and add the missing rules";
+      if (draft.broken.length > 0) throw inputError(`The draft ${result}. ${advice}`);
+      if (record.gaps.some((gap) => gap.kind === "truncated")) throw inputError(`The record is truncated. ${advice}`);
+    }
+    await io.out.write(draft.yaml);
+    await io.out.flush();
+    await io.err.write(
+      [
+        `Drafted ${draft.policies} ${draft.policies === 1 ? "policy" : "policies"}. In a replay of the record, the draft ${result}.`,
+        "Save it as policies.yaml and review it. Then check it, apply it with a deadline, test, and confirm:",
+        // diff --live has to read the whole cluster.
+        state.isPartial
+          ? "  kubectl apply --dry-run=server -f policies.yaml"
+          : "  bulrushctl diff --live --recorded-only -f policies.yaml",
+        "  bulrushctl apply -f policies.yaml --confirm-within 10m",
+        `  bulrushctl flows -n ${namespace} --verdict deny --since 10m`,
+        "  bulrushctl confirm -f policies.yaml\n",
+      ].join("\n"),
+    );
+    return 0;
+  },
+};

@@ -1,0 +1,92 @@
+/** Finds the rules that no recorded flow matches. It replays the flows, because edits shift the recorded rule numbers. */
+import { Replayer } from "@bulrush/analysis/replay";
+import type { Update } from "@bulrush/model";
+import type { DataplaneRule } from "@bulrush/proto";
+import { type FlowRecord, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
+
+/** A rule as it is written in a manifest. */
+export interface RuleUsage extends RuleSource {
+  readonly policy: string;
+  readonly action: string;
+  readonly status: "used" | "unused" | "unknown";
+  /** Why the status is unknown. */
+  readonly reason?: string;
+}
+
+/** These gaps lose flows of the whole period, and not of a part of it. */
+const LASTING_GAPS: readonly string[] = ["truncated", "no-answer", "over-limit"];
+
+/** Returns the usage of every rule of `policies`, which are keyed by ID and are part of the state `updates`. */
+export function ruleUsage(
+  policies: readonly (readonly [string, PolicyManifest])[],
+  updates: readonly Update[],
+  record: FlowRecord,
+): RuleUsage[] {
+  const replayer = new Replayer({ updates });
+  const [certain, possible] = [new Set<string>(), new Set<string>()];
+  const unevaluated: RecordedFlow[] = [];
+  for (const flow of record.flows) {
+    const { matches, verdict } = replayer.replay(flow);
+    if (verdict === "unknown" && matches.length === 0) unevaluated.push(flow);
+    for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));
+  }
+  const recordDoubt = doubtsOf(record);
+  return policies.flatMap(([policy, manifest]) => {
+    const { namespace } = manifest.resource.metadata;
+    const enforced = replayer.state.policies.get(policy)?.policy;
+    const doubt = (each: SourcedRule): string | undefined => {
+      const rule = enforced?.[each.direction === "ingress" ? "inbound_rules" : "outbound_rules"][each.rule];
+      if (rule === undefined) return "the policy is not enforced";
+      if (enforced?.untracked) return "untracked traffic is not recorded";
+      if (each.direction === "egress" && mayBeForDnsCache(rule))
+        return "lookups at a node-local DNS cache are not recorded";
+      const mayMatch = (flow: RecordedFlow): boolean =>
+        flow.direction === each.direction &&
+        (namespace === undefined || (localEnd(flow).namespace ?? namespace) === namespace) &&
+        hasPort(rule, flow.port) !== false;
+      if (possible.has(ruleKey(policy, each)) || unevaluated.some(mayMatch))
+        return "a flow may match, but the record lacks its peer, source port or domain name";
+      return recordDoubt(namespace);
+    };
+    // The rules of an invalid policy's fallback have no source.
+    const written = Map.groupBy(sourcedRules(manifest), ({ source }) => source?.field.replace(/\].*/, "]"));
+    return [...written].flatMap(([field, rules]): RuleUsage | [] => {
+      if (field === undefined) return [];
+      const row = { policy, ...rules[0]?.source, field, action: rules[0]?.action ?? "" };
+      if (rules.some((rule) => certain.has(ruleKey(policy, rule)))) return { ...row, status: "used" };
+      const reason = rules.map(doubt).find((text) => text !== undefined);
+      return reason === undefined ? { ...row, status: "unused" } : { ...row, status: "unknown", reason };
+    });
+  });
+}
+
+function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "direction" | "rule">): string {
+  return `${policy} ${direction} ${rule}`;
+}
+
+/** Returns a function that says why the record cannot prove the rules of a namespace, or global ones, unused. */
+function doubtsOf({ flows, gaps }: FlowRecord): (namespace: string | undefined) => string | undefined {
+  const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
+  const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
+  const lasting = gaps.filter(({ kind }) => LASTING_GAPS.includes(kind));
+  return (namespace) => {
+    const gap = lasting.find((each) => namespace === undefined || (each.namespace ?? namespace) === namespace);
+    if (gap !== undefined) return `the record is incomplete: ${gap.message}`;
+    if (namespace === undefined) return isPartial ? "you may not read the flows of all namespaces" : undefined;
+    return observed.has(namespace) ? undefined : "the namespace has no flows that you may read";
+  };
+}
+
+/** Returns undefined if the rule is not limited to port numbers. */
+function hasPort({ dst_ports, dst_named_port_ip_set_ids }: DataplaneRule, port = 0): boolean | undefined {
+  if (!dst_ports?.length || dst_named_port_ip_set_ids?.length) return undefined;
+  return dst_ports.some(({ first, last }) => first <= port && port <= last);
+}
+
+function mayBeForDnsCache(rule: DataplaneRule): boolean {
+  return (
+    !rule.dst_ip_set_ids?.length &&
+    (hasPort(rule, 53) ?? rule.dst_net?.some((net) => net.startsWith("169.254.")) === true)
+  );
+}
