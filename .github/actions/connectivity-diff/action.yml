@@ -7,8 +7,11 @@ inputs:
   namespace:
     description: The namespace of objects that name none.
     default: default
+  flows:
+    description: A file with the output of `bulrushctl flows -o json`. A relative path is read from the base branch.
+    default: ""
   fail-on:
-    description: The mildest result that fails the step. One of changed, incomplete and error.
+    description: The mildest result that fails the step. One of changed, broken, incomplete and error.
     default: incomplete
   version:
     description: The release of bulrushctl. The default is the action's own version.
@@ -18,7 +21,7 @@ inputs:
     default: ""
 outputs:
   result:
-    description: One of unchanged, changed, incomplete and error.
+    description: One of unchanged, changed, broken, incomplete and error.
     value: ${{ steps.diff.outputs.result }}
 runs:
   using: composite
@@ -30,6 +33,7 @@ runs:
       env:
         INPUT_PATH: ${{ inputs.path }}
         INPUT_NAMESPACE: ${{ inputs.namespace }}
+        INPUT_FLOWS: ${{ inputs.flows }}
         INPUT_FAIL_ON: ${{ inputs.fail-on }}
         INPUT_VERSION: ${{ inputs.version }}
         INPUT_DOWNLOAD_URL: ${{ inputs.download-url }}

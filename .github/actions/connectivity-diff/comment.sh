@@ -72,6 +72,12 @@ compare() {
     args+=("--against=$base/$path" "--file=$path")
   done <<<"$INPUT_PATH"
   [ ${#args[@]} -gt 0 ] || fail "The input path is empty."
+  case $INPUT_FLOWS in
+    "") ;;
+    /*) args+=("--flows=$INPUT_FLOWS") ;;
+    # The author could remove a connection from the pull request's copy.
+    *) args+=("--flows=$base/$INPUT_FLOWS") ;;
+  esac
   git diff-tree -r 'HEAD^1' HEAD -- "${paths[@]}" >"$work/changes"
   if grep -qE '^:([0-9]+ )?160000 ' "$work/changes"; then
     fail "The change updates a submodule, whose manifests cannot be compared. Review them by hand."
@@ -137,10 +143,11 @@ finish() {
 # With pull_request_target, the job would read a stranger's files while it holds secrets.
 [ "$GITHUB_EVENT_NAME" = pull_request ] || fail "This action needs the event pull_request, not $GITHUB_EVENT_NAME."
 case $INPUT_FAIL_ON in
-  changed) failing="changed incomplete error" ;;
+  changed) failing="changed broken incomplete error" ;;
+  broken) failing="broken incomplete error" ;;
   incomplete) failing="incomplete error" ;;
   error) failing=error ;;
-  *) fail "The input fail-on must be changed, incomplete or error." ;;
+  *) fail "The input fail-on must be changed, broken, incomplete or error." ;;
 esac
 work=$(mktemp -d "$RUNNER_TEMP/bulrush.XXXXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -161,6 +168,8 @@ if [ $code -gt 2 ] || [ ! -s "$work/report" ]; then
   printf '### Network connectivity: unknown\n\nThe comparison failed. The log of the run has the reason.\n' >"$work/report"
 elif [ $code = 2 ] || grep -q '^> \*\*The comparison is incomplete' "$work/report"; then
   result=incomplete
+elif grep -qE '^\*\*This change breaks ([1-9]|.*may break)' "$work/report"; then
+  result=broken
 elif [ $code = 1 ]; then
   result=changed
 else

@@ -77,15 +77,27 @@ webhooks:
       {{- end }}
     matchConditions:
       {{- include "bulrush.admission.notAComponent" . | nindent 6 }}
+      - name: not-garbage-collection
+        expression: >-
+          !request.userInfo.username.matches('^system:(kube-controller-manager|serviceaccount:kube-system:(namespace-controller|generic-garbage-collector))$')
     rules:
       - apiGroups: [networking.k8s.io]
         apiVersions: [v1]
-        operations: [CREATE, UPDATE]
+        operations: [CREATE, UPDATE, DELETE]
         resources: [networkpolicies]
       - apiGroups: [policy.networking.k8s.io]
         apiVersions: [v1alpha1, v1alpha2, v1beta1]
-        operations: [CREATE, UPDATE]
+        operations: [CREATE, UPDATE, DELETE]
         resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+      - apiGroups: [crd.projectcalico.org, projectcalico.org]
+        apiVersions: [v1, v3]
+        operations: [CREATE, UPDATE, DELETE]
+        resources:
+          - globalnetworkpolicies
+          - globalnetworksets
+          - networkpolicies
+          - networksets
+          - tiers
       - apiGroups: [crd.projectcalico.org, projectcalico.org]
         apiVersions: [v1, v3]
         operations: [CREATE, UPDATE]
@@ -94,14 +106,9 @@ webhooks:
           - bgpfilters
           - bgppeers
           - felixconfigurations
-          - globalnetworkpolicies
-          - globalnetworksets
           - hostendpoints
           - ippools
-          - networkpolicies
-          - networksets
           - stagedglobalnetworkpolicies
           - stagedkubernetesnetworkpolicies
           - stagednetworkpolicies
-          - tiers
 {{- end }}

@@ -172,6 +172,18 @@ test("keeps one comment up to date, and never edits another user's copy of it", 
   assert.deepEqual(github.comments, [...copies, own]);
 });
 
+test("reports a broken connection from the base branch's flow record", async (t) => {
+  const github = await startGitHub(t);
+  const base = { ...MAIN, "flows.json": read(REPOSITORY, "deploy/examples/review-flows.jsonl") };
+  const change = { "flows.json": "", "manifests/main.yaml": MAIN["manifests/main.yaml"]?.replaceAll("5432", "5433") };
+  const { outcome, log } = await runAction(github, change, {
+    base,
+    inputs: { flows: "flows.json", "fail-on": "broken" },
+  });
+  assert.deepEqual(outcome, ["broken", 1], log);
+  assert.match(github.comments[0]?.body ?? "", /^\| breaks \| <code>shop\/web.* TCP 5432 \| 1200 times /m);
+});
+
 test("does not comment on a pull request that changes no connection", async (t) => {
   const github = await startGitHub(t);
   // `git archive` would leave the manifest out.

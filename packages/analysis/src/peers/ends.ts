@@ -130,7 +130,8 @@ function asHost(name: string, assumed: Pick<ResolvedEnd, "address" | "isMember">
   return { assumed: { ...assumed, workload: undefined, host: { name } } };
 }
 
-function workloadOf(
+/** Returns a workload that is not in the state. */
+export function workloadOf(
   hostname: string,
   orchestrator: string,
   tiers: readonly TierInfo[],

@@ -50,8 +50,6 @@ class OpenExplainer extends Explainer {
 export class OpenState {
   readonly explainer: Explainer = new OpenExplainer();
   readonly state: DataplaneState = this.explainer.state;
-  /** A host endpoint that every policy selects. Its tiers give the order of evaluation. */
-  readonly everyPolicy: DataplaneHostEndpoint;
   /** The labels that endpoints inherit, by profile name. */
   readonly profileLabels: Map<string, ReadonlyMap<string, string>> = new Map();
   /** Services by `namespace/name`. */
@@ -63,36 +61,47 @@ export class OpenState {
   /** The tiers of {@link tiersIn}, by namespace. */
   readonly #tiers = new Map<string, readonly TierInfo[]>();
   readonly #subnets = new Map<string, string>();
+  readonly #order = new Explainer();
+  readonly #profiles = [ANY_NAMESPACE_PROFILE];
 
   /** @param scoped The result of {@link scopedSettings} for every state. */
   constructor(updates: readonly Update[], scoped: ReadonlySet<string>) {
+    const allow = [{ action: "allow" }] as const;
+    this.#order.update([hostEndpointWith([])]);
+    this.explainer.update([
+      ...[...scoped].filter((name) => name.startsWith(WILDCARD)).map(scopeNode),
+      updateOf({ type: "ProfileRules", name: ANY_NAMESPACE_PROFILE }, { inbound_rules: allow, outbound_rules: allow }),
+    ]);
+    this.add(updates);
+  }
+
+  /** A host endpoint that every policy selects. Its tiers give the order of evaluation. */
+  get everyPolicy(): DataplaneHostEndpoint {
+    return must(this.#order.state.hostEndpoints.values().next().value, "host endpoint");
+  }
+
+  /** Adds keys, so that a state can be built in parts. Call it only before the first evaluation. */
+  add(updates: readonly Update[]): void {
     const enforced = updates.filter(({ key }) => key.type !== "Policy" || !isStaged(key));
-    const profiles = [ANY_NAMESPACE_PROFILE];
     for (const { key, value } of enforced) {
       if (key.type === "Policy") this.#selectors.set(policyIdText(key), parseSelector((value as Policy).selector));
-      if (key.type === "ProfileRules") profiles.push(key.name);
+      if (key.type === "ProfileRules") this.#profiles.push(key.name);
       if (key.type !== "Resource") continue;
       if (key.kind === "KubernetesService") this.services.set(`${key.namespace}/${key.name}`, value as ServiceResource);
       if (key.kind === "KubernetesEndpointSlice") this.servicesWithSlices.add(serviceOfSlice(value as ServiceResource));
       if (key.kind === "Profile")
         this.profileLabels.set(key.name, new Map(Object.entries((value as ProfileResource).spec?.labelsToApply ?? {})));
     }
-    const allow = [{ action: "allow" }] as const;
     this.explainer.update([
       ...withPolicies(enforced, { performance_hints: ["AssumeNeededOnEveryNode"] }).map(withScopeNode),
-      ...[...scoped].filter((name) => name.startsWith(WILDCARD)).map(scopeNode),
-      updateOf({ type: "ProfileRules", name: ANY_NAMESPACE_PROFILE }, { inbound_rules: allow, outbound_rules: allow }),
-      hostEndpointWith(profiles),
+      hostEndpointWith([...this.#profiles]),
     ]);
-    const order = new Explainer();
-    order.update([
-      ...withPolicies(
+    this.#order.update(
+      withPolicies(
         enforced.filter(({ key }) => key.type === "Policy" || key.type === "Tier"),
         { selector: "all()", inbound_rules: [], outbound_rules: [] },
       ),
-      hostEndpointWith([]),
-    ]);
-    this.everyPolicy = must([...order.state.hostEndpoints.values()][0], "host endpoint");
+    );
   }
 
   /** Returns the policies that may select a workload of a namespace, in order of evaluation. */

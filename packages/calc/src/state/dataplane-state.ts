@@ -84,6 +84,7 @@ export class DataplaneState {
   readonly services: Map<string, ServiceUpdate> = new Map();
   readonly #workloadsByName = new Map<string, Set<string>>();
   readonly #workloadsByAddress = new Map<string, Set<string>>();
+  readonly #hostEndpointsByNode = new Map<string, Set<string>>();
   readonly #ipSetRefs = new ReferenceCounts();
   readonly #policyRefs = new ReferenceCounts();
   readonly #profileRefs = new ReferenceCounts();
@@ -157,10 +158,12 @@ export class DataplaneState {
         const owner = `host/${message.id}`;
         this.#useEndpoint(owner, endpoint.profile_ids, tiers, untracked_tiers, pre_dnat_tiers, forward_tiers);
         this.hostEndpoints.set(message.id, endpoint);
+        updateIndex(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id, true);
         return;
       }
       case "HostEndpointRemove":
         remove(this.hostEndpoints, message.id, "host endpoint");
+        updateIndex(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id, false);
         this.#dropEndpoint(`host/${message.id}`);
         return;
       default:
@@ -178,6 +181,11 @@ export class DataplaneState {
    */
   endpointsWithAddress(address: string): readonly StateWorkload[] {
     return this.#list(this.#workloadsByAddress.get(address));
+  }
+
+  /** Returns the sorted IDs of the form `node/name` in `hostEndpoints`. */
+  hostEndpointIds(node: string): string[] {
+    return [...(this.#hostEndpointsByNode.get(`${node}/`) ?? [])].sort();
   }
 
   #list(ids: ReadonlySet<string> | undefined): readonly StateWorkload[] {

@@ -1,12 +1,16 @@
 import { compareStrings, printable, truncate } from "@bulrush/base";
 import { networkPeer } from "@bulrush/analysis";
 import type { Comparison, FlowChange, Member } from "@bulrush/analysis/diff";
+import { timeText } from "../flows/read-record.ts";
 import { changedTrafficText, DNS_ADVICE } from "./print.ts";
+import { type Replay, replayReport } from "./replay.ts";
 
 /** GitHub rejects a comment of more than 65,536 characters. The rest is left for the text that a CI job adds. */
 const MAX_BYTES = 60_000;
 /** Reserved for the closing note about omitted rows. */
 const NOTE_BYTES = 200;
+/** The shares of the table of recorded connections, and of the notes below it. */
+const REPLAY_BYTES = { rows: 20_000, notes: 5_000 };
 const MAX_NAMES = 20;
 /** A list takes no more names once it is this long, so that the summary always fits. */
 const MAX_LIST_LENGTH = 2_000;
@@ -27,10 +31,14 @@ interface Row {
  *
  * @param unevaluated The names of the policies that the comparison did not take into account.
  */
-export function comparisonMarkdown(comparison: Comparison, unevaluated: readonly string[] = []): string {
+export function comparisonMarkdown(
+  comparison: Comparison,
+  unevaluated: readonly string[] = [],
+  replay?: Replay,
+): string {
   const rows = rowsOf(comparison);
   const caveat = unevaluated.length === 0 ? "" : `Policies that were not evaluated: ${formatNames(unevaluated)}\n\n`;
-  const head = summary(comparison, rows) + caveat;
+  const head = summary(comparison, rows) + caveat + (replay ? replayMarkdown(replay) : "");
   const titleOf = (subject: string): string => formatNames(memberNames(comparison.members[subject] ?? []));
   const section = (subject: string, shown: readonly Row[], all: readonly Row[]): string =>
     [
@@ -62,12 +70,42 @@ function summary({ added, removed, incomplete, losesDns }: Comparison, rows: rea
   const unchanged = incomplete.length === 0 ? "no changes" : "no changes found";
   return [
     `### Network connectivity: ${rows.length === 0 ? unchanged : totals(rows)}`,
-    ...(incomplete.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(incomplete)}`]),
+    ...incompleteNote(incomplete),
     ...(losesDns.length === 0 ? [] : [`> **This change breaks DNS** for ${formatNames(losesDns)}: ${DNS_ADVICE}.`]),
     ...(added.length === 0 ? [] : [`Added: ${formatNames(added)}`]),
     ...(removed.length === 0 ? [] : [`Removed: ${formatNames(removed)}`]),
     "",
   ].join("\n\n");
+}
+
+/** Formats the recorded connections that a change breaks. `incomplete` lists what the states do not reflect. */
+export function replayMarkdown(replay: Replay, incomplete: readonly string[] = []): string {
+  const { title, rows, notes } = replayReport(replay);
+  const table = rows.map(({ effect, from, to, traffic, seen, lastMs, causes }) => {
+    const cells = [effect, code(from), code(to), escapeText(traffic), seen, timeText(lastMs), formatNames(causes)];
+    return `| ${cells.join(" | ")} |`;
+  });
+  if (table.length > 0)
+    table.unshift("| Effect | From | To | Traffic | Seen | Last seen | Cause |", `${"|---".repeat(7)}|`);
+  const list = notes.map((note) => `- ${code(note)}`);
+  const parts = [
+    `**${title}.**`,
+    ...incompleteNote(incomplete),
+    joinWithin(table, REPLAY_BYTES.rows),
+    joinWithin(list, REPLAY_BYTES.notes),
+  ];
+  return `${parts.filter(Boolean).join("\n\n")}\n\n`;
+}
+
+function incompleteNote(reasons: readonly string[]): string[] {
+  return reasons.length === 0 ? [] : [`> **The comparison is incomplete:** ${formatNames(reasons)}`];
+}
+
+/** Joins the first ASCII lines that fit, and counts the others. */
+function joinWithin(lines: readonly string[], maxBytes: number): string {
+  let room = maxBytes;
+  const shown = lines.filter(({ length }) => (room -= length + 1) >= 0);
+  return shown.join("\n") + (shown.length < lines.length ? `\n\nNot shown: ${lines.length - shown.length} more.` : "");
 }
 
 function totals(rows: readonly Row[]): string {

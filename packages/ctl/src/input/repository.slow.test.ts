@@ -109,7 +109,7 @@ for (const [title, objects, option] of [
     const diff = (change: string, object: object): Promise<CliResult> =>
       run(`diff ${option === "--live" ? option : `${option} ${directory}`} ${change} -`, list(object), env);
     const same = await diff("-f", deployment("web", { client: "db" }));
-    assert.match(same.out, /^no flow changes .*\n$/);
+    assert.match(same.out, /^no flow changes .*\n(?:$|\n)/);
     const relabeled = await diff("-f", deployment("web"));
     assert.match(relabeled.out, /^- allow -> deny {2}default\/web\S* -> default\/db\S* {2}all traffic/);
     assert.match((await diff("-f", deployment("new"))).out, /added endpoints.*default\/new/);

@@ -10,7 +10,15 @@ import {
   type ManifestResource,
   type Problem,
 } from "@bulrush/convert";
-import { formatIssue, type Issue, type JsonObject, sameValue, type Update, validateResource } from "@bulrush/model";
+import {
+  formatIssue,
+  type Issue,
+  type JsonObject,
+  type Resource,
+  sameValue,
+  type Update,
+  validateResource,
+} from "@bulrush/model";
 import * as v from "valibot";
 import type { StoredIndex } from "./stored-index.ts";
 
@@ -28,9 +36,21 @@ const submitted = v.looseObject({
 });
 type Submitted = v.InferOutput<typeof submitted>;
 
+const userInfo = v.object({
+  username: optionalString,
+  uid: optionalString,
+  groups: v.optional(v.array(v.string())),
+  extra: v.optional(v.record(v.string(), v.array(v.string()))),
+});
+
 /** The fields that Typha reads of an AdmissionReview in `admission.k8s.io/v1`. A deletion has no `object`. */
-const admissionRequest = v.object({ uid: v.string(), object: v.nullish(submitted), oldObject: v.nullish(submitted) });
-type AdmissionRequest = v.InferOutput<typeof admissionRequest>;
+const admissionRequest = v.object({
+  uid: v.string(),
+  userInfo: v.fallback(v.optional(userInfo), undefined),
+  object: v.nullish(submitted),
+  oldObject: v.nullish(submitted),
+});
+export type AdmissionRequest = v.InferOutput<typeof admissionRequest>;
 export const admissionReview = v.pipe(v.string(), v.parseJson(), v.object({ request: admissionRequest }));
 
 export interface AdmissionResponse {
@@ -48,7 +68,7 @@ export interface ReviewContext {
 }
 
 /** An API server may truncate a warning after 256 characters, and drops the warnings beyond 4,096 in total. */
-const MAX_WARNING_LENGTH = 256;
+export const MAX_WARNING_LENGTH = 256;
 const MAX_ERROR_LENGTH = 1000;
 const MAX_MESSAGES = 10;
 /** Maximum size of a spec to lint, because some checks take quadratic time. Those of network sets do not. */
@@ -78,7 +98,7 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   const written = validate(object, budget);
   const { entry } = written;
   if (entry === undefined) return written.problems;
-  const old = oldObject ? read(oldObject).resources[0]?.resource : undefined;
+  const old = resourceOf(oldObject);
   const rollback = checkRollback(old, entry.resource, nowMs);
   // A controller that removes its finalizer may also add empty fields to the spec.
   const isExempt = oldObject && (deletionTimestamp || sameValue(contentOf(object), contentOf(oldObject)));
@@ -93,6 +113,11 @@ function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewCo
   if (problems.some(isError) || isTooLarge) return problems;
   const findings = lint([entry], written.updates, cluster?.index.around(entry.resource, written.updates, old));
   return [...problems, ...findings.map(asWarning)];
+}
+
+/** Returns an object of a request with its defaults, as a datastore would read it. */
+export function resourceOf(object: AdmissionRequest["object"]): Resource | undefined {
+  return object ? read(object).resources[0]?.resource : undefined;
 }
 
 function read(value: Submitted): ReturnType<typeof readSubmitted> {

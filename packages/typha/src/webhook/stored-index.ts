@@ -2,6 +2,7 @@ import type { StoredObjects } from "@bulrush/analysis/lint";
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import {
+  formatKey,
   type Key,
   type LabelMap,
   NAMESPACE_LABEL,
@@ -17,8 +18,8 @@ import type { KV } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
 type KeyValue = StoredObjects["values"][number];
-/** A `member` is an endpoint or a network set. */
-type Group = "member" | "policy" | "service" | "tier" | "pool";
+/** A `member` is an endpoint or a network set. `host` has each node's keys under its name, and shared settings under "". */
+type Group = "member" | "set" | "host" | "slice" | "policy" | "service" | "tier" | "pool";
 type Member = Partial<Pick<WorkloadEndpoint, "labels" | "profile_ids" | "ports">>;
 
 /** Maximum number of endpoints and network sets that one review reads. */
@@ -43,8 +44,10 @@ export class StoredIndex {
   readonly #groups = new Map<Group, Map<string, Map<string, KV>>>();
   /** The results of `#templatesOf` for the namespaces that have not changed since. */
   readonly #templates = new WeakMap<object, readonly KV[]>();
+  readonly #cache: SnapshotCache;
 
   constructor(cache: SnapshotCache) {
+    this.#cache = cache;
     let crumb = cache.head;
     for (const kv of crumb.snapshot.kvs()) this.#apply(kv);
     cache.onPublish(() => {
@@ -83,6 +86,17 @@ export class StoredIndex {
     const isGlobal = namespace === "" && written.length > 0;
     const scopes = isGlobal ? [...byNamespace.values()] : [byNamespace.get(namespace) ?? new Map<string, KV>()];
     return { namespace, values: [...values, ...others, ...services, ...this.#distinctMembers(scopes, selectors)] };
+  }
+
+  /** Returns any key of the stream, or an empty list if it does not exist. */
+  get(key: Key): Update[] {
+    const kv = this.#cache.head.snapshot.get(formatKey(key));
+    return kv === undefined ? [] : [updateOf(kv)];
+  }
+
+  /** Iterates over the keys of a group in one namespace. */
+  *updates(group: Group, namespace: string): Generator<Update, undefined> {
+    for (const kv of this.#groups.get(group)?.get(namespace)?.values() ?? []) yield updateOf(kv);
   }
 
   /** Returns one of each set of members that `selectors` cannot tell apart, with the profiles of those returned. */
@@ -148,8 +162,7 @@ export class StoredIndex {
   }
 
   #list(group: Group, namespace: string, exceptPath?: string): KeyValue[] {
-    const kvs = [...(this.#groups.get(group)?.get(namespace)?.values() ?? [])];
-    return kvs.flatMap(({ path, value }) => (path === exceptPath ? [] : { key: keyOf(path), value: value as Value }));
+    return [...this.updates(group, namespace)].filter(({ path }) => path !== exceptPath);
   }
 
   #apply(kv: KV): void {
@@ -157,7 +170,12 @@ export class StoredIndex {
     if (key.type === "ProfileLabels" && kv.value === undefined) this.#profiles.delete(key.name);
     else if (key.type === "ProfileLabels") this.#profiles.set(key.name, kv.value as LabelMap);
     const [group, namespace = ""] = locate(key);
-    if (group === undefined) return;
+    if (group !== undefined) this.#file(kv, group, namespace);
+    if (key.type === "NetworkSet") this.#file(kv, "set", "");
+    if (key.type === "HostEndpoint") this.#file(kv, "host", key.hostname);
+  }
+
+  #file(kv: KV, group: Group, namespace: string): void {
     const byNamespace = this.#groups.get(group) ?? new Map<string, Map<string, KV>>();
     const kvs = byNamespace.get(namespace) ?? new Map<string, KV>();
     this.#templates.delete(kvs);
@@ -167,6 +185,10 @@ export class StoredIndex {
     else byNamespace.set(namespace, kvs);
     this.#groups.set(group, byNamespace);
   }
+}
+
+function updateOf({ path, value, revision }: KV): Update {
+  return { key: keyOf(path), path, value: value as Value, revision, type: "new" };
 }
 
 function keyOf(path: string): Key {
@@ -180,6 +202,10 @@ function locate(key: Key): readonly [group?: Group, namespace?: string] {
   if (key.type === "HostEndpoint") return ["member"];
   if (key.type === "Policy") return ["policy", key.namespace];
   if (key.type === "Resource" && key.kind === "KubernetesService") return ["service", key.namespace];
+  if (key.type === "Resource" && key.kind === "KubernetesEndpointSlice") return ["slice", key.namespace];
+  if (key.type === "Resource" && key.kind === "Node") return ["host", key.name];
+  if (key.type === "HostConfig" || key.type === "Wireguard") return ["host", key.hostname];
+  if (key.type === "GlobalConfig" || (key.type === "Resource" && key.kind === "FelixConfiguration")) return ["host"];
   if (key.type === "IPPool") return ["pool"];
   return key.type === "Tier" ? ["tier"] : [];
 }

@@ -1,13 +1,15 @@
 import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { type Clock, hasCode } from "@bulrush/base";
+import { type Clock, hasCode, messageOf } from "@bulrush/base";
 import type { Budget } from "@bulrush/convert";
 import { type HttpServerHandle, type Logger, type Metrics, serveHttp } from "@bulrush/service";
 import * as v from "valibot";
 import type { TyphaConfig } from "../config/typha-table.ts";
+import type { FlowAccess } from "../flows/flow-access.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import { createHttpApp, requestListener } from "../server/http-app.ts";
+import { replayWarnings } from "./replay-warnings.ts";
 import { ReviewQueue } from "./review-queue.ts";
 import { admissionReview, review } from "./review.ts";
 import { StoredIndex } from "./stored-index.ts";
@@ -16,6 +18,7 @@ export interface WebhookOptions {
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
   readonly pipeline: Pipeline;
+  readonly flows: FlowAccess;
   readonly budget?: Budget | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,7 +40,15 @@ const SMALL_BODY_BYTES = 64 * 1024;
  * API servers rarely present a client certificate, so the token identifies them. Without a token file, the answers do
  * not use the cluster's state, which would otherwise be open to anyone who can reach the port.
  */
-export function serveWebhook({ config, pipeline, budget, clock, logger, metrics }: WebhookOptions): HttpServerHandle {
+export function serveWebhook({
+  config,
+  pipeline,
+  flows,
+  budget,
+  clock,
+  logger,
+  metrics,
+}: WebhookOptions): HttpServerHandle {
   const index = new StoredIndex(pipeline.cache);
   const queue = new ReviewQueue(clock, yieldToEventLoop);
   const results = metrics.counterFamily({
@@ -46,6 +57,15 @@ export function serveWebhook({ config, pipeline, budget, clock, logger, metrics 
     labels: ["result"],
   });
   const count = (result: "allowed" | "denied" | "unauthorized" | "overload"): void => results.with({ result }).inc();
+  const skippedReplays = metrics.counter({
+    name: "bulrush_typha_admission_replays_skipped",
+    help: "Admitted writes that could not be checked against the flow record in time",
+  });
+  const skipReplay = (error: unknown): string[] => {
+    skippedReplays.inc();
+    logger.debug("Skipped the check for broken connections", { error: messageOf(error) });
+    return [];
+  };
   let bufferedBytes = 0;
   if (!existsSync(config.WebhookTokenFile))
     logger.warn("The webhook has no token, and checks each object alone", { file: config.WebhookTokenFile });
@@ -80,19 +100,25 @@ export function serveWebhook({ config, pipeline, budget, clock, logger, metrics 
     const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
     // An API server writes the namespace before the objects. A wrong match only affects the order of requests.
     const [, namespace = ""] = /"namespace":"([^"]*)"/.exec(body.toString("latin1", 0, 1024)) ?? [];
-    const cancel = queue.add(namespace, () => {
+    const startMs = clock.monotonicMs();
+    const respond = async (): Promise<void> => {
       try {
         const parsed = v.safeParse(admissionReview, body.toString());
         if (!parsed.success) return void reply.code(400).send({ error: "Expected an AdmissionReview" });
         const { ledger } = pipeline;
         const cluster = ledger && request.getDecorator("isAuthenticated") ? { index, ledger } : undefined;
-        const response = review(parsed.output.request, { nowMs: clock.nowMs(), budget, cluster });
-        count(response.allowed ? "allowed" : "denied");
+        const decision = review(parsed.output.request, { nowMs: clock.nowMs(), budget, cluster });
+        count(decision.allowed ? "allowed" : "denied");
+        const context = { index, flows, queue, clock, startMs };
+        const broken =
+          cluster && decision.allowed ? await replayWarnings(parsed.output.request, context).catch(skipReplay) : [];
+        const response = { ...decision, warnings: [...broken, ...decision.warnings] };
         void reply.send({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response });
       } catch (error) {
         void reply.send(error);
       }
-    });
+    };
+    const cancel = queue.add(namespace, () => void respond());
     reply.raw.once("close", () => cancel() && count("overload"));
   });
 

@@ -111,7 +111,7 @@ export function hostService(hop: Hop, orchestrator: string | undefined): string 
 
 function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {
   if (from === "host" || to !== "network" || settings.ServiceLoopPrevention === "Disabled") return undefined;
-  return inNets(serviceCidrs(state), packet.destination)
+  return state.globalBgpConfig && inNets(serviceCidrs(state), packet.destination)
     ? "packets to a Service CIDR that no Service translates"
     : undefined;
 }

@@ -1,3 +1,4 @@
+import type { Address } from "@bulrush/ip";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { ResolvedEnd } from "./host-endpoints.ts";
 
@@ -38,6 +39,17 @@ export interface Flow {
   readonly original?: OriginalDestination;
   /** The canonical DNS names of the Services that the source looked up to find the destination. */
   readonly aliases?: readonly string[];
+  readonly evidence?: Evidence;
+}
+
+/** Decides the conditions of rules for a past flow, whose addresses may have other owners now. */
+export interface Evidence {
+  /** Returns whether an IP set has the end with this address object, or undefined to look the address up. */
+  isMember(setId: string, address: Address | undefined): boolean | undefined;
+  /** Returns whether the source resolved the destination for any of the domain name patterns. */
+  isResolved(patterns: readonly string[]): boolean;
+  /** Returns whether to take a field that the flow lacks as one of `values`. */
+  assume(field: string, values: string): boolean;
 }
 
 /** The destination that a client addressed, such as a Service's cluster IP and port. */

@@ -1,4 +1,4 @@
-import { compareStrings, pushAll } from "@bulrush/base";
+import { must, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
@@ -25,9 +25,7 @@ export interface HostEndpointMatch {
 
 /** Returns the host endpoints of a node, sorted by ID. */
 export function hostEndpointsOf(state: DataplaneState, host: string): HostEndpointMatch[] {
-  const [prefix, found] = [`${host}/`, [] as HostEndpointMatch[]];
-  state.hostEndpoints.forEach((endpoint, id) => id.startsWith(prefix) && found.push({ id, endpoint }));
-  return found.sort((a, b) => compareStrings(a.id, b.id));
+  return state.hostEndpointIds(host).map((id) => ({ id, endpoint: must(state.hostEndpoints.get(id), id) }));
 }
 
 /**

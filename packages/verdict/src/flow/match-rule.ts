@@ -188,13 +188,13 @@ function sideMismatch(
   // Whatever a name resolves to, its address is in a network that covers the whole IP family.
   const coversName = (nets: readonly string[]): boolean =>
     side.domain !== undefined && netList(nets)[context.packet.ipVersion]?.isEverything === true;
-  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !coversName(side.nets))
+  if (isNonEmpty(side.nets) && !hasAddress(side.nets, label, side, context.packet) && !coversName(side.nets))
     return `${label} ${text} is not in ${netList(side.nets).text}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
       return `${label} ${text} is not in ${named(id)}${memberText(id, side.address, context)}`;
   if (isNonEmpty(side.ports) || isNonEmpty(side.namedPorts)) {
-    const numeric = inPorts(side.ports ?? [], numericPort);
+    const numeric = inPorts(side.ports ?? [], label, numericPort, context.packet);
     const isNamed = (side.namedPorts ?? []).some((id) => inPortSet(id, side.address, side.port, context));
     if (!numeric && !isNamed) {
       const expected = [...(side.ports ?? []).map(rangeText), ...(side.namedPorts ?? []).map(named)];
@@ -202,12 +202,12 @@ function sideMismatch(
       return `${label} port ${port} of ${text} does not match ${expected.join(", ")}${ownerDetails}`;
     }
   }
-  if (isNonEmpty(side.notNets) && inNets(side.notNets, side.address))
+  if (isNonEmpty(side.notNets) && hasAddress(side.notNets, label, side, context.packet))
     return `${label} ${text} is in ${netList(side.notNets).text}, which is excluded`;
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
       return `${label} ${text} is in ${named(id)}, which is excluded${memberText(id, side.address, context)}`;
-  if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, numericPort))
+  if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, label, numericPort, context.packet))
     return `${label} port ${port} is in ${side.notPorts.map(rangeText).join(", ")}, which is excluded`;
   for (const id of side.notNamedPorts ?? [])
     if (inPortSet(id, side.address, side.port, context))
@@ -230,11 +230,12 @@ function destinationMismatch(rule: DataplaneRule, context: RuleContext): string 
 
 function domainMismatch(
   patterns: readonly string[],
-  { isHostPolicy, isResolved, packet: { domain, aliases = [] } }: RuleContext,
+  { isHostPolicy, isResolved, packet: { domain, aliases = [], evidence } }: RuleContext,
   hasOnlyNames: boolean,
 ): string | undefined {
   if (isResolved?.(patterns)) return undefined;
   if (isHostPolicy) return "domain names match nothing in the policy of a host endpoint";
+  if (evidence?.isResolved(patterns)) return undefined;
   if (isResolved === undefined && [domain ?? [], aliases].flat().some((name) => matchesDomain(patterns, name)))
     return undefined;
   const list = formatList(patterns, MAX_LISTED_DOMAINS);
@@ -271,6 +272,8 @@ function icmpText(icmp: IcmpMatch): string {
 }
 
 function inSet(id: string, address: Address | undefined, context: RuleContext): boolean {
+  const known = context.packet.evidence?.isMember(id, address);
+  if (known !== undefined) return known;
   const has = (member: Address | undefined): boolean =>
     member !== undefined && context.state.ipSets.get(id)?.findAddress(member) !== undefined;
   if (has(address) || (isNodeSet(id) && has(context.destinationAsNode))) return true;
@@ -278,13 +281,23 @@ function inSet(id: string, address: Address | undefined, context: RuleContext): 
 }
 
 function inPortSet(id: string, address: Address | undefined, port: number | undefined, context: RuleContext): boolean {
+  const known = context.packet.evidence?.isMember(id, address);
+  if (known !== undefined) return known;
   if (context.packet.isMember?.(id, address) === true) return true;
   if (address === undefined || port === undefined) return false;
   const protocol = protocolText(context.packet.protocol);
   return context.state.ipSets.get(id)?.findPort(address, protocol, port) !== undefined;
 }
 
-function inPorts(ranges: readonly PortRange[], port: number | undefined): boolean {
+function hasAddress(nets: readonly string[], label: string, { address }: Side, packet: Packet): boolean {
+  if (address !== undefined || packet.evidence === undefined) return inNets(nets, address);
+  const isEverything = netList(nets)[packet.ipVersion]?.isEverything === true;
+  return isEverything || packet.evidence.assume(`the ${label} address`, nets.join());
+}
+
+function inPorts(ranges: readonly PortRange[], label: string, port: number | undefined, packet: Packet): boolean {
+  if (port === undefined && packet.evidence && ranges.length > 0)
+    return packet.evidence.assume(`the ${label} port`, ranges.map(rangeText).join());
   return port !== undefined && ranges.some((range) => range.first <= port && port <= range.last);
 }
 

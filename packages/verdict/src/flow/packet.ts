@@ -3,7 +3,7 @@ import { workloadIdText } from "@bulrush/calc/id-text";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { PROTOCOL_NAMES, PROTOCOL_NUMBERS } from "@bulrush/model";
 import { FlowError } from "../errors.ts";
-import type { Flow, FlowEnd, OriginalDestination } from "./flow.ts";
+import type { Evidence, Flow, FlowEnd, OriginalDestination } from "./flow.ts";
 import { hostEndpointNode } from "./host-endpoint-node.ts";
 import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
@@ -26,6 +26,7 @@ export interface Packet {
   readonly icmp: { readonly type: number; readonly code?: number } | undefined;
   /** Adds members to IP sets. `address` is the object in `source` or `destination`, which tells the two apart. */
   readonly isMember?: (setId: string, address: Address | undefined) => boolean;
+  readonly evidence?: Evidence;
 }
 
 export interface ResolvedFlow {
@@ -71,6 +72,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       destination: to[ipVersion],
       ...("domain" in flow.destination && { domain: flow.destination.domain }),
       ...(flow.aliases && { aliases: flow.aliases }),
+      ...(flow.evidence && { evidence: flow.evidence }),
       protocol: parseProtocol(flow.protocol, ipVersion),
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),

@@ -1,0 +1,183 @@
+import { isStaged } from "@bulrush/calc";
+import { sameValue, type Update } from "@bulrush/model";
+import { type FlowPeer, localEnd, peerKey, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import type { Input } from "../peers/cluster.ts";
+import { causeOf, inEveryCase, isDenial, isUnidentified, Replayer, UNIDENTIFIED } from "./replayer.ts";
+
+/** The recorded traffic from one peer to a port of another, which a change denies or may deny. */
+export interface BrokenConnection {
+  readonly from: string;
+  /** A peer, or the domain name of an external address. */
+  readonly to: string;
+  /** For example, "TCP 5432". */
+  readonly traffic: string;
+  /** How often it was opened. One that both ends recorded counts once. */
+  readonly count: number;
+  /** How many of them got a reply. */
+  readonly answered: number;
+  readonly lastMs: number;
+  /** What denies the connection, or why its verdict is unknown. */
+  readonly causes: readonly string[];
+  /** The latest flow. */
+  readonly flow: RecordedFlow;
+}
+
+/** The lists start with answered connections, and then with the most frequent, so that scans come last. */
+export interface ReplayResult {
+  readonly broken: readonly BrokenConnection[];
+  readonly unknown: readonly BrokenConnection[];
+  /** The number of distinct connections that were recorded as allowed. */
+  readonly replayed: number;
+  /** How many of them are denied both before and after the change. */
+  readonly alreadyDenied: number;
+}
+
+type Outcome = "kept" | "already-denied" | "broken" | "unknown";
+interface Finding {
+  readonly outcome: Outcome;
+  readonly cause: string;
+}
+
+/** Returns the connections that were recorded as allowed, and that `before` allows and `after` denies. */
+export function replayChange(before: Input, after: Input, flows: readonly RecordedFlow[]): ReplayResult {
+  const baseline = new Replayer(before);
+  const changed = [...changedScopes(before.updates, after.updates), ...changedScopes(after.updates, before.updates)];
+  const replay = new ChangeReplay(baseline, new Replayer(after, { baseline }), new Set(changed));
+  for (const _ of replay.run(flows));
+  return replay.result();
+}
+
+/** Implements {@link replayChange} in small steps, for a caller that must not block. */
+export class ChangeReplay {
+  readonly #before: Replayer;
+  readonly #after: Replayer;
+  readonly #changed: ReadonlySet<string>;
+  /** The allowed flows of both ends, by {@link connectionKey}. */
+  readonly #connections = new Map<string, RecordedFlow[]>();
+  readonly #found = { broken: [] as BrokenConnection[], unknown: [] as BrokenConnection[] };
+  #alreadyDenied = 0;
+
+  /** @param changed The namespaces whose policies differ between the states. "" stands for all. */
+  constructor(before: Replayer, after: Replayer, changed: ReadonlySet<string>) {
+    this.#before = before;
+    this.#after = after;
+    this.#changed = changed;
+  }
+
+  /** Replays the flows, answered ones first, and yields after each. */
+  *run(all: readonly RecordedFlow[]): Generator<void> {
+    for (const flow of [...all.filter(({ answered }) => answered > 0), ...all.filter(({ answered }) => !answered)]) {
+      if (flow.decision.verdict !== "allow") continue;
+      const key = connectionKey(peerName(flow.source), flow);
+      const flows = this.#connections.get(key) ?? [];
+      flows.push(flow);
+      this.#connections.set(key, flows);
+      yield;
+    }
+    for (const flows of this.#connections.values()) {
+      const findings: (Finding & { readonly flow: RecordedFlow })[] = [];
+      for (const flow of flows) {
+        findings.push({ flow, ...this.#compare(flow, flows) });
+        yield;
+      }
+      const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
+      if (byOutcome.broken) this.#found.broken.push(summarize(byOutcome.broken));
+      else if (byOutcome.unknown) this.#found.unknown.push(summarize(byOutcome.unknown));
+      else if (byOutcome["already-denied"]) this.#alreadyDenied++;
+    }
+  }
+
+  /** Returns the findings so far. */
+  result(): ReplayResult {
+    const [broken = [], unknown = []] = [this.#found.broken, this.#found.unknown].map((list) =>
+      list.toSorted(
+        (a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs,
+      ),
+    );
+    return { broken, unknown, replayed: this.#connections.size, alreadyDenied: this.#alreadyDenied };
+  }
+
+  /** Both states get the same assumptions, so that an unknown that the change does not touch raises no doubt. */
+  #compare(flow: RecordedFlow, siblings: readonly RecordedFlow[]): Finding {
+    const { results, isComplete, doubt } = inEveryCase((cases): Finding => {
+      const denials = this.#after.stages(flow, cases).filter(isDenial);
+      if (denials.length === 0) return { outcome: "kept", cause: "" };
+      const otherEnd = this.#otherEnd(flow, siblings);
+      const denial = denials.find(({ isOwn }) => isOwn) ?? (otherEnd === "missing" ? denials[0] : undefined);
+      if (denial === undefined) return { outcome: "kept", cause: "" };
+      // A node's address may stand for traffic that the node only forwards, to which other policies apply.
+      const isPathKnown = otherEnd !== "masqueraded" && flow.source.kind !== "node" && flow.destination.kind !== "node";
+      const wasDenied = this.#before
+        .stages(flow, cases)
+        .some((stage) => isDenial(stage) && (stage.isOwn || isPathKnown || !denial.isOwn));
+      return { outcome: wasDenied ? "already-denied" : "broken", cause: causeOf(denial) };
+    });
+    const broken = results.find(({ outcome }) => outcome === "broken");
+    const kept = results.find(({ outcome }) => outcome === "kept");
+    if (!isComplete || (broken && kept)) return { outcome: "unknown", cause: doubt };
+    // An unknown peer at the other end is known to its own node, which recorded that end.
+    const unevaluated = [flow.source, flow.destination].filter((peer) =>
+      peer === localEnd(flow) ? isUnidentified(peer) : peer.kind === "hidden",
+    );
+    if (kept && unevaluated.some((peer) => this.#mayAffect(peer))) return { outcome: "unknown", cause: UNIDENTIFIED };
+    return broken ?? kept ?? { outcome: "already-denied", cause: "" };
+  }
+
+  #mayAffect({ namespace }: FlowPeer): boolean {
+    return namespace === undefined ? this.#changed.size > 0 : this.#changed.has(namespace) || this.#changed.has("");
+  }
+
+  /** Tells whether the other end has a flow of its own, which shows the packet as that end's policy sees it. */
+  #otherEnd(flow: RecordedFlow, siblings: readonly RecordedFlow[]): "recorded" | "masqueraded" | "missing" {
+    const isCounterpart = (other: RecordedFlow): boolean =>
+      other.direction !== flow.direction &&
+      other.ipVersion === flow.ipVersion &&
+      peerKey(other.destination) === peerKey(flow.destination);
+    const isSame = (other: RecordedFlow): boolean => peerKey(other.source) === peerKey(flow.source);
+    if (siblings.some((other) => isCounterpart(other) && isSame(other))) return "recorded";
+    const mayBeTranslated = flow.direction === "egress" && (flow.service || flow.destination.kind === "node");
+    const fromNode = mayBeTranslated ? this.#connections.get(connectionKey(`node:${flow.node}`, flow)) : undefined;
+    // The flows from a node to its own pods are probes.
+    return fromNode?.some((other) => isCounterpart(other) && other.node !== flow.node) ? "masqueraded" : "missing";
+  }
+}
+
+function connectionKey(from: string, flow: RecordedFlow): string {
+  return `${from} ${flow.domain ?? peerName(flow.destination)} ${trafficOf(flow)}`;
+}
+
+function trafficOf({ protocol, port, icmp }: RecordedFlow): string {
+  const name = /^\d/.test(protocol) ? `protocol ${protocol}` : protocol.toUpperCase();
+  if (icmp !== undefined) return `${name} type ${icmp.type}`;
+  return port === undefined ? name : `${name} ${port}`;
+}
+
+function summarize(findings: readonly (Finding & { readonly flow: RecordedFlow })[]): BrokenConnection {
+  const flows = findings.map(({ flow }) => flow);
+  const flow = flows.reduce((latest, each) => (each.lastMs > latest.lastMs ? each : latest));
+  const { egress = [], ingress = [] } = Object.groupBy(flows, ({ direction }) => direction);
+  const total = (field: "count" | "answered"): number => {
+    const sumOf = (end: readonly RecordedFlow[]): number => end.reduce((sum, each) => sum + each[field], 0);
+    return Math.max(sumOf(egress), sumOf(ingress));
+  };
+  return {
+    from: peerName(flow.source),
+    to: flow.domain ?? peerName(flow.destination),
+    traffic: trafficOf(flow),
+    count: total("count"),
+    answered: total("answered"),
+    lastMs: flow.lastMs,
+    causes: [...new Set(findings.map(({ cause }) => cause))].sort(),
+    flow,
+  };
+}
+
+/** Returns the namespace of each enforced policy of `updates` that differs in `others`, and "" for a tier. */
+function changedScopes(updates: readonly Update[], others: readonly Update[]): string[] {
+  const values = new Map(others.map(({ path, value }) => [path, value]));
+  return updates.flatMap(({ key, path, value }) => {
+    const isPolicy = key.type === "Policy" && !isStaged(key);
+    if ((!isPolicy && key.type !== "Tier") || sameValue(value, values.get(path))) return [];
+    return isPolicy ? key.namespace : "";
+  });
+}

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { RecordedFlow } from "@bulrush/proto/flows";
+import { tempDirectory } from "@bulrush/testkit";
+import { runCli, TESTDATA } from "../testing/run-cli.ts";
+
+const SHOP = join(TESTDATA, "shop");
+const FLOW = JSON.parse(
+  readFileSync(new URL("../../../../deploy/examples/review-flows.jsonl", import.meta.url), "utf8"),
+) as RecordedFlow;
+const STAGED = join(tempDirectory(), "staged.yaml");
+writeFileSync(
+  STAGED,
+  "{apiVersion: projectcalico.org/v3, kind: StagedNetworkPolicy, metadata: {name: a, namespace: shop}, spec: {order: 1, egress: [{action: Deny}]}}",
+);
+
+function diff(lines: readonly object[], ...options: string[]) {
+  const input = lines.map((line) => JSON.stringify(line)).join("\n");
+  return runCli(["diff", "--against", SHOP, "-f", STAGED, "--flows", "-", ...options], input);
+}
+
+const toOutside = (fields: Partial<RecordedFlow>): RecordedFlow => ({
+  ...FLOW,
+  direction: "egress",
+  destination: { kind: "external", name: "203.0.113.1", address: "203.0.113.1" },
+  ...fields,
+});
+
+test("diff --flows lists answered connections, then one-way traffic, and summarizes a scan", async () => {
+  const scan = Array.from({ length: 100 }, (_, i) => toOutside({ port: i + 1, count: 1, answered: 0 }));
+  const flows = [...scan, toOutside({ protocol: "udp", port: 514, answered: 0 }), FLOW];
+  const { code, out } = await diff(flows, "--enforce-staged", "--recorded-only");
+  assert.equal(code, 1);
+  assert.deepEqual(out.split("\n").slice(0, 4), [
+    "This change breaks 102 of 102 recorded connections",
+    "breaks  shop/web -> shop/db  TCP 5432  1200 times, last seen 2026-01-08T00:00:00Z",
+    "    egress denied by NetworkPolicy/shop/a, rule 0 (tier default)",
+    "breaks  shop/web -> 203.0.113.1  UDP 514  1200 times, never answered, last seen 2026-01-08T00:00:00Z",
+  ]);
+  assert.match(out, /^Not shown: 96 unanswered.*\nObserved 2026-01-01/m);
+  const json = JSON.parse((await diff(flows, "--enforce-staged", "-o", "json")).out) as { replay: { broken: [] } };
+  assert.equal(json.replay.broken.length, 102);
+});
+
+test("diff --recorded-only passes only if the whole record was read", async () => {
+  assert.equal((await diff([FLOW], "--recorded-only")).code, 0);
+  const gap = { kind: "no-answer", node: "b", fromMs: 0, toMs: FLOW.lastMs, message: "timeout" };
+  const { code, out } = await diff([FLOW, { gap }], "--recorded-only");
+  assert.equal(code, 2);
+  assert.match(out, /may be missing on b .*timeout/);
+});
+
+test("the comment escapes recorded names and keeps its size limit", async () => {
+  const flows = Array.from({ length: 500 }, (_, port) => toOutside({ port, domain: "<img>|@team\n# x" }));
+  const { out } = await diff(flows, "--enforce-staged", "-o", "markdown");
+  assert.match(out, /breaks 500 of 500[^]*Not shown: \d+ more/);
+  assert.doesNotMatch(out, /<img|@team|^# x/m);
+  assert.ok(Buffer.byteLength(out) <= 60_000);
+});
+
+test("diff --live compares without a reachable record, and says so", async () => {
+  const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: SHOP, TYPHA_ADMINPORT: "1" };
+  const { code, out } = await runCli(["diff", "--live", "-f", SHOP], "", env);
+  assert.equal(code, 0);
+  assert.match(out, /^no flow changes.*\n\nRecorded connections were not checked\n.*localhost:1/);
+});

@@ -1,0 +1,98 @@
+/** Replays the flow record against the change that `diff` compares. */
+import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
+import { hasCode, messageOf, pluralize, printable } from "@bulrush/base";
+import type { FlowRecord } from "@bulrush/proto/flows";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo, Output } from "../cli/io.ts";
+import { usageError } from "../errors.ts";
+import { gapTexts, periodText, readRecord, timeText } from "../flows/read-record.ts";
+import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
+
+/** Unanswered connections that are listed from one source, and to one port of a destination. More are likely a scan. */
+const MAX_UNANSWERED = 5;
+
+/** The field `replay` of the JSON output. */
+export type Replay = (ReplayResult & Omit<FlowRecord, "flows">) | { readonly unavailable: string };
+
+/**
+ * Replays the record that the options select, if any.
+ *
+ * @throws CtlError for invalid options, or if a record that an option names cannot be read.
+ */
+export async function replayRecord(
+  before: ClusterState,
+  after: ClusterState,
+  args: Arguments,
+  io: CommandIo,
+): Promise<Replay | undefined> {
+  const isNamed = ["flows", "admin", "socket"].some((option) => args.has(option));
+  if (!isNamed && !args.has("live")) {
+    const stray = ["since", "until", "recorded-only"].find((option) => args.has(option));
+    if (stray !== undefined) throw usageError(`--${stray} needs --flows or --live`);
+    return undefined;
+  }
+  let record: FlowRecord;
+  try {
+    record = await readRecord(args, io, { verdict: "allow" });
+  } catch (error) {
+    if (hasCode(error, "CTL_USAGE") || !args.has("live") || args.has("flows")) throw error;
+    return { unavailable: messageOf(error) };
+  }
+  const { flows, ...coverage } = record;
+  return { ...coverage, ...replayChange(analysisInput(before), analysisInput(after), flows) };
+}
+
+/** Returns 1 if a recorded connection breaks, 0 if none does, and 2 if the replay cannot tell. */
+export function replayExitCode(replay: Replay): number {
+  if ("unavailable" in replay) return 2;
+  if (replay.broken.length > 0) return 1;
+  const isPartial = replay.gaps.some(({ kind }) => kind === "no-answer" || kind === "truncated");
+  return isPartial || replay.unknown.length > 0 || replay.replayed === 0 ? 2 : 0;
+}
+
+/** The parts of a report, in plain text. Only `title` is free of text from the record. */
+export interface ReplayReport {
+  readonly title: string;
+  readonly rows: readonly (BrokenConnection & { readonly effect: "breaks" | "unknown"; readonly seen: string })[];
+  readonly notes: readonly string[];
+}
+
+export function replayReport(replay: Replay): ReplayReport {
+  if ("unavailable" in replay)
+    return { title: "Recorded connections were not checked", rows: [], notes: replay.unavailable.split("\n") };
+  const { broken, unknown, replayed, alreadyDenied, gaps } = replay;
+  const listed = new Map<string, number>();
+  const isListed = ({ answered, from, to, traffic }: BrokenConnection): boolean => {
+    const keys = answered > 0 ? [] : [from, `${to} ${traffic}`];
+    for (const key of keys) listed.set(key, (listed.get(key) ?? 0) + 1);
+    return keys.every((key) => (listed.get(key) ?? 0) <= MAX_UNANSWERED);
+  };
+  const rows = [
+    ...broken.filter(isListed).map((each) => ({ ...each, effect: "breaks" as const })),
+    ...unknown.filter(isListed).map((each) => ({ ...each, effect: "unknown" as const })),
+  ].map((row) => ({ ...row, seen: pluralize(row.count, "time") + (row.answered > 0 ? "" : ", never answered") }));
+  const omitted = broken.length + unknown.length - rows.length;
+  const doubt = unknown.length > 0 ? `, and may break ${unknown.length}` : "";
+  const title = `This change breaks ${broken.length} of ${pluralize(replayed, "recorded connection")}${doubt}`;
+  return {
+    title: replayed > 0 ? title : "The record has no allowed connections to check",
+    rows: rows.sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered)),
+    notes: [
+      ...(omitted > 0 ? [`Not shown: ${pluralize(omitted, "unanswered connection")}, which -o json lists`] : []),
+      ...(alreadyDenied > 0 ? [`The baseline already denies ${pluralize(alreadyDenied, "recorded connection")}`] : []),
+      `Observed ${periodText(replay)}`,
+      ...gapTexts(gaps),
+    ],
+  };
+}
+
+/** Formats a replay for a terminal. */
+export function replayText(replay: Replay, out: Output): string {
+  const { title, rows, notes } = replayReport(replay);
+  const lines = rows.flatMap(({ effect, from, to, traffic, seen, lastMs, causes }) => [
+    out.style(effect === "breaks" ? "red" : "yellow", effect) +
+      printable(`  ${from} -> ${to}  ${traffic}  ${seen}, last seen ${timeText(lastMs)}`),
+    ...causes.map((cause) => `    ${printable(cause)}`),
+  ]);
+  return [title, ...lines, ...notes.map((note) => printable(note)), ""].join("\n");
+}
