@@ -363,6 +363,9 @@ importers:
       preact:
         specifier: 11.2.0
         version: 11.2.0
+      yaml:
+        specifier: 2.9.1
+        version: 2.9.1
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

@@ -28,7 +28,7 @@ const stubNodeModules: Plugin = {
 };
 
 /**
- * Builds the console into `directory`: index.html, console.css, console.js, graph-worker.js, and the chunks that
+ * Builds the console into `directory`: index.html, console.css, console.js, two web workers, and the chunks that
  * console.js loads on demand. Returns the absolute paths of the files that went into them.
  *
  * @throws The esbuild error if the sources fail to build.
@@ -53,6 +53,7 @@ export async function buildConsole(directory: string): Promise<string[]> {
   const results = await Promise.all([
     build({ ...options, entryPoints: { console: "src/main.tsx" }, splitting: true }),
     build({ ...options, entryPoints: { "graph-worker": "src/graph/graph-worker.ts" } }),
+    build({ ...options, entryPoints: { "layout-worker": "elkjs/lib/elk-worker.min.js" }, format: "iife" }),
   ]);
   for (const name of ["index.html", "console.css"]) copyFileSync(join(ROOT, "static", name), join(directory, name));
   return results.flatMap(({ metafile }) => Object.keys(metafile.inputs).map((path) => join(ROOT, path)));

@@ -3,11 +3,12 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { usePolled } from "./data/use-polled.ts";
 import { type Page, PAGES, routeHash, useRoute } from "./data/use-route.ts";
-import { useGraph } from "./graph/use-graph.ts";
 import { ClientsPage } from "./pages/clients-page.tsx";
 import { ExplainPage } from "./pages/explain-page.tsx";
+import { FlowsPage } from "./pages/flows-page.tsx";
 import { LimitPage } from "./pages/limit-page.tsx";
 import { MapPage } from "./pages/map-page.tsx";
+import { NodePage } from "./pages/node-page.tsx";
 import { OverviewPage } from "./pages/overview-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
 import { SignInPage } from "./pages/sign-in-page.tsx";
@@ -17,6 +18,8 @@ import { ServerHeader } from "./components/server-header.tsx";
 const TITLES: Readonly<Record<Page, string>> = {
   overview: "Overview",
   map: "Map",
+  flows: "Flows",
+  node: "Node",
   clients: "Clients",
   limit: "Limit",
   streams: "Streams",
@@ -30,18 +33,18 @@ const TITLES: Readonly<Record<Page, string>> = {
  * ```
  *   admin API --status, fleet, clients, flows, caches (polled)--> pages
  *       |
- *       +--snapshot--> graph-worker (cluster-wide graph) --connections, tiers, verdicts--> map, policies, explain
+ *       +--snapshot--> graph-worker (cluster-wide graph) --permitted traffic, pods, tiers, verdicts--> pages
  * ```
  */
 export function App(): JSX.Element {
   const { page, query } = useRoute();
   const status = usePolled<StatusView>("/api/v1/status");
-  const graph = useGraph(page === "map" || page === "policies" || page === "explain");
+  const title = page === "node" ? `${TITLES.node} ${query.get("name") ?? ""}` : TITLES[page];
   const main = useRef<HTMLElement>(null);
   useKeyboardShortcuts();
   useEffect(() => {
-    document.title = `${TITLES[page]} · ${status.value?.name ?? "Bulrush"}`;
-  }, [page, status.value?.name]);
+    document.title = `${title} · ${status.value?.name ?? "Bulrush"}`;
+  }, [title, status.value?.name]);
   if (status.needsToken === true) return <SignInPage reason={status.error} />;
   return (
     <>
@@ -62,14 +65,16 @@ export function App(): JSX.Element {
         ))}
       </nav>
       <main id="main" ref={main} tabIndex={-1}>
-        <h1>{TITLES[page]}</h1>
+        <h1>{title}</h1>
         {page === "overview" && <OverviewPage />}
-        {page === "map" && <MapPage graph={graph} query={query} />}
+        {page === "map" && <MapPage query={query} />}
+        {page === "flows" && <FlowsPage query={query} />}
+        {page === "node" && <NodePage query={query} />}
         {page === "clients" && <ClientsPage />}
         {page === "limit" && <LimitPage status={status.value} />}
         {page === "streams" && <StreamsPage />}
-        {page === "policies" && <PoliciesPage graph={graph} query={query} />}
-        {page === "explain" && <ExplainPage graph={graph} query={query} />}
+        {page === "policies" && <PoliciesPage query={query} />}
+        {page === "explain" && <ExplainPage query={query} />}
       </main>
     </>
   );

@@ -22,28 +22,30 @@ test("the bundled worker loads a snapshot without Node globals", async () => {
   await buildConsole(directory);
   const posted: WorkerResponse[] = [];
   const loaded = Promise.withResolvers<void>();
-  let listener: (event: { readonly data: unknown }) => void = () =>
-    assert.fail("the worker registered no message listener");
-  const browser = {
-    addEventListener: (_: string, callback: typeof listener) => (listener = callback),
+  let listener: (event: object) => void = () => assert.fail("the worker registered no message listener");
+  const port = {
     postMessage: (message: WorkerResponse) => {
       posted.push(message);
       if (message.type !== "progress") loaded.resolve();
     },
+  };
+  const browser = {
+    addEventListener: (_: string, callback: typeof listener) => (listener = callback),
     fetch: (url: string) => {
       assert.equal(url, "/api/v1/snapshot/felix");
       return Promise.resolve(
         new Response(snapshotBody(), { headers: { "x-bulrush-epoch": "e", "x-bulrush-keys": "0" } }),
       );
     },
+    AbortSignal,
     queueMicrotask,
     TextDecoder,
     TextEncoder,
   };
   runInContext(readFileSync(join(directory, "graph-worker.js"), "utf8"), createContext(browser));
-  listener({ data: { type: "load" } });
+  listener({ data: { type: "policies" }, ports: [port] });
   await loaded.promise;
   const last = posted.at(-1);
-  assert.equal(last?.type, "loaded", JSON.stringify(last));
-  assert.deepEqual([last.snapshot.epoch, last.snapshot.sequence, last.snapshot.keys], ["e", 4, 0]);
+  assert.equal(last?.type, "result", JSON.stringify(last));
+  assert.deepEqual([last.snapshot.epoch, last.snapshot.sequence], ["e", 4]);
 });

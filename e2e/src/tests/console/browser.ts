@@ -46,3 +46,10 @@ export function watchFaults(page: Page): string[] {
   });
   return faults;
 }
+
+/** Returns the first line of each cell of the table with this label. */
+export function rowsOf(page: Page, label: string): Promise<string[][]> {
+  return page.evaluate(
+    `[...document.querySelectorAll('[aria-label="${label}"] tbody tr')].map((row) => [...row.cells].map((cell) => cell.innerText.split("\\n")[0].trim()))`,
+  ) as Promise<string[][]>;
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, test } from "node:test";
 import type { Page } from "puppeteer-core";
-import { launchPage, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
+import { launchPage, rowsOf, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
 
 const CLIENTS = 2;
@@ -33,25 +33,6 @@ async function openPage(hash: string, typha = 0): Promise<void> {
   await page.goto("about:blank");
   await page.goto(`${fixture.urls[typha]}${hash}`);
   await page.waitForSelector("main h1");
-}
-
-const rowsOf = (region: string): Promise<string[][]> =>
-  page.evaluate(
-    `[...document.querySelectorAll('[aria-label="${region}"] tbody tr')].map((row) => [...row.cells].map((cell) => cell.innerText.split("\\n")[0].trim()))`,
-  ) as Promise<string[][]>;
-
-/** Clicks the middle of a map element with the mouse. Cytoscape.js keeps its instance on the container. */
-async function clickOnMap(id: string): Promise<void> {
-  const point = await page.waitForFunction(`(() => {
-    const container = document.querySelector('.map-canvas');
-    const element = container?._cyreg?.cy.getElementById(${JSON.stringify(id)});
-    if (!element?.length) return false;
-    const { x, y } = element.isEdge() ? element.renderedMidpoint() : element.renderedPosition();
-    const { left, top } = container.getBoundingClientRect();
-    return [left + x, top + y];
-  })()`);
-  const [x, y] = (await point.jsonValue()) as [number, number];
-  await page.mouse.click(x, y);
 }
 
 /** Waits until the chart at `index` has pixels in the color of a CSS variable. */
@@ -96,7 +77,7 @@ test("the overview names a missing agent with a remedy until it connects", { ski
 test("the client list covers both Typhas, and can be filtered and sorted with the keyboard", { skip }, async () => {
   await openPage("#/clients");
   await page.waitForFunction(`document.querySelectorAll('main tbody tr').length === ${CLIENTS}`);
-  assert.deepEqual((await rowsOf("Clients")).map((row) => row.slice(0, 4).join(" ")).sort(), [
+  assert.deepEqual((await rowsOf(page, "Clients")).map((row) => row.slice(0, 4).join(" ")).sort(), [
     "elm typha-2 felix 0.1.0",
     "oak typha-1 felix 0.1.0",
   ]);
@@ -115,49 +96,15 @@ test("the client list covers both Typhas, and can be filtered and sorted with th
 
 test("number keys switch pages unless an input has focus", { skip }, async () => {
   await openPage("");
-  await page.keyboard.press("4");
+  await page.keyboard.press("5");
   await page.waitForFunction("location.hash === '#/limit' && document.querySelector('h1').innerText === 'Limit'");
   await page.waitForSelector("[name=typhas]");
   await page.keyboard.press("/");
-  await page.keyboard.press("5");
+  await page.keyboard.press("6");
   assert.equal(await page.evaluate("location.hash"), "#/limit");
   await page.evaluate("document.activeElement.blur()");
-  await page.keyboard.press("5");
+  await page.keyboard.press("6");
   await waitForText(page, /felix in-sync[\s\S]*GlobalNetworkPolicy/);
-});
-
-test("a click on a namespace shows its workloads, and a click on an edge shows its rule", { skip }, async () => {
-  await openPage("#/map");
-  await clickOnMap("namespace:shop");
-  await clickOnMap("allowed workload:api workload:db");
-  await waitForText(
-    page,
-    /shop\/api → shop\/db TCP 5432[\s\S]*Ingress: allow by NetworkPolicy\/shop\/backend-to-db, rule 0/,
-  );
-  // The demo's policies allow only the API to reach the database.
-  const intoDatabase = (await rowsOf("Edges")).filter(([, to, verdict]) => to === "db" && verdict === "allowed");
-  assert.deepEqual(intoDatabase, [["api", "db", "allowed", "TCP 5432"]]);
-  await page.click("aside a[href^='#/explain']");
-  await waitForText(page, /allow\s+shop\/api → shop\/db\s+tcp 5432/);
-});
-
-test("the map shows flows that were reported to another Typha, and explains one by keyboard", { skip }, async () => {
-  await openPage("#/map?namespace=shop&show=denied");
-  await waitForText(page, /TCP 5432/);
-  assert.deepEqual(await rowsOf("Edges"), [
-    ["External", "db", "denied", "TCP 22"],
-    ["lab", "api", "denied", "TCP 9000"],
-    ["web", "db", "denied", "TCP 5432"],
-  ]);
-  await page.focus("[aria-label=Edges] tbody tr:nth-child(2) td:last-child a");
-  await page.keyboard.press("Enter");
-  await waitForText(
-    page,
-    /lab\/intern → shop\/api[\s\S]*on elm[\s\S]*<b>\.test: why[\s\S]*deny by GlobalNetworkPolicy\/platform.guardrails, rule 1/,
-  );
-  await page.waitForFunction("document.activeElement.closest('aside') !== null");
-  await clickOnMap("denied workload:web workload:db");
-  await waitForText(page, /shop\/web → shop\/db TCP 5432/);
 });
 
 test("the Explain form follows links and the browser's history", { skip }, async () => {
@@ -184,7 +131,13 @@ test("markup in names and URLs is shown as text", { skip }, async (t) => {
   ]);
   t.after(() => fixture.write("hostile", []));
   const name = encodeURIComponent(HOSTILE);
-  for (const route of ["overview", "clients", `map?namespace=${name}`, `explain?from=${name}&to=${name}&port=1`]) {
+  for (const route of [
+    "overview",
+    "clients",
+    `map?workload=${name}`,
+    `node?name=${name}`,
+    `explain?from=${name}&to=${name}&port=1`,
+  ]) {
     await openPage(`#/${route}`);
     await waitForText(page, /<img src=x onerror=alert\(1\)>/);
     assert.equal(await page.$("img"), null, route);
@@ -248,14 +201,7 @@ test("explains a denied connection and updates the verdict after a policy change
       spec: { order: 1, selector: "app == 'db'", types: ["Ingress"], ingress: [{ action: "Allow" }] },
     },
   ]);
-  // Typha reads the file asynchronously, so click Refresh until the verdict changes.
-  await page.waitForFunction(`(() => {
-    if (document.querySelector('main h2 .tag')?.innerText === 'allow') return true;
-    const refresh = document.querySelector('.bar button');
-    if (!refresh.disabled) refresh.click();
-    return false;
-  })()`);
-  assert.match(await text(), /by NetworkPolicy\/shop\/open, rule 0/);
+  await waitForText(page, /allow\s+shop\/web → shop\/db[\s\S]*by NetworkPolicy\/shop\/open, rule 0/);
 });
 
 test("shows an error when asked to explain an unknown pod", { skip }, async () => {
@@ -281,7 +227,9 @@ test("no page overflows a narrow viewport", { skip }, async () => {
   await page.setViewport({ width: 360, height: 740 });
   for (const [hash, selector] of [
     ["#/overview", "canvas[width]"],
-    ["#/map?namespace=shop", "tbody"],
+    ["#/map?namespace=shop", ".edge"],
+    ["#/flows", "tbody"],
+    ["#/node?name=elm", "main:has([aria-label=Pods]) [aria-label=Flows]"],
     ["#/clients", "tbody"],
     ["#/limit", "canvas[width]"],
     ["#/streams", "tbody"],
@@ -293,4 +241,30 @@ test("no page overflows a narrow viewport", { skip }, async () => {
     const width = Number(await page.evaluate("document.documentElement.scrollWidth"));
     assert.ok(width <= 360, `${hash} is ${width} px wide`);
   }
+});
+
+test("Explain follows a change that expires without a datastore update", { skip }, async (t) => {
+  await openPage("#/explain?from=shop/web&to=shop/api&port=1");
+  const annotations = { "bulrush.io/confirm-by": new Date(Date.now() + 3_600_000).toISOString() };
+  const metadata = { name: "trial", namespace: "shop", annotations };
+  const spec = { podSelector: {}, ingress: [{}] };
+  fixture.write("trial", [{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }]);
+  t.after(() => fixture.write("trial", []));
+  await waitForText(page, /allow\s+shop\/web → shop\/api/);
+  await page.workers().at(-1)?.evaluate("{ const { now } = Date; Date.now = () => now() + 7_200_000; }");
+  await waitForText(page, /deny\s+shop\/web → shop\/api/);
+});
+
+// This test is last, because it stops a Typha.
+test("a stopped Typha gives no verdict, and keeps its name and chart on the others", { skip }, async () => {
+  await openPage("");
+  await waitForText(page, /Ready Typhas\s+2 of 2/);
+  await openPage("#/explain?from=shop/web&to=shop/api&port=9000", 1);
+  await page.waitForSelector(".steps");
+  await fixture.removeLastTypha();
+  await page.waitForSelector(".steps", { hidden: true });
+  await waitForText(page, /Cannot reach this Typha/);
+  await openPage("");
+  await waitForText(page, /typha-2[^a-z]+stopped last seen at/);
+  await waitForColor(0, "--series-1");
 });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { must, systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
-import type { ReportedFlow } from "@bulrush/proto";
+import { type FlowGap, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
 import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -12,33 +12,10 @@ import { REPOSITORY } from "../../harness/paths.ts";
 import { verifyingPlan } from "../../load/load-plan.ts";
 import { LoadWorker } from "../../load/load-worker.ts";
 import { largeCluster } from "./large-cluster.ts";
+import { shopTraffic } from "./traffic.ts";
 
 const DEMO_MANIFESTS = join(REPOSITORY, "e2e/demo");
 const DEMO_NODES = ["oak", "elm"];
-
-/**
- * Flows that the demo's policies deny on the node elm: lab/intern to shop/api, shop/web to shop/db, and one from
- * outside.
- */
-const DENIED_FLOWS: readonly ReportedFlow[] = [
-  {
-    source: "10.65.1.66",
-    destination: "10.65.2.10",
-    port: 9000,
-    packets: 7,
-    resolved: { name: "<b>.test", reason: "why" },
-  },
-  { source: "10.65.1.10", destination: "10.65.2.11", port: 5432, packets: 12 },
-  { source: "203.0.113.9", destination: "10.65.2.11", port: 22, packets: 3 },
-].map((flow) => ({
-  ...flow,
-  verdict: "deny",
-  direction: "ingress",
-  protocol: "tcp",
-  tier: "default",
-  policy: "",
-  rule: "",
-}));
 
 /** Typhas that serve the demo manifests and the web console, with a sync client for each node. */
 export interface ConsoleFixture {
@@ -48,6 +25,10 @@ export interface ConsoleFixture {
   write(name: string, objects: readonly object[]): void;
   /** Connects a client to the last Typha. It stops with the fixture at the latest. */
   connect(hostname: string, info: string): SyncClient;
+  /** Replaces the records with which the demo's nodes answer flow queries. At first they have `shopTraffic`. */
+  record(flows: readonly RecordedFlow[], gaps?: readonly FlowGap[]): void;
+  /** Stops the last Typha and removes it from the Service. */
+  removeLastTypha(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -98,17 +79,24 @@ export async function startConsoleFixture({
   });
 
   const servers = typhas.map(({ port }) => ({ host: "127.0.0.1", port }));
+  let recorded: { flows: readonly RecordedFlow[]; gaps: readonly FlowGap[] } = { flows: shopTraffic(), gaps: [] };
   const clients = DEMO_NODES.map((hostname, i) =>
     startTestClient({
       servers: [must(servers[i % count], "a Typha")],
       hostname,
       info: "bulrush-agent",
       programVersion: "0.1.0",
+      queryFlows: async (query) => ({
+        fromMs: query.sinceMs ?? 0,
+        toMs: Date.now(),
+        nodes: 1,
+        flows: recorded.flows.filter((flow) => flow.node === hostname && matchesQuery(flow, query)),
+        gaps: recorded.gaps.filter(({ node }) => node === hostname),
+      }),
     }),
   );
-  const elm = must(clients[1], "the client of elm");
-  elm.reportNode({ type: "node-report", flowLogs: true, unprotectedPods: 0, rejected: [], omitted: 0 });
-  elm.reportFlows(DENIED_FLOWS, 0);
+  for (const client of clients)
+    client.reportNode({ type: "node-report", flowLogs: true, unprotectedPods: 0, rejected: [], omitted: 0 });
   const load = new LoadWorker(
     {
       ...verifyingPlan({ servers, tls: {}, verifying: 0 }),
@@ -131,6 +119,11 @@ export async function startConsoleFixture({
       const client = startTestClient({ servers: servers.slice(-1), hostname, info });
       clients.push(client);
       return client;
+    },
+    record: (flows, gaps = []) => void (recorded = { flows, gaps }),
+    async removeLastTypha() {
+      await typhas.pop()?.typha.stop();
+      write(services, "slices", typhas.map(endpointSlice));
     },
     async stop() {
       await Promise.all([load, ...clients].map((client) => client.stop()));

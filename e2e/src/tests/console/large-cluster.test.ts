@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { launchPage, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { startConsoleFixture } from "./fixture.ts";
-import { simulatedNode, TEAMS } from "./large-cluster.ts";
+import { simulatedNode } from "./large-cluster.ts";
 
 test("the console stays bounded with many agents and namespaces", { skip: skipWithoutBrowser() }, async (t) => {
   const fixture = await startConsoleFixture({ typhas: 2, nodes: 250 });
@@ -17,14 +17,13 @@ test("the console stays bounded with many agents and namespaces", { skip: skipWi
   await page.type("main input", simulatedNode(247));
   await waitForText(page, /\b1 of 250/);
 
-  // The demo has three namespaces. Those with denied flows are never grouped.
-  await open("map");
-  await waitForText(page, new RegExp(`Showing 20 of ${TEAMS + 3} namespaces[\\s\\S]*lab\\s+shop\\s+denied`));
-  await page.waitForSelector(".map-canvas canvas");
-  assert.equal(await page.evaluate("document.querySelector('.map-canvas')._cyreg.cy.nodes('.namespace').length"), 20);
+  // Namespaces with denied flows are never grouped.
+  await open("map?unused=1");
+  await page.waitForSelector(".drawing:has(.edge.unused) [data-id='namespace:lab namespace:shop denied']");
+  assert.ok((await page.$$(".box")).length < 20);
 
   // The five pods of each Deployment are one workload.
-  await open("map?namespace=team-297&search=team-298");
-  await waitForText(page, /team-298\s+api\s+allowed\s+TCP 8443/);
+  await open("map?unused=1&namespace=team-297&search=team-298");
+  await page.waitForSelector("[data-id='namespace:team-298 team-297/api unused']");
   assert.deepEqual(faults, []);
 });

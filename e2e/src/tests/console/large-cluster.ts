@@ -1,5 +1,5 @@
 /** The namespaces of the large cluster, in addition to those of the demo. */
-export const TEAMS = 300;
+const TEAMS = 300;
 const APPS = ["web", "api", "db", "cache", "worker"];
 const REPLICAS = 5;
 

@@ -1,28 +1,37 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import type { RecordedFlow } from "@bulrush/proto/flows";
 import { launchPage } from "./browser.ts";
 import { startConsoleFixture } from "./fixture.ts";
+import { appTraffic, registryTraffic, scanTraffic, shopTraffic } from "./traffic.ts";
 
-const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--nodes N] [--typhas N] DIRECTORY
+const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--nodes N] [--typhas N] DIRECTORY [PAGE...]
 
-Save screenshots of every console page to DIRECTORY, in light and dark themes and in wide and narrow viewports.
+Save screenshots of the named console pages, or of all, to DIRECTORY: light and dark, wide and narrow.
 The console shows the demo cluster with N nodes (default 2) and N Typhas (default 2). With more than two nodes, the
-cluster also has 300 namespaces. The README's screenshot is readme.png.
+cluster also has 300 namespaces. The README's screenshot is map-8-light-wide.png.
 `;
 
-const DENIED_EDGE = new URLSearchParams({ namespace: "shop", edge: "denied workload:web workload:db" });
-/** The route of each screenshot, and a selector that matches once the page has loaded. */
-const PAGES = {
-  map: ["map", ".map-canvas canvas"],
-  "map-namespace": [`map?${DENIED_EDGE.toString()}`, ".map:has(canvas) aside .small .tag"],
+const inTeams = (app: number, part: string): string => `team-${app}/${part}`;
+/** The route of each screenshot, a selector that matches once the page has loaded, and the flows unless the shop's. */
+const PAGES: Readonly<Record<string, readonly [string, string, RecordedFlow[]?]>> = {
+  "map-8": ["map?namespace=harbor&selected=harbor/portal+harbor/postgresql", ".edge", registryTraffic()],
+  "map-50": ["map", ".edge", appTraffic(10, inTeams)],
+  "map-500": ["map", ".edge", appTraffic(100, inTeams)],
+  "map-500-one-namespace": ["map?namespace=prod", ".edge", appTraffic(100, (app, part) => `prod/${part}-${app}`)],
+  "map-scan": ["map?namespace=harbor", ".edge", [...registryTraffic(), ...scanTraffic()]],
+  "map-unused": ["map?namespace=shop&unused=1", ".edge.unused"],
+  flows: ["flows", "tbody", registryTraffic()],
+  "flow-details": ["flows?verdict=denied", "tbody", registryTraffic()],
+  node: ["node?name=elm", "tbody"],
   policies: ["policies", ".policies"],
   explain: ["explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80", ".steps"],
   clients: ["clients", "tbody tr"],
   limit: ["limit", "canvas[width]"],
   streams: ["streams", "tbody tr"],
   overview: ["overview", "canvas[width]"],
-} as const;
+};
 const WIDTHS = { wide: 1280, narrow: 390 } as const;
 const MAX_HEIGHT = 1600;
 
@@ -34,7 +43,7 @@ const { values, positionals } = parseArgs({
     help: { type: "boolean", short: "h", default: false },
   },
 });
-const [directory] = positionals;
+const [directory, ...names] = positionals;
 if (values.help || directory === undefined) {
   process.stdout.write(HELP);
 } else {
@@ -56,22 +65,25 @@ if (values.help || directory === undefined) {
     process.stdout.write(`${join(directory, name)}\n`);
   };
   try {
-    for (const [name, [route, selector]] of Object.entries(PAGES))
+    for (const [name, [route, selector, flows = shopTraffic()]] of Object.entries(PAGES))
       for (const [size, width] of Object.entries(WIDTHS)) {
-        await page.setViewport({ width, height: MAX_HEIGHT });
+        if (names.length > 0 && !names.includes(name)) continue;
+        fixture.record(flows);
+        const hasDialog = name === "flow-details";
+        await page.setViewport({ width, height: hasDialog ? 700 : MAX_HEIGHT });
         // Change only the fragment, so that the snapshot is loaded once.
         await page.goto(`${fixture.urls[0]}#/${name === "streams" ? "limit" : "streams"}`);
         await page.goto(`${fixture.urls[0]}#/${route}`);
         await page.waitForSelector(selector);
         await page.waitForFunction("!document.body.innerText.includes('Loading')");
+        if (hasDialog) await page.click("tbody button");
         for (const scheme of ["dark", "light"]) {
           await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
           // Canvases are redrawn a few frames after the theme changes.
           for (let frame = 0; frame < 5; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
-          const height = Number(await page.evaluate("document.body.scrollHeight"));
+          const height = hasDialog ? 700 : Number(await page.evaluate("document.body.scrollHeight"));
           await save(`${name}-${scheme}-${size}.png`, width, Math.min(MAX_HEIGHT, height));
         }
-        if (name === "map-namespace" && size === "wide") await save("readme.png", width, 820);
       }
   } finally {
     clearInterval(changes);

@@ -1,26 +1,20 @@
 import type { JSX } from "preact";
-import { formatCount } from "../data/format.ts";
-import type { GraphView } from "../graph/use-graph.ts";
+import { formatTime } from "../data/format.ts";
+import type { GraphQuery } from "../graph/use-graph.ts";
 
-/** Renders the loaded snapshot's details, the loading progress and a refresh button. */
-export function GraphBar({ graph }: { readonly graph: GraphView }): JSX.Element {
-  const { snapshot, progress, error, load } = graph;
+/** States whether the result of a graph query is loading, current or outdated. */
+export function GraphBar({ query: { value, progress, error } }: { readonly query: GraphQuery<unknown> }): JSX.Element {
+  if (error !== undefined) return <p class="notice bad">Failed to load the cluster's state: {error}</p>;
+  if (value === undefined) return <p class="dim small">{progress ?? "Loading the cluster's state"} …</p>;
+  const { atMs, status, unknownKeys } = value.snapshot;
+  const warnings = [
+    (value.isOutdated || progress !== undefined) && `As of ${formatTime(atMs)}. The cluster has changed; updating …`,
+    status !== "in-sync" && `Typha is not in sync with the datastore (${status}).`,
+    unknownKeys > 0 && `${unknownKeys} unrecognized objects are skipped.`,
+  ].filter(Boolean);
   return (
-    <div class="row bar" aria-live="polite">
-      {snapshot !== undefined && (
-        <span class="dim">
-          Sequence {snapshot.sequence} with {formatCount(snapshot.keys)} keys, loaded at{" "}
-          {new Date(snapshot.atMs).toLocaleTimeString()}
-          {snapshot.status === "in-sync" ? "" : `; sync status: ${snapshot.status}`}
-          {snapshot.unknownKeys === 0 ? "" : `; ${snapshot.unknownKeys} unrecognized keys skipped`}
-        </span>
-      )}
-      {progress !== undefined && <span>{progress} …</span>}
-      {error !== undefined && <span class="text-bad">{error}</span>}
-      <span class="grow" />
-      <button type="button" onClick={load} disabled={progress !== undefined}>
-        {snapshot === undefined ? "Load snapshot" : "Refresh"}
-      </button>
-    </div>
+    <p class={`small ${warnings.length > 0 ? "text-warn" : "dim"}`}>
+      {warnings.join(" ") || "Up to date with the cluster."}
+    </p>
   );
 }

@@ -1,5 +1,4 @@
 import type { JSX } from "preact";
-import type { Series } from "../data/series.ts";
 import type { ChartProps } from "./chart-canvas.tsx";
 import { useModule } from "./use-module.ts";
 
@@ -20,23 +19,12 @@ export function LineChart({ note, ...chart }: Props): JSX.Element {
       </div>
       <ul class="legend">
         {[...legend.values()].map(({ name, color, style }) => (
-          <LegendItem key={name} {...{ name, color, style }} />
+          <li key={name}>
+            <span class={`swatch ${style}`} style={{ color: `var(--${color})` }} /> {name}
+          </li>
         ))}
       </ul>
       {note !== undefined && <p class="dim small">{note}</p>}
     </figure>
-  );
-}
-
-/** Renders a list item with a sample of a line, a marker or a map node. */
-export function LegendItem({
-  name,
-  color,
-  style,
-}: Pick<Series, "name" | "color"> & { readonly style: Series["style"] | "node" }): JSX.Element {
-  return (
-    <li>
-      <span class={`swatch ${style}`} style={{ color: `var(--${color})` }} /> {name}
-    </li>
   );
 }

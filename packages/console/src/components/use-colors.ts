@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-const NAMES = ["text", "dim", "line", "panel", "link", "good", "warn", "bad", "node"] as const;
+const NAMES = ["text", "dim", "line", "panel", "link", "good", "warn", "bad"] as const;
 const SERIES_COUNT = 8;
 
 /** The name of a color variable in console.css. */

@@ -10,24 +10,20 @@ import {
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
-import { type GraphView, useQuery } from "../graph/use-graph.ts";
+import { useGraph } from "../graph/use-graph.ts";
+import { GraphBar } from "./graph-bar.tsx";
 
-/** Evaluates a flow against the loaded snapshot and renders the result. */
-export function Explanation({
-  graph,
-  flow,
-}: {
-  readonly graph: GraphView;
-  readonly flow: FlowInput;
-}): JSX.Element | null {
-  const result = useQuery(graph, "explain", flow);
-  if (result === undefined) return null;
-  if (!result.ok) return <p class="notice bad">{result.problem}</p>;
+/** Renders the current verdict of a flow. Shows none while Typha cannot confirm it. */
+export function Explanation({ flow }: { readonly flow: FlowInput }): JSX.Element {
+  const query = useGraph("explain", flow);
+  const result = query.error === undefined ? query.value?.result : undefined;
   return (
     <>
-      {result.explanations.map((explanation, i) => (
-        <Verdict key={i} {...explanation} />
-      ))}
+      <GraphBar query={query} />
+      <div aria-live="polite">
+        {result?.ok === false && <p class="notice bad">{result.problem}</p>}
+        {result?.ok === true && result.explanations.map((explanation, i) => <Verdict key={i} {...explanation} />)}
+      </div>
     </>
   );
 }
@@ -154,7 +150,7 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
 }
 
 /** Renders the rule or default action that decided a verdict, with a link to its policy. */
-export function DecidedBy({ by }: { readonly by: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element | null {
+function DecidedBy({ by }: { readonly by: Outcome & Pick<SideVerdict, "isolatedBy"> }): JSX.Element | null {
   const text = decidedBy(by);
   if (text === "") return null;
   const isolating = by.by !== undefined && by.isolatedBy?.length === 1 ? by.isolatedBy[0] : undefined;
@@ -177,7 +173,7 @@ function OutcomeText({ outcome }: { readonly outcome: Outcome }): JSX.Element {
 export function PolicyLink({ policy, children }: { readonly policy: string; readonly children?: string }): JSX.Element {
   const text = children ?? policyName(policy);
   if (policy === "" || policy.startsWith("profile/")) return <>{text}</>;
-  return <a href={routeHash("policies", new URLSearchParams({ policy }))}>{text}</a>;
+  return <a href={routeHash("policies", { policy })}>{text}</a>;
 }
 
 export function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {

@@ -29,3 +29,9 @@ export function formatCount(count: number): string {
 export function formatQuantity(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
+
+/** Formats Unix milliseconds as a local time, with the date unless it is today. */
+export function formatTime(ms: number): string {
+  const date = new Date(ms);
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+}

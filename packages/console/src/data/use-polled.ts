@@ -1,7 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
+import { fetchJson } from "./fetch-api.ts";
 import { authHeaders } from "./token.ts";
 
-/** The last successful response from a polled URL, and the error if the latest request failed. */
+/** The last successful result of a repeated request, and the error if the latest request failed. */
 export interface Polled<T> {
   readonly value: T | undefined;
   readonly error: string | undefined;
@@ -9,48 +10,52 @@ export interface Polled<T> {
   readonly needsToken?: boolean;
 }
 
-const POLL_INTERVAL_MS = 2000;
-const MAX_POLL_INTERVAL_MS = 10_000;
+const LOADING = { value: undefined, error: undefined };
 
-/** Fetches JSON. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
-export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T> {
-  const response = await fetch(url, { headers: authHeaders(), signal: signal ?? null });
-  if (response.ok) return (await response.json()) as T;
-  const body: unknown = await response.json().catch(() => undefined);
-  const message = (body as { error?: unknown } | undefined)?.error;
-  throw new Error(typeof message === "string" ? message : `${url} returned HTTP ${response.status}`, {
-    cause: response.status,
-  });
+/** Polls `url` every two to ten seconds. */
+export function usePolled<T>(url: string): Polled<T> {
+  return useRepeated(url, [2000, 10_000], (signal) => fetchJson<T>(url, { headers: authHeaders(), signal }));
 }
 
 /**
- * Polls `url` while the page is visible: every two seconds, or less often if responses are slow, as they are for a
- * large fleet. Keeps the last successful response after a failure.
+ * Repeats a request while the tab is visible, and at once when it becomes visible again. The pause is ten times the
+ * duration of the request, within the given bounds, so that a large cluster is queried less often.
+ *
+ * @param key Identifies the request. The result of another key is never returned. If undefined, nothing is requested.
  */
-export function usePolled<T>(url: string): Polled<T> {
-  const [polled, setPolled] = useState<Polled<T>>({ value: undefined, error: undefined });
+export function useRepeated<T>(
+  key: string | undefined,
+  [minPauseMs, maxPauseMs]: readonly [number, number],
+  request: (signal: AbortSignal, last: T | undefined) => Promise<T>,
+): Polled<T> {
+  const [polled, setPolled] = useState<Polled<T> & { readonly key?: string }>(LOADING);
   useEffect(() => {
+    setPolled(LOADING);
+    if (key === undefined) return;
     const abort = new AbortController();
+    const { signal } = abort;
     let timer = 0;
+    let value: T | undefined;
     const poll = async (): Promise<void> => {
+      if (document.hidden)
+        return document.addEventListener("visibilitychange", () => void poll(), { once: true, signal });
       const startMs = performance.now();
+      let failure: Error | undefined;
       try {
-        const value = document.hidden ? undefined : await fetchJson<T>(url, abort.signal);
-        if (value !== undefined) setPolled({ value, error: undefined });
+        value = await request(signal, value);
       } catch (error) {
-        if (abort.signal.aborted) return;
-        const text = error instanceof TypeError ? "Cannot reach this Typha" : (error as Error).message;
-        const { cause } = error as Error;
-        setPolled((last) => ({ ...last, error: text, needsToken: cause === 401 || cause === 403 }));
+        failure = error as Error;
       }
-      const delayMs = Math.min(MAX_POLL_INTERVAL_MS, Math.max(POLL_INTERVAL_MS, 10 * (performance.now() - startMs)));
-      if (!abort.signal.aborted) timer = window.setTimeout(() => void poll(), delayMs);
+      if (signal.aborted) return;
+      setPolled({ key, value, error: failure?.message, needsToken: failure?.cause === 401 || failure?.cause === 403 });
+      const pauseMs = Math.min(maxPauseMs, Math.max(minPauseMs, 10 * (performance.now() - startMs)));
+      timer = window.setTimeout(() => void poll(), pauseMs);
     };
     void poll();
     return () => {
       abort.abort();
       window.clearTimeout(timer);
     };
-  }, [url]);
-  return polled;
+  }, [key]);
+  return polled.key === key ? polled : LOADING;
 }

@@ -1,8 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 
-/** The console's pages, in the order of their keyboard shortcuts, starting at 1. */
-export const PAGES = ["overview", "map", "clients", "limit", "streams", "policies", "explain"] as const;
-export type Page = (typeof PAGES)[number];
+/** The pages in the navigation bar, in the order of their keyboard shortcuts, starting at 1. */
+export const PAGES = ["overview", "map", "flows", "clients", "limit", "streams", "policies", "explain"] as const;
+export type Page = (typeof PAGES)[number] | "node";
 
 export interface Route {
   readonly page: Page;
@@ -12,13 +12,20 @@ export interface Route {
 
 export function parseRoute(hash: string): Route {
   const [name = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  const page = PAGES.find((known) => known === name) ?? "overview";
+  const page = [...PAGES, "node" as const].find((known) => known === name) ?? "overview";
   return { page, query: new URLSearchParams(query) };
 }
 
-export function routeHash(page: Page, query: URLSearchParams = new URLSearchParams()): string {
-  const text = query.toString();
+/** Returns the URL fragment of a page. Omits empty parameters. */
+export function routeHash(page: Page, query: Readonly<Record<string, string>> = {}): string {
+  const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== "")).toString();
   return `#/${page}${text === "" ? "" : `?${text}`}`;
+}
+
+/** Returns the URL fragment of the current page with some parameters changed. */
+export function changedHash(changes: Readonly<Record<string, string>>): string {
+  const { page, query } = parseRoute(location.hash);
+  return routeHash(page, { ...Object.fromEntries(query), ...changes });
 }
 
 export function useRoute(): Route {

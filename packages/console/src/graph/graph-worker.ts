@@ -1,45 +1,63 @@
-import { LoadedGraph } from "./loaded-graph.ts";
-import type { WorkerResponse, WorkerRequest } from "./messages.ts";
+/** The web worker that runs the calculation graph. Before each query, it checks that its snapshot is Typha's latest. */
+import { messageOf, must } from "@bulrush/base";
+import type { CachesView } from "@bulrush/proto/admin";
+import { fetchApi, fetchJson } from "../data/fetch-api.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
+import { LoadedGraph } from "./loaded-graph.ts";
+import type { LoadedSnapshot, WorkerRequest, WorkerResponse } from "./messages.ts";
 
-/**
- * The last successfully loaded calculation graph; a failed load leaves it unchanged. It is built in this web worker to
- * keep the page responsive.
- */
-let graph: LoadedGraph | undefined;
+/** A repeated query reloads only after this multiple of the last load time, because a large cluster always changes. */
+const PAUSE_RATIO = 5;
+const DOWNLOAD_TIMEOUT_MS = 300_000;
 
-function send(message: WorkerResponse): void {
-  postMessage(message);
+interface Loaded {
+  readonly graph: LoadedGraph;
+  readonly snapshot: LoadedSnapshot;
+  readonly pausedUntilMs: number;
 }
 
-async function load(headers: Record<string, string>): Promise<void> {
-  const response = await fetch("/api/v1/snapshot/felix", { headers });
-  if (!response.ok || response.body === null) {
-    const body = (await response.json().catch(() => ({}))) as { error?: string };
-    throw new Error(body.error ?? `Failed to load the snapshot: HTTP ${response.status}`);
-  }
+let loaded: Loaded | undefined;
+let queue = Promise.resolve();
+
+async function load(headers: Record<string, string>, onProgress: (text: string) => void): Promise<Loaded> {
+  const startMs = Date.now();
+  const signal = AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS);
+  const response = await fetchApi("/api/v1/snapshot/felix", { headers, signal });
   const totalKeys = Number(response.headers.get("x-bulrush-keys"));
-  const next = new LoadedGraph();
+  const graph = new LoadedGraph();
   const decoder = new FrameDecoder();
-  const reader = response.body.getReader();
+  const reader = must(response.body ?? undefined, "the snapshot").getReader();
   for (;;) {
     const { done, value } = await reader.read();
     if (done) break;
-    for (const message of decoder.push(value)) next.addMessage(message);
-    send({ type: "progress", text: `Loading the snapshot: ${next.keys} of ${totalKeys} keys` });
+    for (const message of decoder.push(value)) graph.addMessage(message);
+    onProgress(`Loading the cluster's state: ${graph.keys} of ${totalKeys} objects`);
   }
   decoder.end();
-  send({ type: "progress", text: `Computing policies from ${totalKeys} keys` });
-  const snapshot = next.finish(response.headers.get("x-bulrush-epoch") ?? "", Date.now());
-  graph = next;
-  send({ type: "loaded", snapshot });
+  const snapshot = graph.finish(response.headers.get("x-bulrush-epoch") ?? "", startMs);
+  return { graph, snapshot, pausedUntilMs: Date.now() + PAUSE_RATIO * (Date.now() - startMs) };
 }
 
-addEventListener("message", ({ data }: MessageEvent<WorkerRequest>) => {
-  if (data.type === "load") {
-    load(data.headers).catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
-    return;
-  }
-  const result = data.type === "map" ? graph?.map(data.input) : graph?.explain(data.input);
-  send({ type: "result", id: data.id, result });
+async function isCurrent(snapshot: LoadedSnapshot, headers: Record<string, string>): Promise<boolean> {
+  const { caches } = await fetchJson<CachesView>("/api/v1/caches", { headers });
+  const head = caches.find(({ syncer }) => syncer === "felix");
+  return head?.epoch === snapshot.epoch && head.sequence === snapshot.sequence && Date.now() < snapshot.expiresMs;
+}
+
+async function answer(request: WorkerRequest, send: (response: WorkerResponse) => void): Promise<void> {
+  const { type, input, headers, knownAtMs } = request;
+  const hasChanged = loaded !== undefined && !(await isCurrent(loaded.snapshot, headers));
+  const isOutdated = hasChanged && knownAtMs !== undefined && Date.now() < (loaded?.pausedUntilMs ?? 0);
+  if (loaded === undefined || (hasChanged && !isOutdated))
+    loaded = await load(headers, (text) => send({ type: "progress", text }));
+  const { graph, snapshot } = loaded;
+  const result = snapshot.atMs === knownAtMs ? undefined : graph[type](input as never);
+  send({ type: "result", snapshot, isOutdated, result });
+}
+
+addEventListener("message", ({ data, ports: [port] }: MessageEvent<WorkerRequest>) => {
+  const send = (response: WorkerResponse): void => port?.postMessage(response);
+  queue = queue
+    .then(() => answer(data, send))
+    .catch((error: unknown) => send({ type: "failed", message: messageOf(error) }));
 });

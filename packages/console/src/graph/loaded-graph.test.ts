@@ -69,16 +69,16 @@ const KVS: readonly KV[] = [
 ];
 
 test("lists tiers and policies in evaluation order with their matching endpoints", () => {
-  const { snapshot } = loadGraph(KVS);
+  const { graph, snapshot } = loadGraph(KVS);
   assert.deepEqual([snapshot.epoch, snapshot.sequence, snapshot.status, snapshot.atMs], ["e", 9, "in-sync", 5]);
-  assert.deepEqual([snapshot.keys, snapshot.unknownKeys, snapshot.workloads], [8, 1, ["shop/db", "shop/web"]]);
   assert.deepEqual(
-    snapshot.tiers.map(({ name, order, defaultAction, policies }) => [
-      name,
-      order,
-      defaultAction,
-      policies.map(({ id }) => id),
-    ]),
+    [graph.keys, snapshot.unknownKeys, graph.pods("node-1").map(({ name }) => name)],
+    [8, 1, ["shop/db", "shop/web"]],
+  );
+  assert.deepEqual(
+    graph
+      .policies()
+      .map(({ name, order, defaultAction, policies }) => [name, order, defaultAction, policies.map(({ id }) => id)]),
     [
       ["first", 10, "Pass", ["GlobalNetworkPolicy/watch"]],
       [
@@ -89,7 +89,12 @@ test("lists tiers and policies in evaluation order with their matching endpoints
       ],
     ],
   );
-  const byId = new Map(snapshot.tiers.flatMap(({ policies }) => policies).map((item) => [item.id, item]));
+  const byId = new Map(
+    graph
+      .policies()
+      .flatMap(({ policies }) => policies)
+      .map((item) => [item.id, item]),
+  );
   const item = (name: string): ListedPolicy | undefined => byId.get(`GlobalNetworkPolicy/${name}`);
   assert.deepEqual([item("db-from-web")?.endpoints, item("db-from-web")?.examples], [1, ["shop/db"]]);
   assert.deepEqual(item("db-from-web")?.ingress, ["allow tcp from app == 'web' to port 5432"]);

@@ -1,4 +1,5 @@
 import { compareStrings } from "@bulrush/base";
+import { policyIdText } from "@bulrush/calc";
 import {
   Explainer,
   type FlowText,
@@ -8,18 +9,18 @@ import {
   parseFlow,
   Services,
 } from "@bulrush/verdict";
-import { readKV, stateInEffect, type Update, type Value } from "@bulrush/model";
+import { readKV, rollbackOf, stateInEffect, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
-import { ConnectivityMap } from "./connectivity-map.ts";
-import type { MapQuery, MapView } from "./map-view.ts";
 import type { FlowInput } from "./flow-input.ts";
-import type { FlowExplanation, ExplainResult, LoadedSnapshot } from "./messages.ts";
-import { listPolicies } from "./policy-list.ts";
+import type { FlowExplanation, ExplainResult, ListedPod, LoadedSnapshot, Queries } from "./messages.ts";
+import { listPermitted, type PermittedTraffic } from "./permitted.ts";
+import { type ListedTier, listPolicies } from "./policy-list.ts";
+
+const MAX_PODS = 1000;
 
 /** Runs the agents' calculation graph for all hosts on one Typha snapshot, without a dataplane. */
-export class LoadedGraph {
+export class LoadedGraph implements Queries {
   readonly #explainer = new Explainer();
-  readonly #map = new ConnectivityMap(this.#explainer);
   #updates: Update[] = [];
   #endpoints: KnownEnds | undefined;
   #unknownKeys = 0;
@@ -43,26 +44,44 @@ export class LoadedGraph {
     this.#explainer.update(this.#updates);
     const { state } = this.#explainer;
     this.#endpoints = knownEnds(state, this.#updates);
-    const workloads = new Set([...state.workloadEndpoints.values()].map(({ id }) => id.workload));
+    const deadlines = this.#updates.flatMap((update) => rollbackOf(update)?.deadlineMs ?? []);
     return {
       epoch,
       sequence: this.#sequence,
       status: this.#status,
-      keys: this.#updates.length,
       atMs,
+      expiresMs: deadlines.reduce((a, b) => Math.min(a, b), Infinity),
       unknownKeys: this.#unknownKeys,
-      tiers: listPolicies(this.#updates, state),
-      workloads: [...workloads].sort(compareStrings),
     };
   }
 
-  map(query: MapQuery): MapView {
-    return this.#map.view(query);
+  policies(): readonly ListedTier[] {
+    return listPolicies(this.#updates, this.#explainer.state);
+  }
+
+  pods(node: string): readonly ListedPod[] {
+    return [...this.#explainer.state.workloadEndpoints.values()]
+      .filter(({ id }) => node === "" || id.hostname === node)
+      .sort((a, b) => compareStrings(a.id.workload, b.id.workload))
+      .slice(0, node === "" ? MAX_PODS : undefined)
+      .map(({ id, endpoint }) => {
+        const policies = endpoint.tiers.flatMap((tier) => [...tier.ingress_policies, ...tier.egress_policies]);
+        return {
+          name: id.workload,
+          owner: this.#explainer.ownerOf(id),
+          addresses: [...endpoint.ipv4_nets, ...endpoint.ipv6_nets].map((net) => net.replace(/\/(?:32|128)$/, "")),
+          policies: [...new Set(policies.map(policyIdText))],
+        };
+      });
+  }
+
+  permitted(namespace: string): PermittedTraffic {
+    return listPermitted(this.#explainer, namespace);
   }
 
   explain(input: FlowInput): ExplainResult {
-    const [from, to, protocol, port] = [input.from, input.to, input.protocol, input.port].map((text) => text.trim());
-    const text: FlowText = { ...input, from, to, protocol, port };
+    const [from, to] = [this.#podOf(input.from.trim()), this.#podOf(input.to.trim())];
+    const text: FlowText = { ...input, from, to, protocol: input.protocol.trim(), port: input.port.trim() };
     if (this.#endpoints === undefined) return { ok: false, problem: "No snapshot is loaded yet" };
     const targets = new Services(this.#explainer.state, this.#endpoints, this.#updates).targetsOf(text);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
@@ -71,7 +90,7 @@ export class LoadedGraph {
       const parsed = parseFlow(target, this.#endpoints);
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
-        const flow = { ...input, to: String(target.to), port: String(target.port) };
+        const flow = { ...input, from, to: String(target.to), port: String(target.port) };
         const verdict = this.#explainer.explain(parsed.flow, true);
         const notes = [...nodeEndsText(verdict), ...(verdict.notes ?? []), ...(targets.note ? [targets.note] : [])];
         explanations.push({ flow, verdict: { ...verdict, ...(notes.length > 0 && { notes }) } });
@@ -80,6 +99,13 @@ export class LoadedGraph {
       }
     }
     return { ok: true, explanations };
+  }
+
+  /** Replaces `namespace/workload`, as flows name their ends, with one of its pods. Returns other text unchanged. */
+  #podOf(name: string): string {
+    const { state } = this.#explainer;
+    if (state.endpointsOfWorkload(name).length > 0) return name;
+    return state.workloadEndpoints.values().find(({ id }) => this.#explainer.ownerOf(id) === name)?.id.workload ?? name;
   }
 
   #add({ path, value, revision, updateType }: KV): void {

@@ -1,42 +1,58 @@
 import type { FlowVerdict } from "@bulrush/verdict";
 import type { FlowInput } from "./flow-input.ts";
-import type { MapQuery, MapView } from "./map-view.ts";
+import type { PermittedTraffic } from "./permitted.ts";
 import type { ListedTier } from "./policy-list.ts";
+
+/** A message to the graph worker. It transfers the port on which the worker responds. */
+export interface WorkerRequest {
+  readonly type: keyof Queries;
+  readonly input: unknown;
+  readonly headers: Record<string, string>;
+  /** For a repeated query, `atMs` of the last answer's snapshot. The result is omitted if that is still loaded. */
+  readonly knownAtMs: number | undefined;
+}
 
 /** The queries that the worker runs against the loaded snapshot. */
 export interface Queries {
   explain(flow: FlowInput): ExplainResult;
-  map(query: MapQuery): MapView;
+  /** Lists what policy allows to and from a namespace, or in the whole cluster for "". */
+  permitted(namespace: string): PermittedTraffic;
+  policies(): readonly ListedTier[];
+  /** Lists the pods of a node, or the first 1,000 of the cluster for "". Sorted by name. */
+  pods(node: string): readonly ListedPod[];
 }
-export type QueryInput<Name extends keyof Queries> = Parameters<Queries[Name]>[0];
-export type QueryResult<Name extends keyof Queries> = ReturnType<Queries[Name]>;
 
-/** A message from the page to the web worker that runs the calculation graph. */
-export type WorkerRequest =
-  | { readonly type: "load"; readonly headers: Record<string, string> }
-  | {
-      [Name in keyof Queries]: { readonly type: Name; readonly id: number; readonly input: QueryInput<Name> };
-    }[keyof Queries];
+export interface ListedPod {
+  /** `namespace/pod` and `namespace/workload`. */
+  readonly name: string;
+  readonly owner: string;
+  readonly addresses: readonly string[];
+  /** The IDs of the policies that select the pod. */
+  readonly policies: readonly string[];
+}
 
-/** A message to the page from the web worker that runs the calculation graph. */
 export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }
-  | { readonly type: "loaded"; readonly snapshot: LoadedSnapshot }
-  | { readonly type: "result"; readonly id: number; readonly result: QueryResult<keyof Queries> | undefined };
+  | ({ readonly type: "result" } & Answer<unknown>);
 
-/** A loaded snapshot's metadata, and the policies and endpoints that the pages display. */
+export interface Answer<Result> {
+  readonly result: Result;
+  readonly snapshot: LoadedSnapshot;
+  /** Whether Typha has a newer snapshot, which the worker will load shortly. */
+  readonly isOutdated: boolean;
+}
+
 export interface LoadedSnapshot {
   readonly epoch: string;
   readonly sequence: number;
   readonly status: string;
-  readonly keys: number;
+  /** When the snapshot was requested, in Unix milliseconds. */
   readonly atMs: number;
+  /** The next deadline of an unconfirmed change, at which verdicts change without an update. Otherwise Infinity. */
+  readonly expiresMs: number;
   /** The number of keys that this console version does not recognize. */
   readonly unknownKeys: number;
-  readonly tiers: readonly ListedTier[];
-  /** Sorted workload names, suggested as flow sources and destinations. */
-  readonly workloads: readonly string[];
 }
 
 /** A flow and its policy verdict. */

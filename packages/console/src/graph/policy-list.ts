@@ -2,7 +2,8 @@ import { compareStrings } from "@bulrush/base";
 import { compareOrders, compareTiers, type DataplaneState, isStaged, policyIdText } from "@bulrush/calc";
 import type { Policy, PolicyKey, Rule, Tier, Update } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import { formatRule } from "./rule-text.ts";
+import { isKubernetesPolicy } from "@bulrush/verdict";
+import { formatRule, formatSelector } from "./rule-text.ts";
 
 /** A tier with its policies in evaluation order. Plain data, so that the worker can post it to the page. */
 export interface ListedTier {
@@ -61,13 +62,14 @@ export function listPolicies(updates: Iterable<Update>, state: DataplaneState): 
 }
 
 function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly string[]): ListedPolicy {
+  const isKubernetes = isKubernetesPolicy(policyIdText(key));
   const types = (value.types ?? []).map((type) => type.toLowerCase());
   const rules = (direction: string, list: readonly Rule[]): readonly string[] | null =>
-    types.length === 0 || types.includes(direction) ? list.map(formatRule) : null;
+    types.length === 0 || types.includes(direction) ? list.map((rule) => formatRule(rule, isKubernetes)) : null;
   return {
     id: policyIdText(key),
     order: value.order ?? null,
-    selector: value.selector === "" ? "all()" : value.selector,
+    selector: formatSelector(value.selector, isKubernetes) || "all()",
     endpoints: endpointNames.length,
     examples: endpointNames.slice(0, MAX_EXAMPLES),
     staged: isStaged(key),

@@ -1,7 +1,13 @@
 import type { Port, Rule } from "@bulrush/model";
+import { podsText } from "@bulrush/verdict";
+
+/** Formats the selector of a Kubernetes policy in words, because conversion adds labels that no manifest has. */
+export function formatSelector(selector = "", isKubernetes = false): string {
+  return isKubernetes && selector !== "" ? podsText(selector) : selector;
+}
 
 /** Formats a policy rule as one line, such as `allow tcp from app == 'web' to ports 80, 443`. */
-export function formatRule(rule: Rule): string {
+export function formatRule(rule: Rule, isKubernetes = false): string {
   const action = rule.action === undefined || rule.action === "" ? "allow" : rule.action;
   const parts: string[] = [action === "next-tier" ? "pass" : action];
   if (rule.ip_version !== undefined) parts.push(`IPv${rule.ip_version}`);
@@ -12,7 +18,7 @@ export function formatRule(rule: Rule): string {
   const from = formatPeer({
     nets: mergeNets(rule.src_net, rule.src_nets),
     notNets: mergeNets(rule["!src_net"], rule["!src_nets"]),
-    selector: rule.src_selector,
+    selector: formatSelector(rule.src_selector, isKubernetes),
     notSelector: rule["!src_selector"],
     ports: rule.src_ports,
     notPorts: rule["!src_ports"],
@@ -21,7 +27,9 @@ export function formatRule(rule: Rule): string {
   const to = formatPeer({
     nets: [...mergeNets(rule.dst_net, rule.dst_nets), ...(rule.dst_domains ?? [])],
     notNets: mergeNets(rule["!dst_net"], rule["!dst_nets"]),
-    selector: rule.dst_node_selector ? `nodes ${rule.dst_node_selector}` : rule.dst_selector,
+    selector: rule.dst_node_selector
+      ? `nodes ${rule.dst_node_selector}`
+      : formatSelector(rule.dst_selector, isKubernetes),
     notSelector: rule["!dst_selector"],
     ports: rule.dst_ports,
     notPorts: rule["!dst_ports"],

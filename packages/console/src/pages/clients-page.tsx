@@ -10,6 +10,7 @@ import {
   selectClients,
 } from "../data/select-clients.ts";
 import { usePolled } from "../data/use-polled.ts";
+import { NodeLink } from "../components/node-link.tsx";
 import { Paged } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
@@ -122,7 +123,7 @@ function ClientTable({ rows, query, setQuery }: TableProps): JSX.Element {
           {rows.map((client) => (
             <tr key={`${client.typha} ${client.connectionId}`}>
               <td>
-                {client.hostname} {client.duplicate && <span class="tag warn">duplicate</span>}
+                <NodeLink name={client.hostname} /> {client.duplicate && <span class="tag warn">duplicate</span>}
                 <div class="dim small">{client.peer}</div>
               </td>
               <td>{client.typha}</td>

@@ -2,8 +2,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
-import type { GraphView } from "../graph/use-graph.ts";
-import { GraphBar } from "../components/graph-bar.tsx";
+import { useGraph } from "../graph/use-graph.ts";
 import { Explanation } from "../components/verdict.tsx";
 
 const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])[] = [
@@ -19,17 +18,14 @@ const EXTRA_FIELDS: typeof FIELDS = [
   ["icmpCode", "ICMP code", "0"],
   ["ipVersion", "IP version", "4 or 6"],
 ];
-/** The maximum number of autocomplete suggestions. Longer lists are slow to render. */
-const MAX_SUGGESTIONS = 1000;
 
 interface Props {
-  readonly graph: GraphView;
   /** URL parameters that describe the flow: `from`, `to`, `protocol`, `port` and the extra fields. */
   readonly query: URLSearchParams;
 }
 
 /** Shows whether a flow is allowed and which rule decides. The browser evaluates the flow against Typha's snapshot. */
-export function ExplainPage({ graph, query }: Props): JSX.Element {
+export function ExplainPage({ query }: Props): JSX.Element {
   const extraFields = EXTRA_FIELDS.filter(([name]) => query.has(name));
   const submitted: FlowInput = {
     from: query.get("from") ?? "",
@@ -40,15 +36,17 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
   };
   const [draft, setDraft] = useState(submitted);
   useLayoutEffect(() => setDraft(submitted), [JSON.stringify(submitted)]);
-  const { snapshot } = graph;
+  const pods = useGraph("pods", "").value?.result ?? [];
+  // Each submission is a new query, even for the same flow.
+  const [submissions, setSubmissions] = useState(0);
   const hasFlow = submitted.from !== "" || submitted.to !== "";
   const submit = (event: Event): void => {
     event.preventDefault();
-    location.hash = routeHash("explain", new URLSearchParams({ ...draft }));
+    location.hash = routeHash("explain", { ...draft });
+    setSubmissions(submissions + 1);
   };
   return (
     <>
-      <GraphBar graph={graph} />
       <form class="fields" onSubmit={submit}>
         {[...FIELDS, ...extraFields].map(([name, label, hint]) => (
           <label key={name}>
@@ -64,15 +62,15 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
           </label>
         ))}
         <datalist id="workloads">
-          {(snapshot?.workloads ?? []).slice(0, MAX_SUGGESTIONS).map((workload) => (
-            <option key={workload} value={workload} />
+          {pods.map(({ name }, i) => (
+            <option key={i} value={name} />
           ))}
         </datalist>
         <button type="submit" class="primary">
           Explain
         </button>
       </form>
-      <div aria-live="polite">{hasFlow && <Explanation graph={graph} flow={submitted} />}</div>
+      {hasFlow && <Explanation key={submissions} flow={submitted} />}
     </>
   );
 }

@@ -14,7 +14,9 @@ import { useEffect, useState } from "preact/hooks";
 import { forecastSeries } from "../data/forecast-series.ts";
 import { formatCount } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
-import { fetchJson, usePolled } from "../data/use-polled.ts";
+import { fetchJson } from "../data/fetch-api.ts";
+import { authHeaders } from "../data/token.ts";
+import { usePolled } from "../data/use-polled.ts";
 import { LineChart } from "../components/line-chart.tsx";
 import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
@@ -128,7 +130,7 @@ function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): 
   useEffect(() => {
     const abort = new AbortController();
     const query = new URLSearchParams(Object.entries(inputs).filter(([, value]) => value !== ""));
-    fetchJson<LimitForecast>(`/api/v1/forecast?${query}`, abort.signal).then(
+    fetchJson<LimitForecast>(`/api/v1/forecast?${query}`, { headers: authHeaders(), signal: abort.signal }).then(
       (response) => {
         setResult({ inputs, forecast: response });
         setProblem(undefined);

@@ -1,183 +1,160 @@
-import type { FlowsView } from "@bulrush/proto/admin";
+import { compareStrings } from "@bulrush/base";
 import type { JSX } from "preact";
-import { EdgeDetails, EdgeTag } from "../components/edge-details.tsx";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import { GraphBar } from "../components/graph-bar.tsx";
-import { LegendItem } from "../components/line-chart.tsx";
 import { Paged } from "../components/paged.tsx";
-import { Pending } from "../components/pending.tsx";
-import { useModule } from "../components/use-module.ts";
 import { formatCount } from "../data/format.ts";
-import { type Polled, usePolled } from "../data/use-polled.ts";
-import { routeHash } from "../data/use-route.ts";
-import type { MapEdge, MapNode } from "../graph/map-view.ts";
-import { type GraphView, useQuery } from "../graph/use-graph.ts";
-
-const MAX_LISTED_PORTS = 4;
+import { changedHash, routeHash } from "../data/use-route.ts";
+import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
+import { FlowFilters, Toggle } from "../flows/flow-filters.tsx";
+import { byUrgency, STATUSES } from "../flows/status.ts";
+import { hasWords, useFlows } from "../flows/use-flows.ts";
+import { useGraph } from "../graph/use-graph.ts";
+import { type Box, buildMap, pairId } from "../map/build-map.ts";
+import { type Link, observedLink, unusedLinks } from "../map/links.ts";
+import { boxHash, MapDrawing } from "../map/map-drawing.tsx";
 
 interface Props {
-  readonly graph: GraphView;
-  /**
-   * URL parameters: the `namespace` to show by workload, a `search` text, the selected `edge`, and `show`, which is
-   * `allowed` or `denied` to hide the other edges.
-   */
+  /** The URL parameters of `useFlows`, and `app`, `unused` and `selected`, which is a box or a pair of boxes. */
   readonly query: URLSearchParams;
 }
 
-/** Renders which namespaces and workloads may reach each other, and the flows that agents have denied. */
-export function MapPage({ graph, query }: Props): JSX.Element {
-  const [namespace = "", search = "", selected = "", show = ""] = ["namespace", "search", "edge", "show"].map(
-    (name) => query.get(name) ?? "",
-  );
-  const flows = usePolled<FlowsView>("/api/v1/flows");
-  const view = useQuery(graph, "map", { namespace, search, denied: flows.value?.flows ?? [] }, namespace);
-  const canvas = useModule(() => import("../components/map-canvas.tsx"));
-  const link = (changes: Readonly<Record<string, string>>): string => {
-    const entries = Object.entries({ namespace, search, show, edge: selected, ...changes });
-    return routeHash("map", new URLSearchParams(entries.filter(([, value]) => value !== "")));
-  };
-  const nodeLink = ({ kind, name }: MapNode): string =>
-    link(kind === "namespace" ? { namespace: name, search: "", edge: "" } : { search: name, edge: "" });
-  const edges = (view?.edges ?? []).filter(({ kind }) => show === "" || kind === show);
-  const edge = edges.find(({ id }) => id === selected);
+/** Renders the observed traffic and, on request, the traffic that policy permits but that was not observed. */
+export function MapPage({ query }: Props): JSX.Element {
+  const { app = "", workload = "", search = "", selected = "" } = Object.fromEntries(query);
+  const namespace = query.get("namespace") ?? /^(.*)\//.exec(workload)?.[1] ?? "";
+  const flows = useFlows(query);
+  // With these filters, the record lacks the flows that show what is in use.
+  const canShowUnused = !query.has("verdict") && !query.has("policy");
+  const showsUnused = canShowUnused && query.has("unused");
+  const graph = useGraph("permitted", showsUnused ? namespace : undefined);
+  const { permitted, incomplete = [] } = graph.value?.result ?? {};
+  const map = useMemo(() => {
+    const unused = permitted && flows.value ? unusedLinks(permitted, flows.value.flows) : [];
+    const links = [...flows.connections.map(observedLink), ...unused.filter(({ id }) => hasWords(id, search))];
+    return buildMap(links, { namespace, app, workload });
+  }, [flows.connections, permitted, namespace, app, workload]);
+  const links = map.edges
+    .filter((edge) => [pairId(edge), edge.source.id, edge.target.id].includes(selected))
+    .flatMap((edge) => edge.links);
   return (
     <>
-      <div class="row bar">
-        <span>
-          {namespace === "" ? (
-            <strong>All namespaces</strong>
-          ) : (
-            <>
-              <a href={link({ namespace: "", search: "", edge: "" })}>All namespaces</a> / <strong>{namespace}</strong>
-            </>
-          )}
-        </span>
-        <span class="grow" />
-        <label>
-          Search{" "}
-          <input
-            type="search"
-            value={search}
-            placeholder={namespace === "" ? "namespace names" : "workload or namespace"}
-            onInput={({ currentTarget }) => location.replace(link({ search: currentTarget.value, edge: "" }))}
-          />
-        </label>
-        <label>
-          Show{" "}
-          <select value={show} onChange={({ currentTarget }) => location.replace(link({ show: currentTarget.value }))}>
-            <option value="">all edges</option>
-            <option>allowed</option>
-            <option>denied</option>
-          </select>
-        </label>
-      </div>
-      {view !== undefined && view.omissions.length > 0 && <p class="notice warn">{view.omissions.join(" ")}</p>}
+      <FlowFilters query={query} flows={flows}>
+        {canShowUnused && (
+          <Toggle query={query} name="unused">
+            Permitted but unused
+          </Toggle>
+        )}
+      </FlowFilters>
+      {showsUnused && <GraphBar query={graph} />}
+      {incomplete.length > 0 && (
+        <p class="notice warn small">Some permitted traffic is missing: {incomplete.join("; ")}.</p>
+      )}
       <div class="map">
         <figure>
-          {view === undefined || canvas.module === undefined || view.nodes.length === 0 ? (
-            <p class="map-canvas dim">
-              {canvas.error ??
-                graph.error ??
-                (view?.nodes.length === 0 ? "No workloads match." : `${graph.progress ?? "Loading the map"} …`)}
-            </p>
+          <Legend showsUnused={showsUnused} />
+          {map.boxes.length > 0 ? (
+            <MapDrawing map={map} selected={selected} />
           ) : (
-            <canvas.module.MapCanvas
-              nodes={view.nodes}
-              edges={edges}
-              selected={selected}
-              onEdge={(id) => (location.hash = link({ edge: id }))}
-              onNode={(node) => node.kind !== "group" && location.assign(nodeLink(node))}
-            />
+            <p class="drawing dim">
+              {flows.value && "No flows match. Try a longer period, or show the permitted traffic."}
+            </p>
           )}
-          <ul class="legend">
-            <LegendItem name="Namespace" color="node" style="node" />
-            <LegendItem name="Workload" color="link" style="node" />
-            <LegendItem name="Allowed by policy" color="good" style="line" />
-            <LegendItem name="Denied, as reported by agents" color="bad" style="limit" />
-          </ul>
         </figure>
-        <aside aria-label="Selected edge">
-          {edge === undefined ? (
-            <p class="dim">
-              Select an edge to see its ports and the rules that decide it. Select a namespace to see its workloads.
-            </p>
-          ) : (
-            <EdgeDetails key={edge.id} graph={graph} edge={edge} />
-          )}
+        <aside class="details" aria-label="Details">
+          {links.length > 0 ? <Selection key={selected} links={links} /> : <Guide others={map.others} />}
         </aside>
       </div>
-      <FlowNotices flows={flows} />
-      <GraphBar graph={graph} />
-      {edges.length > 0 && (
-        <EdgeTable key={namespace} edges={edges} nodeLink={nodeLink} edgeLink={(id) => link({ edge: id })} />
-      )}
     </>
   );
 }
 
-/** Explains why denied flows may be missing from the map. */
-function FlowNotices({ flows }: { readonly flows: Polled<FlowsView> }): JSX.Element {
-  const { reportingAgents, unreachable = [], lostPackets = 0 } = flows.value ?? {};
+function Legend({ showsUnused }: { readonly showsUnused: boolean }): JSX.Element {
+  const entries = Object.entries(STATUSES).filter(([status]) => showsUnused || status !== "unused");
+  return (
+    <ul class="legend">
+      {entries.map(([status, { mark, text }]) => (
+        <li key={status} class={status}>
+          <svg width={30} height={8} aria-hidden="true">
+            <path class="route" d="M0,4 h30" />
+          </svg>{" "}
+          {mark}
+          {text}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Guide({ others }: { readonly others: readonly Box[] }): JSX.Element {
   return (
     <>
-      <Pending polled={flows} what="denied flows" />
-      {reportingAgents === 0 && (
-        <p class="notice">Denied flows are not shown, because no connected agent has flow logs enabled.</p>
-      )}
-      {unreachable.length > 0 && (
-        <p class="notice warn">Denied flows from unreachable Typhas are not shown: {unreachable.join(", ")}</p>
-      )}
-      {lostPackets > 0 && (
-        <p class="dim">Rate and size limits have discarded {formatCount(lostPackets)} sampled packets.</p>
+      <p class="dim">
+        Select an edge to see its connections and the rules that decide them. Select a box to see only its traffic. A
+        port without a protocol is TCP.
+      </p>
+      {others.length > 0 && (
+        <>
+          <h2>{formatCount(others.length)} others</h2>
+          <p class="dim">
+            The map keeps the boxes with denied traffic or the most peers. Search, or open one of these:
+          </p>
+          <Paged items={others} size={15}>
+            {(visible) => (
+              <ul>
+                {visible.map((box) => (
+                  <li key={box.id}>
+                    {box.scope ? <a href={boxHash(box)}>{box.name}</a> : box.name} <span class="dim">{box.note}</span>
+                  </li>
+                ))}
+              </ul>
+            )}
+          </Paged>
+        </>
       )}
     </>
   );
 }
 
-interface TableProps {
-  readonly edges: readonly MapEdge[];
-  readonly nodeLink: (node: MapNode) => string;
-  readonly edgeLink: (id: string) => string;
-}
-
-/** Renders the map's edges as links, for keyboards and screen readers. */
-function EdgeTable({ edges, nodeLink, edgeLink }: TableProps): JSX.Element {
+/** Lists the selected traffic, most urgent first. Takes the focus when it appears. */
+function Selection({ links }: { readonly links: readonly Link[] }): JSX.Element {
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => heading.current?.focus(), []);
+  const sorted = links.toSorted((a, b) => byUrgency(a, b) || compareStrings(a.id, b.id));
   return (
-    <section>
-      <h2>Edges</h2>
-      <Paged items={edges} size={25}>
+    <>
+      <a class="close" href={changedHash({ selected: "" })}>
+        Close
+      </a>
+      <h2 ref={heading} tabIndex={-1}>
+        Selected traffic
+      </h2>
+      <Paged items={sorted} size={5}>
         {(visible) => (
-          <div class="scroll" tabIndex={0} role="region" aria-label="Edges">
-            <table>
-              <thead>
-                <tr>
-                  <th>From</th>
-                  <th>To</th>
-                  <th>Verdict</th>
-                  <th>Ports</th>
-                </tr>
-              </thead>
-              <tbody>
-                {visible.map((edge) => (
-                  <tr key={edge.id}>
-                    {[edge.source, edge.target].map((node, i) => (
-                      <td key={i}>{node.kind === "group" ? node.name : <a href={nodeLink(node)}>{node.name}</a>}</td>
-                    ))}
-                    <td>
-                      <EdgeTag edge={edge} />
-                    </td>
-                    <td>
-                      <a href={edgeLink(edge.id)}>
-                        {edge.ports.slice(0, MAX_LISTED_PORTS).join("; ")}
-                        {edge.ports.length > MAX_LISTED_PORTS && ` and ${edge.ports.length - MAX_LISTED_PORTS} more`}
-                      </a>
-                    </td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <ul class="connections">
+            {visible.map(({ id, connection, permitted, port }) => (
+              <li key={id}>
+                {connection && <ConnectionDetails connection={connection} />}
+                {permitted && (
+                  <>
+                    <p>
+                      <StatusTag status="unused" /> <strong>{port}</strong>
+                    </p>
+                    <p class="name">
+                      {permitted.source.id} → {permitted.target.id}
+                    </p>
+                    {permitted.example ? (
+                      <a href={routeHash("explain", { ...permitted.example })}>Explain</a>
+                    ) : (
+                      "Some pods only"
+                    )}
+                  </>
+                )}
+              </li>
+            ))}
+          </ul>
         )}
       </Paged>
-    </section>
+    </>
   );
 }

@@ -1,13 +1,14 @@
-import type { FleetProblem, FleetView, ReplicaReport } from "@bulrush/proto/admin";
+import type { FleetView, ReplicaReport } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { LineChart } from "../components/line-chart.tsx";
 import { Paged } from "../components/paged.tsx";
 import { Pending } from "../components/pending.tsx";
+import { Problems } from "../components/problems.tsx";
 import { State } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
 import { seriesColor } from "../components/use-colors.ts";
-import { formatCount, formatDuration, formatQuantity } from "../data/format.ts";
+import { formatCount, formatDuration, formatQuantity, formatTime } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
 import { usePolled } from "../data/use-polled.ts";
 
@@ -24,7 +25,7 @@ export function OverviewPage(): JSX.Element {
         <>
           <Summary fleet={fleet} />
           <Charts fleet={fleet} />
-          <Problems fleet={fleet} />
+          <Problems {...fleet} />
           <Typhas fleet={fleet} />
           <Events fleet={fleet} />
         </>
@@ -109,14 +110,26 @@ function Charts({ fleet }: Props): JSX.Element {
   );
 }
 
-function chartsOf({ typhas }: FleetView) {
-  const pointsOf = (report: ReplicaReport | null, read: (sample: Sample) => number | null): Series["points"] =>
-    (report?.history ?? []).flatMap((sample) => {
+/** Returns the history of each running or stopped Typha process. A restarted Typha has two under one name. */
+function processesOf({ typhas, stopped = [] }: FleetView) {
+  return [...typhas.flatMap(({ name, report }) => (report === null ? [] : { name, ...report })), ...stopped];
+}
+
+function chartsOf(fleet: FleetView) {
+  const processes = processesOf(fleet).sort((a, b) => a.name.localeCompare(b.name));
+  const names = [...new Set(processes.map(({ name }) => name))];
+  const pointsOf = (history: readonly Sample[], read: (sample: Sample) => number | null): Series["points"] =>
+    history.flatMap((sample) => {
       const y = read(sample);
       return y === null ? [] : [{ x: Date.parse(sample.at), y }];
     });
   const perTypha = (style: Series["style"], read: (sample: Sample) => number | null): Series[] =>
-    typhas.map(({ name, report }, i) => ({ name, color: seriesColor(i), style, points: pointsOf(report, read) }));
+    processes.map(({ name, history }) => ({
+      name,
+      color: seriesColor(names.indexOf(name)),
+      style,
+      points: pointsOf(history, read),
+    }));
   const streams = perTypha("line", (sample) => sample.streams);
   const limits = perTypha("limit", ({ limit }) => limit).map(
     (series): Series => ({ ...series, name: "Limit", color: "bad" }),
@@ -132,45 +145,12 @@ function chartsOf({ typhas }: FleetView) {
   };
 }
 
-function Problems({ fleet: { problems, omittedProblems } }: Props): JSX.Element {
-  return (
-    <section aria-label="Problems">
-      <h2>Problems</h2>
-      {problems.length === 0 ? (
-        <p class="dim">No problems found.</p>
-      ) : (
-        <Paged items={problems} size={5}>
-          {(visible) => (
-            <ul class="panel">
-              {visible.map((problem, i) => (
-                <Problem key={i} problem={problem} />
-              ))}
-            </ul>
-          )}
-        </Paged>
-      )}
-      {omittedProblems > 0 && <p class="dim">{formatCount(omittedProblems)} more problems are not listed.</p>}
-    </section>
-  );
-}
-
-function Problem({
-  problem: { severity, kind, subject, message, remedy },
-}: {
-  readonly problem: FleetProblem;
-}): JSX.Element {
-  return (
-    <li>
-      <span class={`tag ${severity === "error" ? "bad" : "warn"}`}>{severity}</span> <strong>{kind}</strong>{" "}
-      <span class="name">{subject}</span>
-      <div>{message}</div>
-      <div class="dim">{remedy}</div>
-    </li>
-  );
-}
-
 function Typhas({ fleet }: Props): JSX.Element {
   const ms = (value: number | null): string => (value === null ? "–" : formatDuration(value));
+  const stopped = new Map(fleet.stopped?.map((each) => [each.name, each]));
+  const listed = new Set(fleet.typhas.map(({ name }) => name));
+  const gone = [...stopped.values()].filter(({ name }) => !listed.has(name));
+  const rows = [...fleet.typhas, ...gone.map((each) => ({ ...each, report: null }))];
   return (
     <section>
       <h2>Typhas</h2>
@@ -188,7 +168,7 @@ function Typhas({ fleet }: Props): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {fleet.typhas.map(({ name, address, report }, i) => (
+            {rows.map(({ name, address, report }, i) => (
               <tr key={i}>
                 <td>
                   {name}
@@ -196,7 +176,10 @@ function Typhas({ fleet }: Props): JSX.Element {
                 </td>
                 {report === null ? (
                   <td colSpan={6}>
-                    <span class="tag bad">unreachable</span>
+                    {listed.has(name) ? <span class="tag bad">unreachable</span> : <span class="tag">stopped</span>}{" "}
+                    {stopped.has(name) && (
+                      <span class="dim">last seen at {formatTime(stopped.get(name)?.seenMs ?? 0)}</span>
+                    )}
                   </td>
                 ) : (
                   <>
@@ -222,8 +205,8 @@ function Typhas({ fleet }: Props): JSX.Element {
 }
 
 function Events({ fleet }: Props): JSX.Element {
-  const events = fleet.typhas
-    .flatMap(({ name, report }) => (report?.events ?? []).toReversed().map((event) => ({ ...event, typha: name })))
+  const events = processesOf(fleet)
+    .flatMap(({ name, events }) => events.toReversed().map((event) => ({ ...event, typha: name })))
     .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
   return (
     <section aria-label="Limit changes and shed connections">

@@ -1,8 +1,10 @@
+import { isKubernetesPolicy, policyName } from "@bulrush/verdict";
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { formatCount } from "../data/format.ts";
+import { routeHash } from "../data/use-route.ts";
 import type { ListedPolicy, ListedTier } from "../graph/policy-list.ts";
-import type { GraphView } from "../graph/use-graph.ts";
+import { useGraph } from "../graph/use-graph.ts";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Paged } from "../components/paged.tsx";
 
@@ -10,26 +12,27 @@ import { Paged } from "../components/paged.tsx";
 const PAGE_SIZE = 100;
 
 interface Props {
-  readonly graph: GraphView;
   /** URL parameters. `policy` is the ID of a policy to search for and expand. */
   readonly query: URLSearchParams;
 }
 
 /** Renders all policies by tier, in evaluation order. */
-export function PoliciesPage({ graph, query }: Props): JSX.Element {
+export function PoliciesPage({ query }: Props): JSX.Element {
+  const graph = useGraph("policies", null);
   const selectedId = query.get("policy") ?? "";
-  const [search, setSearch] = useState(selectedId);
-  useLayoutEffect(() => setSearch(selectedId), [selectedId]);
+  const [search, setSearch] = useState(policyName(selectedId));
+  useLayoutEffect(() => setSearch(policyName(selectedId)), [selectedId]);
   const text = search.trim().toLowerCase();
-  const tiers = (graph.snapshot?.tiers ?? []).map((tier) => ({
+  const tiers = (graph.value?.result ?? []).map((tier) => ({
     ...tier,
     policies: tier.policies.filter(
-      ({ id, selector }) => text === "" || id.toLowerCase().includes(text) || selector.toLowerCase().includes(text),
+      ({ id, selector }) =>
+        text === "" || policyName(id).toLowerCase().includes(text) || selector.toLowerCase().includes(text),
     ),
   }));
   return (
     <>
-      <GraphBar graph={graph} />
+      <GraphBar query={graph} />
       <div class="row bar">
         <label>
           Search{" "}
@@ -44,11 +47,8 @@ export function PoliciesPage({ graph, query }: Props): JSX.Element {
       {tiers.map((tier) => (
         <Tier key={tier.name} tier={tier} selectedId={selectedId} />
       ))}
-      {graph.snapshot !== undefined && (
-        <p class="dim">
-          The endpoint's profiles (namespace and service account) are evaluated after all tiers. Traffic that no profile
-          allows is denied.
-        </p>
+      {graph.value !== undefined && (
+        <p class="dim">If no tier decides, the traffic of a pod is allowed. Other endpoints follow their profiles.</p>
       )}
     </>
   );
@@ -83,9 +83,9 @@ function Tier({ tier, selectedId }: { readonly tier: ListedTier; readonly select
 
 function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonly isOpen: boolean }): JSX.Element {
   return (
-    <details open={isOpen}>
+    <details open={isOpen} class={isKubernetesPolicy(policy.id) ? "converted" : undefined}>
       <summary>
-        <span class="name">{policy.id}</span> <span class="dim small">order {policy.order ?? "last"}</span>{" "}
+        <span class="name">{policyName(policy.id)}</span> <span class="dim small">order {policy.order ?? "last"}</span>{" "}
         {policy.staged && <span class="tag">staged</span>}{" "}
         {policy.flags.map((flag) => (
           <span key={flag} class="tag">
@@ -97,7 +97,8 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
         </span>
       </summary>
       <p>
-        Selects <code>{policy.selector}</code>
+        Selects <code>{policy.selector}</code>.{" "}
+        <a href={routeHash("flows", { policy: policy.id, routine: "1" })}>Show its flows</a>
       </p>
       <Rules title="Ingress" rules={policy.ingress} />
       <Rules title="Egress" rules={policy.egress} />

@@ -30,4 +30,16 @@ test("the console proxy serves the API only with the session key and a loopback 
     "/api/v1/snapshot/a.js",
   ];
   for (const path of spellings) assert.equal(await statusOf(path, { authorization: "Bearer guess" }), 401, path);
+
+  for (const [path, key, body, status] of [
+    ["flows", authorization, '{"verdict": "deny"}', 200],
+    ["flows", authorization, '{"verdict": "maybe"}', 400],
+    ["flows", authorization, "{", 400],
+    ["flows", "Bearer guess", "{}", 401],
+    ["compare", authorization, "{}", 405],
+  ] as const) {
+    const init = { method: "POST", headers: { authorization: key }, body };
+    const response = await fetch(`http://${hostname}:${port}/api/v1/${path}`, init);
+    assert.equal(response.status, status, await response.text());
+  }
 });

@@ -3,13 +3,14 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { messageOf } from "@bulrush/base";
-import { CONSOLE_TOKEN_KEY } from "@bulrush/proto/admin";
+import { messageOf, readAtMost } from "@bulrush/base";
+import { CONSOLE_TOKEN_KEY, ROUTES } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
 import type { AdminClient } from "../fleet/admin-client.ts";
 
 const HOST = "127.0.0.1";
 const MAX_CONNECTIONS = 64;
+const MAX_QUERY_BYTES = 64 * 1024;
 const SIGN_IN_PATH = "/sign-in";
 /** Moves the session key from the URL fragment, which browsers never send, to the console's token storage. */
 const SIGN_IN_SCRIPT = `sessionStorage.setItem("${CONSOLE_TOKEN_KEY}", location.hash.slice(1)); location.replace("/");`;
@@ -53,8 +54,10 @@ async function handle(
   // The Host check prevents DNS rebinding.
   if (!/^(?:127\.0\.0\.1|localhost)(?::\d+)?$/.test(request.headers.host ?? ""))
     return sendError(response, 403, "The Host header must be 127.0.0.1 or localhost");
-  if (request.method !== "GET") return sendError(response, 405, "The console only sends GET requests");
   const { pathname, search } = new URL(request.url ?? "/", `http://${HOST}`);
+  const isFlowQuery = request.method === "POST" && pathname === ROUTES.flows.url;
+  if (request.method !== "GET" && !isFlowQuery)
+    return sendError(response, 405, "The console only sends GET requests and flow queries");
   if (pathname === SIGN_IN_PATH) {
     const policy = `default-src 'none'; script-src 'sha256-${sha256(SIGN_IN_SCRIPT).toString("base64")}'; frame-ancestors 'none'`;
     response.writeHead(200, { "content-type": "text/html", "content-security-policy": policy });
@@ -64,10 +67,18 @@ async function handle(
   const hasKey = timingSafeEqual(sha256(request.headers.authorization ?? ""), sha256(`Bearer ${key}`));
   if (!hasKey && !isStaticFile(pathname))
     return sendError(response, 401, "Open the address that bulrushctl console printed");
-  const upstream = await typha.open(pathname + search);
+  const body = isFlowQuery ? await readJson(request).catch(() => undefined) : undefined;
+  if (isFlowQuery && body === undefined)
+    return sendError(response, 400, "The flow query must be JSON of at most 64 KiB");
+  const upstream = await typha.open(pathname + search, body);
   const headers = Object.entries(upstream.headers).filter(([name]) => !HOP_BY_HOP.has(name));
   response.writeHead(upstream.statusCode ?? 502, Object.fromEntries(headers));
   await pipeline(upstream, response);
+}
+
+async function readJson(request: IncomingMessage): Promise<unknown> {
+  const body = await readAtMost(request, MAX_QUERY_BYTES);
+  return body && JSON.parse(body.toString("utf8"));
 }
 
 /**

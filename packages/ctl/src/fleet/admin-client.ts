@@ -110,7 +110,7 @@ export function anyTypha(args: Arguments, io: CommandIo, known?: Typhas): AdminC
     },
     get: <T>(path: string) => call((admin) => admin.get<T>(path)),
     post: <T>(path: string, body: unknown) => call((admin) => admin.post<T>(path, body)),
-    open: (path) => call((admin) => admin.open(path)),
+    open: (path, body) => call((admin) => admin.open(path, body)),
   };
 }
 

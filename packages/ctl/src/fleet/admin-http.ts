@@ -12,8 +12,8 @@ export interface AdminClient {
   readonly url: string;
   get<T>(path: string): Promise<T>;
   post<T>(path: string, body: unknown): Promise<T>;
-  /** Sends a GET request and returns the response, whatever its status. The caller must read or destroy it. */
-  open(path: string): Promise<IncomingMessage>;
+  /** Sends a GET, or a POST of `body`, and returns the response, whatever its status. The caller must read or destroy it. */
+  open(path: string, body?: unknown): Promise<IncomingMessage>;
 }
 
 export interface AdminEndpoint {
@@ -48,7 +48,7 @@ export function adminClient({ url, baseUrl, options, getToken }: AdminEndpoint):
     url,
     get: <T>(path: string) => call(path, undefined, readJson<T>),
     post: <T>(path: string, body: unknown) => call(path, body, readJson<T>),
-    open: (path) => call(path, undefined, async (response) => response),
+    open: (path, body) => call(path, body, async (response) => response),
   };
 }
 

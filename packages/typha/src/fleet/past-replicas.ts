@@ -27,9 +27,9 @@ export class PastReplicas {
       putRecent(this.#seen, value.instance, entry, MAX_PROCESSES);
       running.add(value.instance);
     }
-    return [...this.#seen].flatMap(([instance, { ownName: _, ...past }]) => {
-      if (running.has(instance) || nowMs - past.seenMs > KEEP_MS) return [];
-      return { ...past, history: past.history.filter(({ at }) => nowMs - Date.parse(at) <= KEEP_MS) };
+    return [...this.#seen].flatMap(([instance, { name, address, seenMs, history, events }]) => {
+      if (running.has(instance) || nowMs - seenMs > KEEP_MS) return [];
+      return { name, address, seenMs, events, history: history.filter(({ at }) => nowMs - Date.parse(at) <= KEEP_MS) };
     });
   }
 }

@@ -1,0 +1,187 @@
+import {
+  type Connection,
+  type FlowDecision,
+  type FlowPeer,
+  localEnd,
+  peerName,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
+import { allowingRule, decidedBy } from "@bulrush/verdict";
+import type { JSX } from "preact";
+import { GraphBar } from "../components/graph-bar.tsx";
+import { NodeLink } from "../components/node-link.tsx";
+import { useModule } from "../components/use-module.ts";
+import { PolicyLink, VerdictTag } from "../components/verdict.tsx";
+import { formatQuantity, formatTime } from "../data/format.ts";
+import { routeHash } from "../data/use-route.ts";
+import type { FlowInput } from "../graph/flow-input.ts";
+import { useGraph } from "../graph/use-graph.ts";
+import { portText, sidesOf, type Status, STATUSES, statusOf } from "./status.ts";
+
+const BASELINE_TIER = "kube-baseline";
+/** The order of every Kubernetes NetworkPolicy within the default tier. */
+const NETWORK_POLICY_ORDER = 1000;
+
+export function StatusTag({ status }: { readonly status: Status }): JSX.Element {
+  return <span class={`tag ${STATUSES[status].tone}`}>{STATUSES[status].text}</span>;
+}
+
+/** Renders a connection's totals, the decision at each end and, for a denial, what would allow it. */
+export function ConnectionDetails({ connection }: { readonly connection: Connection }): JSX.Element {
+  const { latest, flows, allowed, denied } = connection;
+  const status = statusOf(connection);
+  const service = flows.find((flow) => flow.service)?.service;
+  const facts = [
+    allowed > 0 && formatQuantity(allowed, "connection"),
+    denied > 0 && `${formatQuantity(denied, "sampled packet")} denied`,
+    service && `through Service ${service.name ?? service.address}`,
+    latest.domain && `resolved from ${latest.domain}`,
+    `last at ${formatTime(latest.lastMs)}`,
+  ];
+  const isStoppedAtSource = status === "denied" && latest.direction === "egress";
+  return (
+    <>
+      <p>
+        <StatusTag status={status} /> <strong>{portText(latest)}</strong>
+      </p>
+      <p class="name">
+        {peerName(latest.source)} → {peerName(latest.destination)}
+      </p>
+      <p class="dim">{facts.filter(Boolean).join(", ")}</p>
+      {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}
+      {latest.unverified && <p class="text-warn">Typha cannot confirm that this node ran the workload.</p>}
+      {(isStoppedAtSource ? [latest] : sidesOf(connection)).map((flow) => (
+        <Side key={flow.direction} flow={flow} />
+      ))}
+      {isStoppedAtSource && latest.destination.kind === "workload" && <UnreachedSide flow={latest} />}
+      {latest.source.kind !== "hidden" && latest.destination.kind !== "hidden" && (
+        <a href={routeHash("explain", { ...toInput(latest) })}>Explain with the current policies</a>
+      )}
+    </>
+  );
+}
+
+function Side({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
+  const { direction, decision, staged, node, domainReason } = flow;
+  return (
+    <>
+      <p>
+        {direction === "egress" ? "Egress" : "Ingress"} on <NodeLink name={node} />: <Decision decision={decision} />
+      </p>
+      {domainReason !== undefined && (
+        <p class="dim">
+          {flow.domain}: {domainReason}
+        </p>
+      )}
+      <Remedy flow={flow} />
+      {staged !== undefined && staged.verdict !== decision.verdict && (
+        <>
+          <p>
+            With staged policies: <Decision decision={staged} />
+          </p>
+          <Remedy flow={{ ...flow, decision: staged }} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** The record has no decision for the destination of a flow that its source denied, but it may need a rule too. */
+function UnreachedSide({ flow }: { readonly flow: RecordedFlow }): JSX.Element {
+  const result = useGraph("explain", toInput(flow)).value?.result;
+  const side = result?.ok ? result.explanations[0]?.verdict.ingress : undefined;
+  if (side === undefined) return <p class="dim">The destination's ingress policy must also allow it.</p>;
+  const decision = { ...side, by: decidedBy(side) };
+  return (
+    <>
+      <p>
+        Ingress, if it arrived now: <Decision decision={decision} />
+      </p>
+      <Remedy flow={{ ...flow, direction: "ingress", decision }} />
+    </>
+  );
+}
+
+function Decision({ decision }: { readonly decision: FlowDecision }): JSX.Element {
+  const { verdict, by, policy } = decision;
+  return (
+    <>
+      <VerdictTag verdict={verdict} />{" "}
+      {by === "" ? (
+        "(cause unknown)"
+      ) : (
+        <>
+          by <PolicyLink policy={policy}>{by}</PolicyLink>
+        </>
+      )}
+    </>
+  );
+}
+
+function Remedy({ flow }: { readonly flow: RecordedFlow }): JSX.Element | null {
+  const { verdict, tier, policy, isolatedBy = [] } = flow.decision;
+  const needsOrder = verdict === "deny" && tier === "default" && policy !== "";
+  const tiers = useGraph("policies", needsOrder ? null : undefined);
+  if (verdict === "allow" || (tier === "" && policy === "")) return null;
+  if (needsOrder && tiers.value === undefined) return <GraphBar query={tiers} />;
+  const denying = tiers.value?.result.flatMap(({ policies }) => policies).find(({ id }) => id === policy);
+  if (needsOrder && denying === undefined) return <p class="notice">That policy no longer exists.</p>;
+  const isLate = denying ? (denying.order ?? Infinity) > NETWORK_POLICY_ORDER : tier === BASELINE_TIER;
+  const obstacle = obstacleOf(flow, isLate);
+  const rule = obstacle === undefined ? allowingRule(flow) : undefined;
+  if (rule === undefined)
+    return <p class="notice">{obstacle ?? "No rule can be drafted from what is known of this peer."}</p>;
+  const target = isolatedBy.find((id) => id.includes("KubernetesNetworkPolicy/"));
+  return (
+    <div>
+      To allow it, add this rule to <code>spec.{flow.direction}</code> of{" "}
+      {target ? <PolicyLink policy={target} /> : `a Kubernetes NetworkPolicy that selects ${peerName(localEnd(flow))}`}:
+      <Rule line={rule} />
+      {target && <p class="dim">The rule applies to every pod that this policy selects.</p>}
+      {tier === BASELINE_TIER && <p>That policy isolates the pod, so it must also allow the pod's other traffic.</p>}
+    </div>
+  );
+}
+
+function Rule({ line }: { readonly line: string }): JSX.Element {
+  const { module, error } = useModule(() => import("./rule-yaml.ts"));
+  // The comment is a warning, which must not scroll out of view.
+  const [rule = "", comment] = line.split("  # ");
+  return (
+    <>
+      {module ? <pre class="rule">{module.ruleYaml(rule)}</pre> : <p>{error ?? "Loading …"}</p>}
+      {comment && <p class="text-warn">Note: {comment}.</p>}
+    </>
+  );
+}
+
+/**
+ * Returns why a rule in a Kubernetes NetworkPolicy would not allow a denied flow, and what would.
+ *
+ * @param isLate Whether the denying policy is evaluated after NetworkPolicies.
+ */
+function obstacleOf(flow: RecordedFlow, isLate: boolean): string | undefined {
+  const { tier, policy } = flow.decision;
+  const isPod = localEnd(flow).kind === "workload";
+  if (isPod && (isLate || tier === "")) return undefined;
+  if (policy !== "")
+    return "A NetworkPolicy rule will not help against a Deny rule that is evaluated first. Narrow the Deny rule, or put an Allow rule before it.";
+  if (!isPod)
+    return "A NetworkPolicy rule will not help, because it does not apply to hosts. Add an Allow rule to a GlobalNetworkPolicy that selects the host endpoint.";
+  if (tier !== "default")
+    return `A NetworkPolicy rule will not help, because tier ${tier} denies what none of its rules match. Add an Allow or Pass rule to a policy in that tier.`;
+  return undefined;
+}
+
+function toInput({ source, destination, domain, protocol, port, icmp, ipVersion }: RecordedFlow): FlowInput {
+  // The pod may be gone, and its address reused. A node has several addresses.
+  const endText = (peer: FlowPeer): string => (peer.kind === "workload" ? peerName(peer) : peer.address);
+  return {
+    from: endText(source),
+    to: domain ?? endText(destination),
+    protocol,
+    port: String(port ?? ""),
+    ...(icmp && { icmpType: String(icmp.type), icmpCode: String(icmp.code) }),
+    ...(ipVersion === 6 && { ipVersion: "6" }),
+  };
+}

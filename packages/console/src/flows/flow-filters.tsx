@@ -1,0 +1,144 @@
+import { formatList } from "@bulrush/base";
+import type { FlowRecord } from "@bulrush/proto/flows";
+import type { ComponentChildren, JSX } from "preact";
+import { useMemo, useRef } from "preact/hooks";
+import { NodeLink } from "../components/node-link.tsx";
+import { Paged } from "../components/paged.tsx";
+import { Pending } from "../components/pending.tsx";
+import { formatCount, formatQuantity, formatTime } from "../data/format.ts";
+import { changedHash } from "../data/use-route.ts";
+import { STATUSES } from "./status.ts";
+import { type Flows, PERIODS } from "./use-flows.ts";
+
+interface Props {
+  readonly query: URLSearchParams;
+  readonly flows: Flows;
+  /** More controls. */
+  readonly children?: ComponentChildren;
+}
+
+function set(changes: Readonly<Record<string, string>>): void {
+  location.replace(changedHash(changes));
+}
+
+/** Renders the controls for the URL parameters of `useFlows`, and the period and gaps of the result. */
+export function FlowFilters({ query, flows, children }: Props): JSX.Element {
+  const { namespace = "", since = "", verdict = "", search = "" } = Object.fromEntries(query);
+  // Selecting a namespace must not remove the other choices.
+  const seen = useRef(new Set<string>()).current;
+  const namespaces = useMemo(() => {
+    for (const { source, destination } of flows.value?.flows ?? [])
+      seen.add(source.namespace ?? "").add(destination.namespace ?? "");
+    return [...seen.add("").add(namespace)].sort();
+  }, [flows.value, namespace]);
+  const verdicts = Object.entries(STATUSES).filter(([status]) => status !== "unused");
+  return (
+    <>
+      <div class="row bar">
+        <select
+          aria-label="Namespace"
+          value={namespace}
+          onChange={({ currentTarget }) => set({ namespace: currentTarget.value, app: "", workload: "" })}
+        >
+          {namespaces.map((name) => (
+            <option key={name} value={name}>
+              {name || "All namespaces"}
+            </option>
+          ))}
+        </select>
+        <select aria-label="Period" value={since} onChange={({ currentTarget }) => set({ since: currentTarget.value })}>
+          {PERIODS.map(({ id, text }) => (
+            <option key={id} value={id}>
+              Last {text}
+            </option>
+          ))}
+        </select>
+        <select
+          aria-label="Verdict"
+          value={verdict}
+          onChange={({ currentTarget }) => set({ verdict: currentTarget.value })}
+        >
+          <option value="">All verdicts</option>
+          {verdicts.map(([status, { text }]) => (
+            <option key={status} value={status}>
+              {text}
+            </option>
+          ))}
+        </select>
+        <input
+          type="search"
+          aria-label="Search"
+          placeholder="Name, address, port or policy"
+          value={search}
+          onInput={({ currentTarget }) => set({ search: currentTarget.value })}
+        />
+        <Toggle query={query} name="routine">
+          DNS and probes{flows.hidden > 0 && <span class="dim"> ({formatCount(flows.hidden)})</span>}
+        </Toggle>
+        {children}
+      </div>
+      <div class="row bar">
+        {["app", "workload", "policy"]
+          .filter((name) => query.has(name))
+          .map((name) => (
+            <a key={name} class="tag filter" href={changedHash({ [name]: "" })} title="Remove this filter">
+              {name}: {query.get(name)} ×
+            </a>
+          ))}
+        {flows.value !== undefined && (
+          <span class="dim small">
+            {flows.value.nodes === 0
+              ? "No node has answered with a flow record."
+              : `Observed by ${formatQuantity(flows.value.nodes, "node")} from ${formatTime(flows.value.fromMs)} to ${formatTime(flows.value.toMs)}.`}
+          </span>
+        )}
+      </div>
+      <Pending polled={flows} what="the flows" />
+      <Gaps gaps={flows.value?.gaps ?? []} />
+    </>
+  );
+}
+
+/** Renders a checkbox for the URL parameter `name`. */
+export function Toggle({ query, name, children }: Omit<Props, "flows"> & { readonly name: string }): JSX.Element {
+  return (
+    <label>
+      <input
+        type="checkbox"
+        name={name}
+        checked={query.has(name)}
+        onChange={({ currentTarget }) => set({ [name]: currentTarget.checked ? "1" : "" })}
+      />{" "}
+      {children}
+    </label>
+  );
+}
+
+function Gaps({ gaps }: Pick<FlowRecord, "gaps">): JSX.Element | null {
+  if (gaps.length === 0) return null;
+  const causes = formatList([...new Set(gaps.map(({ message }) => message))], 1);
+  return (
+    <details class="notice warn small">
+      <summary>
+        Flows may be missing ({formatQuantity(gaps.length, "gap")}): {causes}
+      </summary>
+      <Paged items={gaps} size={10}>
+        {(visible) => (
+          <ul>
+            {visible.map(({ node, namespace, fromMs, toMs, message }, i) => (
+              <li key={i}>
+                {formatTime(fromMs)} to {formatTime(toMs)}
+                {node !== "" && (
+                  <>
+                    , node <NodeLink name={node} />
+                  </>
+                )}
+                {namespace && `, namespace ${namespace}`}: {message}
+              </li>
+            ))}
+          </ul>
+        )}
+      </Paged>
+    </details>
+  );
+}

@@ -1,0 +1,45 @@
+import { type Connection, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+
+/** The states of traffic, most urgent first. The mark tells them apart without color. */
+export const STATUSES = {
+  denied: { text: "denied", mark: "✕ ", tone: "bad" },
+  staged: { text: "staged deny", mark: "▲ ", tone: "warn" },
+  unanswered: { text: "unanswered", mark: "? ", tone: "" },
+  allowed: { text: "allowed", mark: "", tone: "good" },
+  unused: { text: "permitted, unused", mark: "○ ", tone: "" },
+} as const;
+export type Status = keyof typeof STATUSES;
+
+const ORDER = Object.keys(STATUSES);
+
+export function byUrgency(a: { readonly status: Status }, b: { readonly status: Status }): number {
+  return ORDER.indexOf(a.status) - ORDER.indexOf(b.status);
+}
+
+export function statusOf(connection: Connection): Status {
+  if (connection.latest.decision.verdict === "deny") return "denied";
+  if (sidesOf(connection).some(({ staged }) => staged?.verdict === "deny")) return "staged";
+  return connection.answered === 0 ? "unanswered" : "allowed";
+}
+
+/** Returns the latest flow at each end that recorded one, the source first. */
+export function sidesOf({ flows }: Connection): RecordedFlow[] {
+  return ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
+}
+
+/** Returns true for successful DNS queries and connections from a pod's own node, which nearly every pod has. */
+export function isRoutine(connection: Connection): boolean {
+  const isDnsOrProbe = ({ port, service, source, direction, node }: RecordedFlow): boolean =>
+    (service?.port ?? port) === 53 || (direction === "ingress" && source.kind === "node" && source.name === node);
+  return statusOf(connection) === "allowed" && connection.flows.some(isDnsOrProbe);
+}
+
+/** Returns `TCP 443` or `ICMP`. */
+export function portText({ protocol, port }: RecordedFlow): string {
+  return `${protocol.toUpperCase().replace(/^\d/, "protocol $&")} ${port ?? ""}`.trim();
+}
+
+/** Identifies a connection across polls. */
+export function connectionId({ latest }: Connection): string {
+  return `${peerName(latest.source)} ${peerName(latest.destination)} ${portText(latest)}`;
+}

@@ -1,0 +1,106 @@
+import { assessFleet, type FleetState, isAgent, isEnforcingAgent } from "@bulrush/proto/admin";
+import type { JSX } from "preact";
+import { GraphBar } from "../components/graph-bar.tsx";
+import { Pending } from "../components/pending.tsx";
+import { Problems } from "../components/problems.tsx";
+import { Stats } from "../components/stats.tsx";
+import { Table } from "../components/table.tsx";
+import { PolicyLink } from "../components/verdict.tsx";
+import { formatCount, formatDuration, formatTime } from "../data/format.ts";
+import { usePolled } from "../data/use-polled.ts";
+import { routeHash } from "../data/use-route.ts";
+import { useGraph } from "../graph/use-graph.ts";
+import { FlowsPage } from "./flows-page.tsx";
+
+const MAX_POLICIES = 5;
+
+/** Renders the agent, problems, pods and flows of the node in the URL parameter `name`. */
+export function NodePage({ query }: { readonly query: URLSearchParams }): JSX.Element {
+  const node = query.get("name");
+  const state = usePolled<FleetState>("/api/v1/fleet/state");
+  if (!node) return <p>Select a node on the Clients page.</p>;
+  return (
+    <>
+      <Pending polled={state} what="the agent's state" />
+      {state.value !== undefined && <Agent node={node} state={state.value} />}
+      <Pods node={node} />
+      <h2>Flows</h2>
+      <FlowsPage key={node} query={query} node={node} />
+    </>
+  );
+}
+
+function Agent({ node, state }: { readonly node: string; readonly state: FleetState }): JSX.Element {
+  const facts = { ...state, nowMs: Date.now() };
+  const { problems, pods, agents } = assessFleet(facts, { nodes: [node] });
+  // The problems that remain without any node are those of Typha and of stored objects.
+  const general = new Set(assessFleet(facts, { nodes: [] }).problems.map(({ message }) => message));
+  const [agent] = state.replicas
+    .flatMap(({ name, value }) => value?.clients.map((client) => ({ ...client, typha: name })) ?? [])
+    .filter((client) => client.hostname === node && isAgent(client))
+    .sort((a, b) => b.connectedAt.localeCompare(a.connectedAt));
+  if (agent === undefined && state.nodes?.includes(node) === false)
+    return <p class="notice">No agent is connected as {node}, and no Node with this name is expected to run one.</p>;
+  return (
+    <>
+      {agent !== undefined && (
+        <Stats
+          items={[
+            {
+              name: "Agent",
+              value: isEnforcingAgent(agent) ? "Connected" : "Shadow mode",
+              note: `version ${agent.version ?? "unknown"}`,
+            },
+            { name: "Typha", value: agent.typha, note: `since ${formatTime(Date.parse(agent.connectedAt))}` },
+            {
+              name: "Policy",
+              value: agent.unappliedMs ? `${formatDuration(agent.unappliedMs)} behind` : "Up to date",
+              tone: agents.lagging > 0 ? "bad" : "good",
+            },
+            {
+              name: "Unprotected pods",
+              value: agent.protection ? formatCount(pods.unprotected) : "Not reported",
+              tone: pods.unprotected > 0 ? "bad" : "good",
+            },
+          ]}
+        />
+      )}
+      <Problems
+        problems={problems.filter(({ message }) => !general.has(message))}
+        omittedProblems={(agent?.protection?.omitted ?? 0) + (agent?.nodeReport?.omitted ?? 0)}
+      />
+    </>
+  );
+}
+
+function Pods({ node }: { readonly node: string }): JSX.Element {
+  const query = useGraph("pods", node);
+  const pods = query.value?.result;
+  return (
+    <section>
+      <h2>Pods{pods && ` (${pods.length})`}</h2>
+      {pods !== undefined && pods.length > 0 && (
+        <Table label="Pods" columns={["Pod", "Addresses", "Policies"]} items={pods}>
+          {({ name, owner, addresses, policies }) => (
+            <tr key={`${name} ${addresses[0]}`}>
+              <td>
+                <a href={routeHash("map", { workload: owner })}>{name}</a>
+              </td>
+              <td>{addresses.join(", ")}</td>
+              <td class="small">
+                {policies.slice(0, MAX_POLICIES).map((policy) => (
+                  <div key={policy}>
+                    <PolicyLink policy={policy} />
+                  </div>
+                ))}
+                {policies.length > MAX_POLICIES && `and ${policies.length - MAX_POLICIES} more`}
+                {policies.length === 0 && "No policy selects this pod"}
+              </td>
+            </tr>
+          )}
+        </Table>
+      )}
+      <GraphBar query={query} />
+    </section>
+  );
+}
