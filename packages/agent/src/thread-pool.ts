@@ -1,9 +1,9 @@
 /**
  * Size of the libuv thread pool. Import this module first, because libuv reads the size on first use. Each kernel
- * monitor (routes, nftables, packet log, DNS queue, queue of starting pods) occupies a thread, and the
+ * monitor (routes, nftables, DNS queue, queue of starting pods) occupies a thread, and the
  * default four are needed for files, DNS and TLS.
  */
-const THREADS = "9";
+const THREADS = "8";
 
 process.env["UV_THREADPOOL_SIZE"] ??= THREADS;
 

@@ -4,12 +4,11 @@ export { type DataplaneConfig, dataplaneConfig } from "./config/dataplane-config
 export { busiest, readRuleCounters, type RuleCounter } from "./features/policy/rule-counters.ts";
 export type { DriftItem, DriftReport } from "./api/drift-report.ts";
 export { statusDirectory } from "./features/endpoint-status/status-files.ts";
-export type { FlowBatch, FlowRecord } from "./api/flow-record.ts";
+export type { FlowBatch, ObservedFlow } from "./api/flow-record.ts";
 export type {
   EndpointReport,
   HostReport,
   KeyDigest,
-  StagedConnections,
   StandaloneReport,
   TierReport,
 } from "./api/host-report.ts";
@@ -35,7 +34,6 @@ export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
 export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
 export { shadowConnections } from "./features/shadow/shadow-connections.ts";
-export { stagedConnections } from "./features/shadow/staged-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
 export { CLOSED_REASONS, isOpenFor, REPLY_RESULTS, type Resolution } from "./api/resolution.ts";
 export { resolutionsRecord } from "./features/domain-names/saved-resolutions.ts";

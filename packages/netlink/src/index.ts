@@ -1,9 +1,11 @@
 export type { ConntrackConnection, Flow, FlowEntry } from "./conntrack/flow.ts";
-export { openConntrack } from "./conntrack/open-conntrack.ts";
+export { dumpFlows, openConntrack } from "./conntrack/open-conntrack.ts";
+export { openFlowEvents } from "./conntrack/open-flow-events.ts";
+export type { EventReader } from "./socket/event-reader.ts";
 export { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
-export type { LogMonitor, LogMonitorOptions, LogPacket } from "./log/log-packet.ts";
+export type { LogPacket } from "./log/log-packet.ts";
 export { readHeaders } from "./log/packet-headers.ts";
-export { openLogMonitor } from "./log/open-log-monitor.ts";
+export { openPacketLog } from "./log/open-packet-log.ts";
 export { AttributeReader } from "./message/attribute-reader.ts";
 export { align4, NETLINK_NETFILTER, NLA_F_NESTED, NLM_F } from "./message/header.ts";
 export type { KernelAck } from "./message/kernel-ack.ts";

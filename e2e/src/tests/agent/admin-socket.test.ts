@@ -8,7 +8,7 @@ import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
-import type { RecordedFlow } from "@bulrush/proto/flows";
+import type { FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
 import { waitFor } from "@bulrush/testkit";
 import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -43,18 +43,6 @@ interface HostReport {
     readonly status?: string;
     readonly addresses: readonly string[];
     readonly tiers: readonly { readonly name: string; readonly ingress: readonly string[] }[];
-  }[];
-}
-
-interface StagedReport {
-  readonly changes: readonly {
-    readonly from: string;
-    readonly port?: number;
-    readonly fromPod?: string;
-    readonly toPod?: string;
-    readonly now: string;
-    readonly staged: string;
-    readonly by: string;
   }[];
 }
 
@@ -144,24 +132,21 @@ labTests(import.meta.filename, () => {
     );
   });
 
-  test("bulrushctl staged lists a connection that a staged policy would deny", async () => {
+  test("bulrushctl flows lists a connection that a staged policy would deny", async () => {
     const { network, prober } = session.cluster;
     const from = must(network.pod("world/friend-near"), "the allowed client").namespace;
     const to = must(parseAddress(SERVER), SERVER);
-    const findChange = ({ changes }: StagedReport): StagedReport["changes"][number] | undefined =>
-      changes.find((change) => change.from === ALLOWED_CLIENT && change.port === STAGED_PORT);
     const deadlineMs = performance.now() + TIMEOUT_MS;
-    let found: StagedReport["changes"][number] | undefined;
+    let found: RecordedFlow | undefined;
     while (found === undefined) {
       assert.ok(performance.now() < deadlineMs, "Timed out waiting for the connection to be listed");
-      // The port has no listener; the test only needs a conntrack entry. UDP is used because conntrack discards the
-      // entry of a refused TCP connection.
       await prober.run([{ from, to, protocol: "UDP", port: STAGED_PORT, expect: false }]);
-      found = findChange(JSON.parse(ctl("staged", "-o", "json")) as StagedReport);
+      const { flows } = JSON.parse(ctl("flows", "--verdict", "staged-deny", "-o", "json")) as FlowRecord;
+      found = flows.find(({ port, source }) => source.address === ALLOWED_CLIENT && port === STAGED_PORT);
     }
     assert.deepEqual(
-      [found.fromPod, found.toPod, found.now, found.staged, found.by],
-      ["world/friend-near", "world/server", "allow", "deny", "StagedNetworkPolicy/world/one-port-less, rule 0"],
+      [found.source.name, found.destination.name, found.decision.verdict, found.staged?.policy, found.staged?.rule],
+      ["friend-near", "server", "allow", "StagedNetworkPolicy/world/one-port-less", 0],
     );
   });
 

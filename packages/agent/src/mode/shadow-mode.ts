@@ -1,4 +1,4 @@
-import type { CancelTimer } from "@bulrush/base";
+import { type CancelTimer, must } from "@bulrush/base";
 import { createShadowDataplane, dataplaneConfig, shadowConnections } from "@bulrush/dataplane";
 import type { ShadowResult } from "../admin/admin-socket.ts";
 import type { Agent } from "../agent.ts";
@@ -14,15 +14,21 @@ const MAX_LOGGED = 10;
  * The mode in which the agent runs beside another policy agent. It has no controllers, no saved state and no dataplane
  * worker, so no component can write to the host or the datastore.
  */
-export const shadowMode: Mode = (context) => ({
-  startDataplane: (_, events) => Promise.resolve(createShadowDataplane(events)),
-  attach(agent) {
-    context.logger.info("Running in shadow mode; this agent enforces nothing");
-    const reporter = new ShadowReporter(agent, context);
-    context.shutdown.onStop("shadow reports", () => reporter.stop());
-    return { inspect: () => undefined, flows: () => undefined, shadow: () => reporter.report() };
-  },
-});
+export const shadowMode: Mode = (context) => {
+  let attached: Agent | undefined;
+  const state = () => must(attached?.dataplane, "the dataplane of a running agent").state;
+  return {
+    startDataplane: (config, events) =>
+      Promise.resolve(createShadowDataplane({ config, clock: context.clock, state }, events)),
+    attach(agent) {
+      attached = agent;
+      context.logger.info("Running in shadow mode; this agent enforces nothing");
+      const reporter = new ShadowReporter(agent, context);
+      context.shutdown.onStop("shadow reports", () => reporter.stop());
+      return { inspect: () => undefined, shadow: () => reporter.report() };
+    },
+  };
+};
 
 /** Evaluates the host's connections on request and periodically, one evaluation at a time. */
 class ShadowReporter {

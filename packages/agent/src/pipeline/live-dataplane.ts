@@ -100,6 +100,7 @@ export class LiveDataplane implements DataplaneHandle {
   /** An instance that is stopped before this settles would discard the messages. */
   #lastSend: Promise<void> | undefined;
   #isInputStale = false;
+  #replacedByStaged: ReadonlySet<string> = new Set();
   #mark: number | undefined;
   #status: DataplaneStatus | undefined;
   #previousCounters: DataplaneCounters | undefined;
@@ -264,6 +265,12 @@ export class LiveDataplane implements DataplaneHandle {
     this.#active.handle.setInputStale?.(isStale);
   }
 
+  setReplacedByStaged(ids: ReadonlySet<string>): void {
+    if (ids.size === this.#replacedByStaged.size && ids.isSubsetOf(this.#replacedByStaged)) return;
+    this.#replacedByStaged = ids;
+    this.#active.handle.setReplacedByStaged?.(ids);
+  }
+
   resync(): void {
     this.#active.handle.resync();
   }
@@ -325,6 +332,7 @@ export class LiveDataplane implements DataplaneHandle {
     this.#reconfirmed = new Set();
     this.#active = next;
     if (this.#isInputStale) next.handle.setInputStale?.(true);
+    next.handle.setReplacedByStaged?.(this.#replacedByStaged);
     await previous.stop();
   }
 

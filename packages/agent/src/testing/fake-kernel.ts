@@ -32,7 +32,6 @@ export class FakeKernel {
           files: { read: () => undefined, list: () => [], write: () => {}, remove: () => {} },
           sysctls: { read: () => "0", write: () => {} },
           openNftWatch: () => ({ pause: () => {}, resume: () => {}, close: () => Promise.resolve() }),
-          openLogMonitor: () => ({ close: () => Promise.resolve() }),
           openMonitor: () => ({ close: () => Promise.resolve() }),
           close: () => {},
         },

@@ -1,3 +1,5 @@
+import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
+
 /** The rule that logged a packet, as encoded in its NFLOG prefix. */
 export interface FlowSource {
   readonly verdict: "deny" | "log";
@@ -10,30 +12,30 @@ export interface FlowSource {
   readonly rule: string;
 }
 
-/** A flow that a rule denied or logged. Supports structured cloning. */
-export interface FlowRecord extends FlowSource {
-  /** Time of the first packet, in Unix milliseconds. */
-  readonly atMs: number;
-  /** Workload name such as "default/web", or the interface name of a host endpoint. Empty if no longer known. */
-  readonly endpoint: string;
-  readonly interfaceName: string;
+/**
+ * The totals of like connections in about one second, seen at one local end. Supports structured cloning.
+ *
+ * `count` and `answered` are increments, so a late reply has `count` 0 and `answered` 1. Both are 0 for the match
+ * of a Log rule whose packet was neither tracked nor denied at this end.
+ */
+export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination" | "node"> {
+  /** The canonical address before SNAT. */
   readonly source: string;
+  /** The canonical address after DNAT. */
   readonly destination: string;
-  /** IP protocol name such as "tcp", or its number if it has no known name. */
-  readonly protocol: string;
-  readonly sourcePort?: number;
-  readonly destinationPort?: number;
-  readonly icmp?: { readonly type: number; readonly code: number };
-  /** For an egress denial, the name for which the pod resolved the destination, and why that did not allow the flow. */
-  readonly resolved?: { readonly name: string; readonly reason: string };
-  /** Number of logged packets. Excludes packets above the rule's log rate limit. */
-  readonly packets: number;
+  /** The workload at the local end at the time, such as `namespace/pod`. Absent if that end is the host. */
+  readonly workload?: string;
+  /** The workload at the other end, if that was also on this host. */
+  readonly peerWorkload?: string;
+  /**
+   * Set for connections that were found in the conntrack table, and may have been counted before. `count` and
+   * `answered` are then lower bounds of the flow's totals, not increments.
+   */
+  readonly isOngoing?: true;
 }
 
-/** The flow log records of one reporting interval. */
+/** The flows and losses since the previous batch. */
 export interface FlowBatch {
-  /** Flows, ordered by the time of their first packet. */
-  readonly flows: readonly FlowRecord[];
-  /** Packets lost to a socket overflow or the batch size limit. A lower bound: overflows do not report a count. */
-  readonly lost: number;
+  readonly flows: readonly ObservedFlow[];
+  readonly gaps: readonly Omit<FlowGap, "node">[];
 }

@@ -32,6 +32,8 @@ export interface DataplaneHandle {
   setInputStale?(isStale: boolean): void;
   /** Replaces the addresses that no message may divert (initially none). Does not start an idle dataplane. */
   setControlAddresses?(addresses: readonly ControlAddress[]): void;
+  /** Sets the IDs of the policies that staged policies replace or delete, for the staged verdicts of flows. */
+  setReplacedByStaged?(ids: ReadonlySet<string>): void;
   /** Returns the addresses that the local pods have resolved. Never rejects. */
   resolutions?(): Promise<readonly Resolution[]>;
   /** Stops the dataplane. Resolves after the last event callback has run. */
@@ -62,7 +64,7 @@ export interface DataplaneEvents {
   readonly onApplied?: (sequence: number) => void;
   /** Receives the dataplane's messages to the agent, in order. */
   readonly onMessage?: (message: FromDataplane) => void;
-  /** Receives denied and logged flows if the flow log is enabled, at most once per second. */
+  /** Receives the flows of about the last second, in one or more batches, and the remaining ones during `stop`. */
   readonly onFlows?: (batch: FlowBatch) => void;
   readonly onLog?: (...entry: Required<Parameters<Log>>) => void;
   /** Called when an unrecoverable error has stopped the dataplane. The process should exit with code 1. */

@@ -70,29 +70,3 @@ export interface TierReport {
   /** The tier's default action, for packets that match none of its policies' rules. */
   readonly end: "Deny" | "Pass";
 }
-
-/** The effect that enforcing staged policies would have on a node's connections. Served on the admin socket. */
-export interface StagedConnections {
-  /** Number of distinct connections evaluated. */
-  readonly evaluated: number;
-  /** Number of connections that were not evaluated, because there were too many or a verdict was uncertain. */
-  readonly skipped: number;
-  readonly changes: readonly StagedChange[];
-}
-
-/** A connection whose verdict would change if staged policies were enforced. */
-export interface StagedChange {
-  readonly from: string;
-  readonly to: string;
-  /** IP protocol number. */
-  readonly protocol: number;
-  /** Destination port after Service DNAT. Absent for protocols without ports. */
-  readonly port?: number;
-  /** Source and destination pod names, each present only if the pod is on this node. */
-  readonly fromPod?: string;
-  readonly toPod?: string;
-  readonly now: "allow" | "deny";
-  readonly staged: "allow" | "deny";
-  /** The policy or default action responsible for the staged verdict, in the direction whose verdict changes. */
-  readonly by: string;
-}

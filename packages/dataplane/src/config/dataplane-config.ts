@@ -48,12 +48,14 @@ export function dataplaneConfig(settings: FelixConfig) {
   const routesMode = settings.ProgramClusterRoutes;
   const derived = {
     marks,
-    /** `ipv6Support` and `flowOffload` are cleared at startup if the kernel lacks the feature. */
+    /** `ipv6Support`, `flowOffload` and `packetLog` are cleared at startup if the kernel lacks the feature. */
     ipv6Support: settings.Ipv6Support,
     flowOffload: settings.NFTablesFlowTableOffload === "All",
     standalone: isStandalone(settings),
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     flowLog: settings.FlowLogsLocalReporter === "Enabled",
+    /** Whether rules copy denied packets and DNS replies to the flow log. */
+    packetLog: settings.FlowLogsLocalReporter === "Enabled",
     /** Felix assumes this by default only up to Linux 5.7, which the agent does not support. */
     checksumOffloadBroken:
       settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,

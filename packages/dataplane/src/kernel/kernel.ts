@@ -1,8 +1,9 @@
 import type {
   ConntrackConnection,
   Ethtool,
-  LogMonitor,
-  LogMonitorOptions,
+  dumpFlows,
+  openFlowEvents,
+  openPacketLog,
   LoopbackSender,
   PacketQueue,
   PacketQueueOptions,
@@ -35,6 +36,13 @@ export type RouteAccess = Pick<
 
 /** The conntrack operations that the dataplane uses. */
 export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "forEachFlow" | "deleteFlowsWhere">;
+
+/** The sockets from which flows are recorded. */
+export interface FlowSockets {
+  readonly dumpFlows: typeof dumpFlows;
+  readonly openFlowEvents: typeof openFlowEvents;
+  readonly openPacketLog: typeof openPacketLog;
+}
 
 /** The WireGuard operations that the dataplane uses. */
 export interface WireguardAccess {
@@ -76,8 +84,8 @@ export interface Kernel {
   openMonitor(callbacks: Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">): RouteMonitor;
   /** Subscribes to nftables changes by other processes. Callbacks never run from inside this call. */
   openNftWatch(callbacks: Pick<NftWatchOptions, "onChange" | "onLost" | "onError">): NftWatch;
-  /** Binds NFLOG groups. Throws if another process has bound one of them. Callbacks never run from inside this call. */
-  openLogMonitor(options: Pick<LogMonitorOptions, "groups" | "onPackets" | "onLost" | "onError">): LogMonitor;
+  /** If absent, no flows are recorded. */
+  readonly flowSockets?: FlowSockets;
   /** Binds an NFQUEUE. Absent if unsupported. Throws on failure. Callbacks never run from inside this call. */
   openPacketQueue?(options: PacketQueueOptions): PacketQueue;
   /** Opens a socket whose datagrams carry a packet mark. Absent if unsupported. */

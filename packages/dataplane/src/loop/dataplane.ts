@@ -83,6 +83,7 @@ class DataplaneLoop implements InspectableDataplane {
   #dirty = false;
   #isInputStale = false;
   #controlAddresses: readonly ControlAddress[] = [];
+  #replacedByStaged: ReadonlySet<string> = new Set();
   #pendingMark: number | undefined;
   #draining: Promise<void> | undefined;
   #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
@@ -112,6 +113,10 @@ class DataplaneLoop implements InspectableDataplane {
   setControlAddresses(addresses: readonly ControlAddress[]): void {
     this.#controlAddresses = addresses;
     if ("pipeline" in this.#state) this.#state.pipeline.requestApply();
+  }
+
+  setReplacedByStaged(ids: ReadonlySet<string>): void {
+    this.#replacedByStaged = ids;
   }
 
   resync(): void {
@@ -195,6 +200,7 @@ class DataplaneLoop implements InspectableDataplane {
       requestApply: (delayMs) => this.#requestApply(delayMs),
       isInputStale: () => this.#isInputStale,
       controlAddresses: () => this.#controlAddresses,
+      replacedByStaged: () => this.#replacedByStaged,
       onFatal: (error) => void this.#shutDown(error),
     });
     this.#state = { kind: "waiting-datastore", pipeline };

@@ -12,7 +12,7 @@ import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
 import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
-import { KernelSupport } from "../features/policy/kernel-support.ts";
+import { KernelSupport, withSupportedPacketLog } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
 import { isExcludedInterface } from "../kernel/interface-names.ts";
 import { Interfaces } from "../kernel/interfaces.ts";
@@ -29,6 +29,7 @@ interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
   readonly events: DataplaneEvents;
   readonly isInputStale: () => boolean;
   readonly controlAddresses: () => readonly ControlAddress[];
+  readonly replacedByStaged: () => ReadonlySet<string>;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -68,7 +69,8 @@ export class Pipeline {
 
   constructor(options: PipelineOptions) {
     const { clock, events, isInputStale, kernel, log, onFatal } = options;
-    const config = withSupportedOffload(withSupportedIpv6(options.config, kernel, log), kernel, log);
+    const requested = withSupportedPacketLog(options.config, kernel.nft);
+    const config = withSupportedOffload(withSupportedIpv6(requested, kernel, log), kernel, log);
     const interfaces = new Interfaces();
     this.#options = options;
     const requestApply = this.requestApply.bind(this);
@@ -80,7 +82,12 @@ export class Pipeline {
     this.#steps = [
       // The filter runs first, because it may deliver messages again.
       { name: "control-path", reconciler: this.#controlPath },
-      ...createReconcilers(this.#host, { isInputStale, listLinks: () => this.#monitor.links() }, events),
+      ...createReconcilers(
+        this.#host,
+        { isInputStale, listLinks: () => this.#monitor.links() },
+        events,
+        options.replacedByStaged,
+      ),
     ];
     this.#monitor = new InterfaceMonitor({
       kernel,

@@ -59,11 +59,17 @@ export interface Step {
  *     vxlan ──peers──> cluster-routes ──────> routes ──> endpoint-status <── interface-sysctls
  *     pod-discovery, routes ──stale addresses──> released-addresses ──flows to judge──> flow-recheck
  *     underlay ──MTUs──> cluster-routes, vxlan, ipip, wireguard, mtu-file, tunnel-check
+ *     flow-recheck ──enforced policy──> flow-log <──resolutions── domain-names
  *     host-role ──> host-sysctls, host-check
  *     vxlan, ipip ──devices──> checksum-offload
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
  */
-export function createReconcilers(host: Host, discovery: DiscoveryInputs, events: DataplaneEvents): Step[] {
+export function createReconcilers(
+  host: Host,
+  discovery: DiscoveryInputs,
+  events: DataplaneEvents,
+  replacedByStaged: () => ReadonlySet<string>,
+): Step[] {
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
@@ -86,7 +92,17 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const ipip = new IpipDevice(config, interfaces, underlay);
   const wireguard = families.map((family) => new WireguardDeviceManager(family, config, interfaces, underlay));
   const sysctls = new InterfaceSysctls(config, endpoints, interfaces);
-  const flowLog = new FlowLog(host, domainNames.resolutionsOf.bind(domainNames), (batch) => events.onFlows?.(batch));
+  const sockets = config.flowLog ? host.kernel.flowSockets : undefined;
+  const flowLog =
+    sockets &&
+    new FlowLog(host, {
+      sockets,
+      policy: recheck.policy,
+      replyTable: policy.managers.replyTable,
+      domainNames,
+      replacedByStaged,
+      onFlows: (batch) => events.onFlows?.(batch),
+    });
   const { hostEndpoints } = policy.managers;
   const role = new HostRole(config);
   const bootGuard = new BootGuard(host, hostEndpoints);
@@ -104,10 +120,12 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
     { name: "address-purge", reconciler: { apply: (context) => released.purge(context) }, followsPeers: true },
     { name: "domain-names", reconciler: domainNames, followsPeers: true },
+    { name: "flow-log-table", reconciler: { apply: () => flowLog?.updateTable() } },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
     { name: "policy", reconciler: policy, refresh: "nftables", followsPeers: true },
+    { name: "flow-log", reconciler: flowLog ?? {} },
     { name: "pod-report", reconciler: { apply: (context) => pods.report(context) } },
     {
       name: "domain-names-restore",
@@ -140,6 +158,5 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "tunnel-check", reconciler: new TunnelCheck(host, underlay, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "host-check", reconciler: new HostCheck(host, role, hostEndpoints, bootGuard) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
-    { name: "flow-log", reconciler: flowLog },
   ];
 }

@@ -128,6 +128,16 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.equal(routes(), original);
     });
 
+    void test("records those flows with their pods and rules", async () => {
+      const fromPod = (name: string) =>
+        dataplane.flows.filter((flow) => flow.workload === "default/server" && flow.peerWorkload === `default/${name}`);
+      const causes = (name: string) =>
+        new Set(fromPod(name).map((flow) => `${flow.ipVersion} ${flow.decision.policy || flow.decision.verdict}`));
+      await waitFor("the flows are reported", () => causes("b").size >= 2);
+      assert.deepEqual(causes("a"), new Set(["4 profile/from-2", "6 profile/from-2"]));
+      assert.deepEqual(causes("b"), new Set(["4 deny", "6 deny"]));
+    });
+
     void test("allows only kubelet probes and hairpin traffic for an isolated pod", async () => {
       await dataplane.send(cniPod("server", 4, "isolated"));
       await assertPaths(lab, {

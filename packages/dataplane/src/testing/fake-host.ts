@@ -37,8 +37,7 @@ export class FakeHost {
   readonly fatal: Error[] = [];
   /** Calls made on the nftables watch, in order. */
   readonly watchCalls: ("pause" | "resume")[] = [];
-  /** The current NFLOG subscriber. Set it to simulate another process that has bound the NFLOG groups. */
-  logMonitor: Parameters<Kernel["openLogMonitor"]>[0] | undefined;
+  flowSockets: Kernel["flowSockets"];
   readonly flowBatches: FlowBatch[] = [];
   /** If true, opening the nftables watch fails. */
   failNftWatch = false;
@@ -73,16 +72,7 @@ export class FakeHost {
         const resume = (): void => void this.watchCalls.push("resume");
         return { pause, resume, close: () => Promise.resolve() };
       },
-      openLogMonitor: (options) => {
-        if (this.logMonitor !== undefined) throw new Error("taken");
-        this.logMonitor = options;
-        return {
-          close: () => {
-            this.logMonitor = undefined;
-            return Promise.resolve();
-          },
-        };
-      },
+      ...(this.flowSockets && { flowSockets: this.flowSockets }),
       close: () => undefined,
     };
     return createDataplane({

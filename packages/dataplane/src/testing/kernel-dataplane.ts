@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { testRandom } from "@bulrush/testkit";
-import type { FlowRecord } from "../api/flow-record.ts";
+import type { ObservedFlow } from "../api/flow-record.ts";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -14,7 +14,7 @@ import { testConfig } from "./config.ts";
 export interface KernelDataplane {
   readonly kernel: Kernel;
   /** Flow log records received so far. */
-  readonly flows: FlowRecord[];
+  readonly flows: ObservedFlow[];
   /** Messages of the warnings logged so far. */
   readonly warnings: string[];
   /** Returns the latest dataplane status. */
@@ -26,14 +26,14 @@ export interface KernelDataplane {
 
 export function startKernelDataplane(settings: Readonly<Record<string, string>> = {}): KernelDataplane {
   const kernel = openHostKernel();
-  const flows: FlowRecord[] = [];
+  const flows: ObservedFlow[] = [];
   const warnings: string[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
   const waiters = new Map<number, () => void>();
   const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
-    config: testConfig(settings),
+    config: testConfig({ FlowLogsLocalReporter: "Enabled", ...settings }),
     kernel,
     clock: systemClock({ keepAlive: true }),
     random: testRandom,

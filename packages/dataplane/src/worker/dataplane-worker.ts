@@ -52,6 +52,9 @@ port.on("message", (message: ToWorker) => {
     case "control-addresses":
       dataplane.setControlAddresses?.(message.addresses);
       return;
+    case "replaced-by-staged":
+      dataplane.setReplacedByStaged?.(message.ids);
+      return;
     case "resync":
       dataplane.resync();
       return;

@@ -14,6 +14,7 @@ export type ToWorker =
   | { readonly kind: "resync" }
   | { readonly kind: "input-stale"; readonly isStale: boolean }
   | { readonly kind: "control-addresses"; readonly addresses: readonly ControlAddress[] }
+  | { readonly kind: "replaced-by-staged"; readonly ids: ReadonlySet<string> }
   | { readonly kind: "inspect"; readonly requestId: number; readonly query: Query }
   | { readonly kind: "stop" };
 

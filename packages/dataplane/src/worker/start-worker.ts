@@ -94,6 +94,10 @@ class WorkerHandle implements InspectableDataplane {
     this.#post({ kind: "mark", sequence });
   }
 
+  setReplacedByStaged(ids: ReadonlySet<string>): void {
+    this.#post({ kind: "replaced-by-staged", ids });
+  }
+
   setInputStale(isStale: boolean): void {
     this.#post({ kind: "input-stale", isStale });
   }

@@ -147,7 +147,7 @@ function decodeAddress(bytes: Uint8Array, attribute: number | undefined): string
 }
 
 /** Returns the offset of the first attribute of a type between two offsets. */
-function find(bytes: Uint8Array, start: number, end: number, type: number): number | undefined {
+export function find(bytes: Uint8Array, start: number, end: number, type: number): number | undefined {
   for (let at = start; at + HEADER_BYTES <= end; ) {
     const length = lengthOf(bytes, at);
     if (length < HEADER_BYTES || at + length > end) throw malformed(`invalid attribute length ${length}`);
@@ -163,7 +163,7 @@ function child(bytes: Uint8Array, parent: number | undefined, type: number): num
 }
 
 /** Returns the length of an attribute, including its header. */
-function lengthOf(bytes: Uint8Array, attribute: number): number {
+export function lengthOf(bytes: Uint8Array, attribute: number): number {
   return (bytes[attribute] ?? 0) | ((bytes[attribute + 1] ?? 0) << 8);
 }
 

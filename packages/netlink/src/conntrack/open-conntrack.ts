@@ -32,6 +32,20 @@ export function openConntrack(options: ConntrackOptions = {}): ConntrackConnecti
   return createConntrack(() => NetlinkSocket.open(NETLINK_NETFILTER, options), options.flowsPerFilter);
 }
 
+/**
+ * Lists all IPv4 and IPv6 flows of the current network namespace, reading 32 KiB at a time. The caller must finish the
+ * iterator or call its `return`. Throws a NetlinkError.
+ */
+export function* dumpFlows(): Generator<Flow> {
+  const socket = NetlinkSocket.open(NETLINK_NETFILTER, {});
+  try {
+    for (const part of socket.dumpInParts("List flows", CT_GET, dumpRequest(AF_UNSPEC, undefined), decodeFlow))
+      yield* part;
+  } finally {
+    socket.close();
+  }
+}
+
 /** Creates a conntrack connection that owns the sockets that `openSocket` returns. */
 export function createConntrack(
   openSocket: () => Pick<NetlinkSocket, "dump" | "dumpInParts" | "request" | "close">,

@@ -9,12 +9,11 @@ import type { LogPacket } from "./log-packet.ts";
 import { readHeaders } from "./packet-headers.ts";
 
 /** NFLOG config message that binds group 2 and copies 128 bytes per packet (linux/netfilter/nfnetlink_log.h). */
-const BIND = `38000000 01040500 07000000 00000000
+const BIND = `30000000 01040500 07000000 00000000
   00000002
   05000100 01000000
   0a000200 00000080 02000000
-  08000400 00000005
-  08000500 00000010`;
+  08000500 00000001`;
 
 /** Returns a hex-encoded 20-byte IPv4 header (RFC 791) from 10.65.0.2 to 10.65.0.3. */
 const ip4 = (protocol: string, fragment = "4000"): string =>
@@ -82,7 +81,7 @@ const PACKET_ATTRIBUTES = `08000100 08000200
   1c000900 ${ip4("06")} ${PORT_BYTES}`;
 
 test("decodeLogPacket() reads group, prefix, devices, mark, hook and headers", () => {
-  assert.deepEqual(read(`5c000000 00040000 00000000 00000000 02000001 ${PACKET_ATTRIBUTES}`), {
+  assert.partialDeepStrictEqual(read(`5c000000 00040000 00000000 00000000 02000001 ${PACKET_ATTRIBUTES}`), {
     group: 1,
     prefix: "DIR0|pa",
     hook: 2,

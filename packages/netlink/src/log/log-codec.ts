@@ -13,13 +13,9 @@ const NFULNL_MSG_CONFIG = (4 << 8) | 1;
 const NFULA = { PACKET_HDR: 1, MARK: 2, IFINDEX_INDEV: 4, IFINDEX_OUTDEV: 5, PAYLOAD: 9, PREFIX: 10 } as const;
 
 /** NFLOG config attributes (`enum nfulnl_attr_config`), bind command and copy mode. */
-const NFULA_CFG = { CMD: 1, MODE: 2, TIMEOUT: 4, QTHRESH: 5 } as const;
+const NFULA_CFG = { CMD: 1, MODE: 2, QTHRESH: 5 } as const;
 const NFULNL_CFG_CMD_BIND = 1;
 const NFULNL_COPY_PACKET = 2;
-
-/** The packet count and the timeout, in hundredths of a second, at which the kernel flushes an NFLOG batch. */
-const BATCH_PACKETS = 16;
-const BATCH_TIMEOUT = 5;
 
 /**
  * Encodes a request that binds an NFLOG group and copies `snapBytes` of each packet. The kernel returns EPERM if
@@ -34,8 +30,8 @@ export function writeBindGroup(writer: MessageWriter, seq: number, group: number
   new DataView(mode.buffer).setUint32(0, snapBytes);
   mode[4] = NFULNL_COPY_PACKET;
   writer.attrBytes(NFULA_CFG.MODE, mode);
-  writer.attrU32be(NFULA_CFG.TIMEOUT, BATCH_TIMEOUT);
-  writer.attrU32be(NFULA_CFG.QTHRESH, BATCH_PACKETS);
+  // Without batching, a packet can be read before any event that follows it.
+  writer.attrU32be(NFULA_CFG.QTHRESH, 1);
   writer.endMessage();
 }
 
@@ -45,13 +41,14 @@ export function decodeLogPacket(message: MessageReader): LogPacket | undefined {
   // The NFLOG group is the big-endian `res_id` field of `struct nfgenmsg`.
   const group = (message.u8(2) << 8) | message.u8(3);
   const attributes = message.attributes(NFGEN_BYTES);
-  const payload = attributes.find(NFULA.PAYLOAD);
-  const headers = payload && readHeaders(payload.bytes());
-  if (headers === undefined) return undefined;
+  const bytes = attributes.find(NFULA.PAYLOAD)?.bytes();
+  const headers = bytes && readHeaders(bytes);
+  if (bytes === undefined || headers === undefined) return undefined;
   const inDevice = attributes.find(NFULA.IFINDEX_INDEV)?.u32be();
   const outDevice = attributes.find(NFULA.IFINDEX_OUTDEV)?.u32be();
   return {
     group,
+    bytes,
     prefix: attributes.find(NFULA.PREFIX)?.string() ?? "",
     // struct nfulnl_msg_packet_hdr: be16 hw_protocol, u8 hook.
     hook: attributes.find(NFULA.PACKET_HDR)?.bytes()[2] ?? 0,

@@ -9,6 +9,8 @@ export interface LogPacket {
   readonly mark: number;
   /** Netfilter hook (`enum nf_inet_hooks`): prerouting 0, input 1, forward 2, output 3, postrouting 4. */
   readonly hook: number;
+  /** The copied part of the IP packet. It shares the receive buffer, so it is valid only during the callback. */
+  readonly bytes: Uint8Array;
   readonly source: string;
   readonly destination: string;
   /** IANA protocol number. For IPv6, the protocol that follows the extension headers. */
@@ -20,22 +22,12 @@ export interface LogPacket {
   readonly icmp?: { readonly type: number; readonly code: number };
 }
 
-/** Options of an NFLOG monitor. Callbacks run on the thread that opened the monitor. */
-export interface LogMonitorOptions {
+/** Options of an NFLOG subscription. Callbacks run inside `read`. */
+export interface PacketLogOptions {
   /** NFLOG groups to bind. Only one socket per network namespace can bind a group; a second bind fails with EPERM. */
   readonly groups: readonly number[];
-  /** Socket receive buffer size. Defaults to 1 MiB. An overflow drops packets and calls `onLost`. */
+  /** Socket receive buffer size. Defaults to 2 MiB. An overflow drops packets and calls `onLost`. */
   readonly receiveBufferBytes?: number;
-  /** Receives a batch of packets in kernel order. Never called synchronously from `open` or `close`. */
-  readonly onPackets: (packets: readonly LogPacket[]) => void;
-  /** Called when packets were lost to a buffer overflow or a malformed message. */
+  readonly onPacket: (packet: LogPacket) => void;
   readonly onLost: () => void;
-  /** Called when an unrecoverable error has stopped the NFLOG subscription. */
-  readonly onError: (error: Error) => void;
-}
-
-/** A subscription to NFLOG groups. The caller closes it. */
-export interface LogMonitor {
-  /** Stops all callbacks immediately. Resolves when the socket is closed. */
-  close(): Promise<void>;
 }

@@ -19,8 +19,8 @@ import {
 import { sockaddrNetlink } from "./netlink-socket.ts";
 
 /** Socket options for netlink multicast membership (linux/socket.h, linux/netlink.h). */
-const SOL_NETLINK = 270;
-const NETLINK_ADD_MEMBERSHIP = 1;
+export const SOL_NETLINK = 270;
+export const NETLINK_ADD_MEMBERSHIP = 1;
 const NETLINK_DROP_MEMBERSHIP = 2;
 
 const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024;
@@ -139,7 +139,8 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
   };
 }
 
-function openMonitorFd(options: MonitorOptions): number {
+/** Opens and subscribes a socket, which the caller closes. */
+export function openMonitorFd(options: Omit<MonitorOptions, "onDatagram" | "onBurst" | "onError">): number {
   const fd = openSocketFd({
     domain: 16, // AF_NETLINK
     type: SOCKET.SOCK_RAW,

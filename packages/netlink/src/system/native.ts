@@ -6,6 +6,14 @@ export interface Native {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Uint8Array, length: number): number;
   setsockopt(fd: number, level: number, option: number, value: Uint8Array, length: number): number;
+  /** Calls setsockopt() with a `struct sock_fprog`. */
+  setProgram(
+    fd: number,
+    level: number,
+    option: number,
+    value: { count: number; code: Uint8Array },
+    length: number,
+  ): number;
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
   sendto(fd: number, data: Uint8Array, length: number, flags: number, to: Uint8Array, toLength: number): number;
@@ -24,10 +32,12 @@ export function native(): Native {
   const koffi = loadKoffi();
   const libc = koffi.load(null);
   koffi.struct("ifreq", { name: koffi.array("char", 16), data: "void *", padding: koffi.array("uint8_t", 16) });
+  koffi.struct("sock_fprog", { count: "uint16_t", code: "void *" });
   loaded = {
     socket: libc.func("int socket(int, int, int)") as Native["socket"],
     bind: libc.func("int bind(int, const void *, uint32_t)") as Native["bind"],
     setsockopt: libc.func("int setsockopt(int, int, int, const void *, uint32_t)") as Native["setsockopt"],
+    setProgram: libc.func("int setsockopt(int, int, int, const sock_fprog *, uint32_t)") as Native["setProgram"],
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)") as Native["getsockopt"],
     recv: libc.func("int64_t recv(int, void *, uint64_t, int)") as unknown as Native["recv"],
     sendto: libc.func(

@@ -12,6 +12,7 @@ export const SOCKET = {
   SO_SNDBUF: 7,
   SO_RCVBUF: 8,
   SO_RCVTIMEO: 20,
+  SO_ATTACH_FILTER: 26,
   SO_SNDBUFFORCE: 32,
   SO_RCVBUFFORCE: 33,
   SO_MARK: 36,
@@ -47,6 +48,12 @@ export function trySetOption(fd: number, level: number, option: number, value: n
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setInt32(0, value, true);
   return native().setsockopt(fd, level, option, bytes, 4) < 0 ? native().errno() : 0;
+}
+
+/** Attaches a classic BPF program, whose instructions have 8 bytes each. Throws NETLINK_SYSCALL. */
+export function attachFilter(fd: number, code: Uint8Array): void {
+  if (native().setProgram(fd, SOCKET.SOL_SOCKET, SOCKET.SO_ATTACH_FILTER, { count: code.length / 8, code }, 16) < 0)
+    throw systemError("Attach socket filter", native().errno());
 }
 
 function getOption(fd: number, level: number, option: number): number {

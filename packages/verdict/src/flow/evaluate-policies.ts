@@ -130,7 +130,10 @@ function evaluateTier(
 }
 
 /** Returns the IDs of the tier's enforced policies, which trigger its default action even if they have no rules. */
-function enforcedPolicies({ direction, options: { enforced } }: Evaluation, tier: TierInfo): string[] {
+export function enforcedPolicies(
+  { direction, options: { enforced } }: Pick<Evaluation, "direction" | "options">,
+  tier: TierInfo,
+): string[] {
   const ids = tier[`${direction}_policies`].filter((id) =>
     enforced === undefined ? !isStaged(id) : !enforced.has(policyIdText(id)),
   );

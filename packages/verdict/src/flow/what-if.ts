@@ -26,7 +26,10 @@ export function evaluateWhatIfs(
  * Returns the IDs of the policies that staged policies would replace. Returns undefined if enforcing the staged
  * policies would change nothing in `tiers`.
  */
-function findReplacedPolicies({ tiers }: PolicyLists, known: ReadonlySet<string>): ReadonlySet<string> | undefined {
+export function findReplacedPolicies(
+  { tiers }: PolicyLists,
+  known: ReadonlySet<string>,
+): ReadonlySet<string> | undefined {
   const out = new Set(known);
   let isAffected = false;
   for (const tier of tiers)

@@ -3,7 +3,7 @@ import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { type DataplaneProfile, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, type TierInfo } from "@bulrush/proto";
 import { builtIn, hostService } from "../flow/built-in.ts";
-import { type Direction, evaluatePolicies, type PolicyLists } from "../flow/evaluate-policies.ts";
+import { type Direction, enforcedPolicies, evaluatePolicies, type PolicyLists } from "../flow/evaluate-policies.ts";
 import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
 import { nodeAddresses } from "../flow/host-endpoints.ts";
@@ -13,8 +13,9 @@ import type { PolicyState, RuleContext } from "../flow/match-rule.ts";
 import type { NodeSettings } from "../flow/node-settings.ts";
 import type { Packet } from "../flow/packet.ts";
 import { trafficOf, tunnelDrop, type TunnelState } from "../flow/tunnel-verdict.ts";
-import { evaluateWhatIfs } from "../flow/what-if.ts";
+import { findReplacedPolicies } from "../flow/what-if.ts";
 
+export { decidedBy } from "../flow/decided-by.ts";
 export type { TunnelDevice } from "../flow/kernel-tunnels.ts";
 export type { IpSetLookup } from "../flow/match-rule.ts";
 
@@ -64,6 +65,10 @@ export interface NodeDecision extends Decision {
   readonly direction?: Direction;
   /** The tiers that were evaluated. */
   readonly tiers?: readonly TierInfo[];
+  /** For the default action of a tier, the IDs of its policies that select the endpoint. */
+  readonly isolatedBy?: readonly string[];
+  /** Set if staged policies were taken as enforced, and one of them affects the endpoint. */
+  readonly isStaged?: true;
 }
 
 const [TCP, UDP] = [6, 17];
@@ -110,20 +115,32 @@ export class NodeEvaluator {
     return this.#sourcePortBounds === undefined ? port : (this.#sourcePortBounds.find((bound) => bound <= port) ?? 0);
   }
 
-  /**
-   * Returns the decisions on a packet's path, in order. The packet is denied if the last one denies it, and otherwise
-   * allowed. With `staged`, staged policies count as enforced, and the policies with these IDs as replaced by them.
-   */
-  evaluate(flow: NodePacket, staged?: ReadonlySet<string>): NodeDecision[] {
+  /** Returns the decisions on a packet's path, in order. The packet is denied if the last one denies it. */
+  evaluate(flow: NodePacket): NodeDecision[] {
     const decisions: NodeDecision[] = [];
-    for (const decision of this.#path(flow, staged)) {
+    for (const decision of this.#path(flow)) {
       if (decision !== undefined) decisions.push(decision);
       if (decision?.verdict === "deny") break;
     }
     return decisions;
   }
 
-  *#path(flow: NodePacket, staged: ReadonlySet<string> | undefined): Generator<NodeDecision | undefined> {
+  /**
+   * Returns the decision at one end of a packet's path, whatever happens at the other. With `staged`, staged policies
+   * count as enforced, and the policies with these IDs as replaced by them.
+   */
+  decideEnd(flow: NodePacket, end: Direction, staged?: ReadonlySet<string>): NodeDecision {
+    const decisions = [...this.#path(flow, staged, end)].filter((each) => each !== undefined);
+    const isFromNode = flow.from === undefined && end === "ingress";
+    return (
+      decisions.find(({ verdict }) => verdict === "deny") ??
+      decisions.find(({ endpoint }) => endpoint?.startsWith("hostendpoint:") === false) ??
+      decisions.at(-1) ??
+      builtIn("allow", isFromNode ? "default (a node may reach its own pods)" : "default (no policy applies)")
+    );
+  }
+
+  *#path(flow: NodePacket, staged?: ReadonlySet<string>, end?: Direction): Generator<NodeDecision | undefined> {
     const { from, isResolved, original, packet, to } = flow;
     const { localAddresses, loopback, settings, state } = this.#facts;
     const sideOf = (link: Link | undefined): Hop["from"] => (link ? (link.workload ? "workload" : "network") : "host");
@@ -153,13 +170,15 @@ export class NodeEvaluator {
     const host = (link: Link | undefined, direction: Direction, stage: HostVerdict["stage"]) => {
       const id = link?.hostEndpoint ?? "";
       const endpoint = state.hostEndpoints.get(id);
-      if (endpoint === undefined) return undefined;
+      if (endpoint === undefined || direction !== (end ?? direction)) return undefined;
       const context = contextOf(stage === "untracked" || stage === "pre-dnat" ? hop.arriving : packet);
       const result = evaluateStage(context, hop, { id, endpoint }, direction, stage, options);
-      return result && decision(result.staged ?? result, `hostendpoint:${id}`, listsOf(endpoint, direction, stage));
+      const lists = listsOf(endpoint, direction, stage);
+      const enforced = staged && findReplacedPolicies(lists, staged);
+      return result && decision(result.staged ?? result, `hostendpoint:${id}`, lists, enforced);
     };
     const pod = ({ workload }: Link, direction: Direction): NodeDecision | undefined => {
-      if (workload === undefined) return undefined;
+      if (workload === undefined || direction !== (end ?? direction)) return undefined;
       if (workload === "unknown") return builtIn("deny", "Unknown interface");
       const { endpoint, id } = workload;
       if (endpoint.state !== "active") return { ...builtIn("deny", "Endpoint admin down"), endpoint: id.workload };
@@ -172,8 +191,8 @@ export class NodeEvaluator {
         defaults: "all",
         ...(id.orchestrator === "k8s" && { pod: id.workload }),
       };
-      const result = evaluatePolicies(context, lists);
-      return decision((staged && evaluateWhatIfs(context, lists, result, staged).staged) || result, id.workload, lists);
+      const enforced = staged && findReplacedPolicies(lists, staged);
+      return decision(evaluatePolicies(context, lists, enforced && { enforced }), id.workload, lists, enforced);
     };
 
     if (from === undefined) {
@@ -217,9 +236,27 @@ export class NodeEvaluator {
   }
 }
 
-function decision(outcome: Outcome, endpoint: string, { direction, tiers }: PolicyLists): NodeDecision | undefined {
+function decision(
+  outcome: Outcome,
+  endpoint: string,
+  { direction, tiers }: PolicyLists,
+  enforced: ReadonlySet<string> | undefined,
+): NodeDecision | undefined {
   const { by, policy, rule, tier, verdict, why } = outcome;
-  return verdict === "none"
-    ? undefined
-    : { verdict, tier, policy, rule, why, ...(by && { by }), endpoint, direction, tiers };
+  if (verdict === "none") return undefined;
+  const ended = policy === "" && tiers.find(({ name }) => name === tier);
+  const isolatedBy = ended && enforcedPolicies({ direction, options: enforced ? { enforced } : {} }, ended);
+  return {
+    verdict,
+    tier,
+    policy,
+    rule,
+    why,
+    endpoint,
+    direction,
+    tiers,
+    ...(by && { by }),
+    ...(isolatedBy && { isolatedBy }),
+    ...(enforced && { isStaged: true }),
+  };
 }

@@ -103,7 +103,7 @@ export class DomainNames implements Reconciler {
     // A probe aborts a transaction, which is too slow to repeat in every apply.
     if (mayRetry) this.#statement ??= probeQueue(context.kernel.nft, DNS_QUEUE);
     if (mayRetry && this.#statement === undefined) this.#retryAtMs = context.nowMs + RETRY_MS;
-    this.#setTables(this.#trustedResolvers());
+    this.#setTables(this.trustedResolvers());
     if (this.#thread === undefined && mayRetry && this.#canQueue()) await this.#startThread();
     else if (update !== undefined) await this.#thread?.update(update);
   }
@@ -216,8 +216,8 @@ export class DomainNames implements Reconciler {
     }
   }
 
-  /** Adds the addresses at which a cache on this node may answer. No pod can send from an address of its node. */
-  #trustedResolvers(): Resolvers {
+  /** Includes the addresses at which a cache on this node may answer. No pod can send from an address of its node. */
+  trustedResolvers(): Resolvers {
     const local = [...this.#host.interfaces.all()].flatMap(({ addresses, name }) =>
       [...addresses].filter(
         (text) => text.startsWith("169.254.") || (name === CACHE_DEVICE && !text.startsWith("fe80:")),
@@ -279,7 +279,7 @@ export class DomainNames implements Reconciler {
         `the DNS queue cannot be read: ${this.#threadFailure}`,
         `${MODULES}, and stop any other program that uses NFQUEUE ${DNS_QUEUE}`,
       ];
-    const { addresses, endpoints } = this.#trustedResolvers();
+    const { addresses, endpoints } = this.trustedResolvers();
     if (endpoints.length === 0 && addresses.every((text) => this.#scope.targets.get(text)?.kind === "service"))
       return [
         `no trusted resolver has an address and an endpoint (DNSTrustedServers=${this.#host.config.DNSTrustedServers.join(",")})`,

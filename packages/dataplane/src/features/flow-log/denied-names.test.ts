@@ -1,26 +1,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FlowRecord } from "../../api/flow-record.ts";
+import type { ObservedFlow } from "../../api/flow-record.ts";
 import type { Resolution } from "../../api/resolution.ts";
 import { policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { DeniedNames } from "./denied-names.ts";
+import { ALLOWED } from "./tally.ts";
 
 const [ENFORCED, STAGED, ELSEWHERE] = [policyId("gnp/a"), policyId("sgnp/b"), policyId("gnp/c")];
 const ADDRESS = "203.0.113.1";
-const DENIED: FlowRecord = {
-  verdict: "deny",
+const DENIED: ObservedFlow = {
+  decision: { ...ALLOWED, verdict: "deny" },
   direction: "egress",
-  tier: "default",
-  policy: "",
-  rule: "end of tier",
-  atMs: 0,
-  endpoint: "default/a",
-  interfaceName: "calia",
-  packets: 1,
+  ipVersion: 4,
+  count: 1,
+  answered: 0,
+  firstMs: 0,
+  lastMs: 0,
   source: "10.65.0.1",
   destination: ADDRESS,
   protocol: "tcp",
-  destinationPort: 443,
+  port: 443,
 };
 const OPEN: Resolution = {
   pod: "default/a",
@@ -30,7 +29,7 @@ const OPEN: Resolution = {
   expiresInMs: 1000,
 };
 
-function describe(flow: Partial<FlowRecord>, ...resolutions: Resolution[]): string | undefined {
+function describe(flow: Partial<ObservedFlow>, ...resolutions: Resolution[]): string | undefined {
   const names = new DeniedNames(() => resolutions);
   const allow = (pattern: string, port: number) =>
     rule("allow", { dst_domains: [pattern], protocol: { number: 6 }, dst_ports: [{ first: port, last: port }] });
@@ -38,17 +37,14 @@ function describe(flow: Partial<FlowRecord>, ...resolutions: Resolution[]): stri
   for (const id of [STAGED, ELSEWHERE]) names.onUpdate(policy(id, [], [allow("*.example.com", 80)]));
   const { endpoint } = workload("a", { tiers: [tier("default", [], [ENFORCED, STAGED])] });
   const resolved = names.describe({ ...DENIED, ...flow }, endpoint);
-  return resolved && `${resolved.name}: ${resolved.reason}`;
+  return resolved && `${resolved.domain}: ${resolved.domainReason}`;
 }
 
 test("a denial of an open address blames the port unless an enforced rule of the pod has the name and the port", () => {
   assert.match(describe({}, OPEN) ?? "", /^alias\.test: the name is allowed, but by a later rule or .* conditions/);
-  for (const flow of [{ destinationPort: 80 }, { protocol: "udp" }])
+  for (const flow of [{ port: 80 }, { protocol: "udp" }])
     assert.equal(describe(flow, OPEN), "alias.test: the name is allowed, but not on this port");
-  assert.match(
-    describe({ destination: "10.65.1.1", destinationPort: 8443 }, OPEN) ?? "",
-    /later rule or .* conditions/,
-  );
+  assert.match(describe({ destination: "10.65.1.1", port: 8443 }, OPEN) ?? "", /later rule or .* conditions/);
 });
 
 test("a denial of a closed address has the reason, unless another name has opened the address", () => {
@@ -58,6 +54,6 @@ test("a denial of a closed address has the reason, unless another name has opene
 });
 
 test("only the egress denial of a resolved address has a name", () => {
-  const others = [describe({}), describe({ verdict: "log" }, OPEN), describe({ direction: "ingress" }, OPEN)];
+  const others = [describe({}), describe({ decision: ALLOWED }, OPEN), describe({ direction: "ingress" }, OPEN)];
   assert.deepEqual(others, [undefined, undefined, undefined]);
 });

@@ -1,6 +1,6 @@
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
-import type { FlowRecord } from "../../api/flow-record.ts";
+import type { ObservedFlow } from "../../api/flow-record.ts";
 import { CLOSED_REASONS, isOpenFor, type Resolution } from "../../api/resolution.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 
@@ -26,14 +26,17 @@ export class DeniedNames {
   }
 
   /** Returns `undefined` unless the flow is an egress denial and its source has resolved its destination. */
-  describe(flow: FlowRecord, { tiers }: DataplaneWorkloadEndpoint): FlowRecord["resolved"] {
-    if (flow.verdict !== "deny" || flow.direction !== "egress") return undefined;
+  describe(
+    flow: ObservedFlow,
+    { tiers }: DataplaneWorkloadEndpoint,
+  ): Pick<ObservedFlow, "domain" | "domainReason"> | undefined {
+    if (flow.decision.verdict !== "deny" || flow.direction !== "egress") return undefined;
     const [resolution] = this.#resolutionsOf(flow.source, flow.destination).toSorted(
       (a, b) => Number(a.closed !== undefined) - Number(b.closed !== undefined) || b.expiresInMs - a.expiresInMs,
     );
     if (resolution === undefined) return undefined;
     const { address, closed, names } = resolution;
-    const because = (reason: string) => ({ name: names[0] ?? address, reason });
+    const because = (domainReason: string) => ({ domain: names[0] ?? address, domainReason });
     if (closed !== undefined) return because(`the address is closed because ${CLOSED_REASONS[closed]}`);
     // The rules name the Service's port, but the logged packet has the backend's.
     if (address !== flow.destination) return because(OTHER_CAUSE);
@@ -45,8 +48,8 @@ export class DeniedNames {
   }
 }
 
-function matchesPort({ dst_ports: ports = [], protocol }: DataplaneRule, flow: FlowRecord): boolean {
-  const { destinationPort: port = -1 } = flow;
+function matchesPort({ dst_ports: ports = [], protocol }: DataplaneRule, flow: ObservedFlow): boolean {
+  const { port = -1 } = flow;
   if (protocol !== undefined && String(protocolLiteral(protocol)) !== flow.protocol) return false;
   return ports.length === 0 || ports.some(({ first, last }) => first <= port && port <= last);
 }

@@ -1,68 +1,313 @@
 import assert from "node:assert/strict";
-import { after, before, it } from "node:test";
+import { execFile } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { after, before, beforeEach, it } from "node:test";
+import { promisify } from "node:util";
+import { systemClock } from "@bulrush/base";
+import { openConntrack } from "@bulrush/netlink";
+import { openSocketFd, SOCKET, withNetworkNamespace } from "@bulrush/netlink/testing";
+import type { TierInfo, ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
-import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
+import { encode } from "dns-packet";
+import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
+import { testConfig } from "../../testing/config.ts";
+import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
-import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import { IN_SYNC, policy, policyId, profile, rule, stateOf, tier, workload } from "../../testing/messages.ts";
+import { ipv4Packet } from "../../testing/raw-packets.ts";
+import { createShadowDataplane } from "../shadow/shadow-dataplane.ts";
 
-const P = policyId("np/default/p");
+const [A, B, EXT, HOST, SERVICE] = ["10.65.0.2", "10.65.0.3", "192.168.7.2", "192.168.7.1", "10.96.0.10"];
+const [DB, AUDIT] = [policyId("knp/default/db"), policyId("np/default/audit")];
+const NEXT = { ...DB, kind: "StagedKubernetesNetworkPolicy" } as const;
+const EVENTS = "net.netfilter.nf_conntrack_events";
+const [INIT, INIT_ACK, ABORT, COOKIE_ECHO, COOKIE_ACK] = [1, 2, 6, 10, 11];
+const options = { timeout: 60_000 };
+
+const onPort = (number: number, port: number) => ({ protocol: { number }, dst_ports: [{ first: port, last: port }] });
+const pod = (name: string, host: number, tiers: readonly TierInfo[] = []) =>
+  workload(name, { ipv4_nets: [`10.65.0.${host}/32`], ipv6_nets: [`fd65::${host}/128`], profile_ids: ["open"], tiers });
+const OPEN = profile("open", [rule("allow")], [rule("allow")]);
+const PODS = [OPEN, pod("a", 2), pod("b", 3)];
+const ISOLATED = [policy(DB, [rule("allow", onPort(6, 80))]), pod("b", 3, [tier("default", [DB])])];
+
+/** Returns "count/answered" for each description of a flow. */
+function totals(flows: readonly ObservedFlow[], describe: (flow: ObservedFlow) => readonly unknown[]) {
+  const groups = Map.groupBy(flows, (flow) => describe(flow).filter(Boolean).join(" "));
+  const sum = (list: ObservedFlow[], field: "count" | "answered") => list.reduce((n, flow) => n + flow[field], 0);
+  return Object.fromEntries([...groups].map(([key, list]) => [key, `${sum(list, "count")}/${sum(list, "answered")}`]));
+}
+
+/** Runs a dataplane during `traffic`, and returns the new connections that it reported. */
+async function record(
+  messages: readonly ToDataplane[],
+  traffic: (send: (...more: ToDataplane[]) => Promise<void>) => Promise<unknown>,
+  settings = {},
+) {
+  const dataplane = startKernelDataplane(settings);
+  await dataplane.send(...messages, IN_SYNC);
+  await traffic(dataplane.send).finally(dataplane.stop);
+  return dataplane.flows.filter(({ isOngoing }) => !isOngoing);
+}
+
+function udpSocket(namespace: string) {
+  const open = () => openSocketFd({ domain: 2, type: SOCKET.SOCK_DGRAM, protocol: 0 });
+  return createSocket("udp4")
+    .bind({ fd: withNetworkNamespace(`/run/netns/${namespace}`, open) })
+    .unref();
+}
 
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
-  let dataplane: KernelDataplane;
+  const flush = () => {
+    const conntrack = openConntrack();
+    conntrack.deleteFlowsWhere(() => true);
+    conntrack.close();
+  };
 
   before(async () => {
     lab = new KernelLab();
-    lab.addPod("a", "10.65.0.2");
-    lab.addPod("b", "10.65.0.3");
-    dataplane = startKernelDataplane({ FlowLogsLocalReporter: "Enabled" });
-    await dataplane.send(
-      policy(P, [
-        rule("log"),
-        rule("deny", { protocol: { number: 6 }, dst_ports: [{ first: 80, last: 80 }] }),
-        rule("allow"),
-      ]),
-      profile("open", [rule("allow")], [rule("allow")]),
-      workload("a", { name: "calia", ipv4_nets: ["10.65.0.2/32"], profile_ids: ["open"] }),
-      workload("b", {
-        name: "calib",
-        ipv4_nets: ["10.65.0.3/32"],
-        profile_ids: ["open"],
-        tiers: [tier("default", [P])],
-      }),
-      IN_SYNC,
-    );
-    await lab.serve("b", 80, 81);
+    lab.addIpv6("fd07::1", "fd07::2", "fd65::/64");
+    lab.addPod("a", A, "fd65::2");
+    lab.addPod("b", B, "fd65::3");
+    await Promise.all(["b", "ext", undefined].map((name) => lab.serve(name, 80, 81)));
   });
-  after(async () => {
-    await dataplane.stop();
-    lab.close();
+  beforeEach(() => flush());
+  after(() => lab.close());
+
+  it("a standalone host without an endpoint records its own connections, except to itself", options, async () => {
+    lab.run(`sysctl -qw ${EVENTS}=0`);
+    const traffic = async () => {
+      for (const address of [EXT, HOST, "127.0.0.1", "::1"]) await lab.connect(undefined, address, 80);
+      await lab.connect("ext", HOST, 81);
+    };
+    const flows = await record([], traffic, { DatastoreType: "file" });
+    assert.deepEqual(
+      totals(flows, (flow) => [flow.direction, flow.destination, flow.port]),
+      { [`egress ${EXT} 80`]: "1/1", [`ingress ${HOST} 81`]: "1/1" },
+    );
   });
 
-  it("the flow log identifies the deny rule and the log rule that matched a connection", async () => {
-    assert.equal(await lab.connect("a", "10.65.0.3", 80), "timeout");
-    assert.equal(await lab.connect("a", "10.65.0.3", 81), "connected");
-    const findFlow = (verdict: string, port: number): unknown =>
-      dataplane.flows.find((flow) => flow.verdict === verdict && flow.destinationPort === port);
-    await waitFor("all three flows are reported", () =>
-      [findFlow("deny", 80), findFlow("log", 80), findFlow("log", 81)].every((found) => found !== undefined),
+  it("counts connections and answers at each local pod, after DNAT", options, async () => {
+    lab.nft(
+      `table ip svc { chain c { type nat hook prerouting priority -100; ip daddr ${SERVICE} tcp dport 443 dnat to ${B}:81; }; }`,
     );
-    const { atMs, packets, sourcePort, ...rest } =
-      dataplane.flows.find(({ verdict }) => verdict === "deny") ?? assert.fail();
-    assert.ok(atMs > 0 && packets > 0 && (sourcePort ?? 0) > 0);
-    assert.deepEqual(rest, {
-      verdict: "deny",
-      direction: "ingress",
-      tier: "default",
-      policy: "np/default/p",
-      rule: "rule 1",
-      endpoint: "default/b",
-      interfaceName: "calib",
-      source: "10.65.0.2",
-      destination: "10.65.0.3",
-      protocol: "tcp",
-      destinationPort: 80,
+    const flows = await record(PODS, async () => {
+      for (let i = 0; i < 200; i++) await lab.connect("a", B, 80);
+      await lab.connect("a", SERVICE, 443);
+      await lab.connect("a", "fd07::2", 80);
+      await lab.connect(undefined, EXT, 80);
+      assert.equal(await lab.connect("ext", B, 82), "refused");
+      for (const address of [EXT, EXT, "fd07::2"]) lab.run(`ip netns exec a busybox ping -Ac3 ${address}`);
     });
-    assert.equal(findFlow("deny", 81), undefined);
+    assert.deepEqual(
+      totals(flows, (flow) => [
+        flow.workload,
+        flow.direction,
+        flow.destination,
+        flow.port ?? flow.icmp?.type,
+        flow.service?.port,
+      ]),
+      {
+        [`default/a egress ${B} 80`]: "200/200",
+        [`default/b ingress ${B} 80`]: "200/200",
+        [`default/a egress ${B} 81 443`]: "1/1",
+        [`default/b ingress ${B} 81 443`]: "1/1",
+        [`default/b ingress ${B} 82`]: "1/0",
+        "default/a egress fd07::2 80": "1/1",
+        [`default/a egress ${EXT} 8`]: "2/2",
+        "default/a egress fd07::2 128": "1/1",
+      },
+    );
+  });
+
+  it("counts connections that reuse the ports of one that the server closed or reset", options, async () => {
+    const client = `(async () => { for (let i = 0; i < 6; i++) await new Promise((done) =>
+      net.connect({ host: "${HOST}", port: 90, localPort: 5000 }).on("error", () => {}).on("close", done).resume().write("x"));
+    })()`;
+    let accepted = 0;
+    const server = createServer((socket) =>
+      socket.once("data", () => (accepted++ < 3 ? socket.resetAndDestroy() : socket.end())),
+    );
+    server.listen(90).unref();
+    const traffic = () => promisify(execFile)("ip", ["netns", "exec", "a", process.execPath, "-e", client]);
+    const flows = await record(PODS, traffic, { DefaultEndpointToHostAction: "Accept" });
+    assert.deepEqual(
+      totals(flows, ({ port }) => [port]),
+      { 90: "6/6" },
+    );
+  });
+
+  it("takes an SCTP association for answered at its cookie, and not at an ABORT", options, async () => {
+    // The packets have no checksum, so that an SCTP stack in the kernel ignores them.
+    lab.run("sysctl -qw net.netfilter.nf_conntrack_checksum=0");
+    const chunk = (from: "a" | "b", port: number, type: number): void => {
+      const packet = Buffer.alloc(32);
+      for (const offset of [0, 2]) packet.writeUInt16BE(port, offset);
+      // RFC 9260, section 3: the verification tag, the chunk header and the initiate tag.
+      packet.writeUInt32BE(type === INIT ? 0 : 7, 4);
+      packet.set([type, 0, 0, 20, 0, 0, 0, 7], 12);
+      lab.sendIpv4(from, from === "a" ? ipv4Packet(A, B, 132, packet) : ipv4Packet(B, A, 132, packet));
+    };
+    const flows = await record(PODS, () => {
+      for (const [i, type] of [INIT, INIT_ACK, COOKIE_ECHO, COOKIE_ACK].entries()) chunk(i % 2 ? "b" : "a", 1, type);
+      chunk("a", 2, INIT);
+      chunk("b", 2, ABORT);
+      return Promise.resolve();
+    });
+    const egress = flows.filter(({ direction }) => direction === "egress");
+    assert.deepEqual(
+      totals(egress, ({ port, protocol }) => [protocol, port]),
+      { "sctp 1": "1/1", "sctp 2": "1/0" },
+    );
+  });
+
+  it("names the deciding rule, the isolating policy, the Log rule and the staged verdict", options, async () => {
+    const audit = policy(AUDIT, [rule("log", onPort(6, 80)), rule("deny", onPort(17, 7)), rule("pass")]);
+    const tiers = [tier("first", [AUDIT]), tier("default", [DB, NEXT])];
+    const messages = [...PODS, ...ISOLATED, { ...audit, policy: { ...audit.policy, tier: "first" } }];
+    const flows = await record(
+      [...messages, policy(NEXT, [rule("allow", onPort(17, 8))]), pod("b", 3, tiers)],
+      async () => {
+        await lab.connect("ext", B, 80);
+        lab.run("ip netns exec ext bash", `echo > /dev/udp/${B}/7; echo > /dev/udp/${B}/8`);
+        await lab.connect(undefined, B, 81);
+      },
+    );
+    assert.deepEqual(
+      totals(flows, ({ decision, loggedBy, port, staged }) => [
+        port,
+        decision.verdict,
+        decision.by,
+        staged?.verdict,
+        loggedBy,
+      ]),
+      {
+        "80 allow ingress rule 1 of NetworkPolicy default/db deny NetworkPolicy/default/audit": "1/1",
+        "7 deny NetworkPolicy/default/audit, rule 1 (tier first) deny": "1/0",
+        "8 deny NetworkPolicy default/db (no rule allows it) allow": "1/0",
+        "81 allow default (a node may reach its own pods)": "1/1",
+      },
+    );
+    assert.deepEqual(flows.find(({ port }) => port === 8)?.decision.isolatedBy, ["KubernetesNetworkPolicy/default/db"]);
+  });
+
+  it("gives a reused address's connections to the pod and the rule of their time", options, async () => {
+    const flows = await record([...PODS, ...ISOLATED], async (send) => {
+      await lab.connect("ext", B, 80);
+      const { id, endpoint } = pod("b", 3);
+      await send(
+        { msg: "WorkloadEndpointRemove", id },
+        { msg: "ActivePolicyRemove", id: DB },
+        workload("next", endpoint),
+      );
+      await lab.connect("ext", B, 80);
+    });
+    assert.deepEqual(
+      totals(flows, (flow) => [flow.workload, flow.decision.policy]),
+      {
+        "default/b KubernetesNetworkPolicy/default/db": "1/1",
+        "default/next profile/open": "1/1",
+      },
+    );
+  });
+
+  it(
+    "names an address as the pod resolved it through a Service, and not for other pods or resolvers",
+    options,
+    async () => {
+      lab.nft(
+        `table ip dns { chain c { type nat hook prerouting priority -100; ip daddr ${SERVICE} udp dport 53 dnat to ${HOST}; }; }`,
+      );
+      const resolver = createSocket("udp4").bind(53, HOST).unref();
+      resolver.on("message", (query, { address, port }) => {
+        const name = String(query);
+        const answers = [
+          { type: "CNAME" as const, name, data: "cdn.test" },
+          { type: "A" as const, name: "cdn.test", data: EXT },
+        ];
+        resolver.send(encode({ type: "response", questions: [{ type: "A", name }], answers }), port, address);
+      });
+      const lookups = [
+        ["a", SERVICE, "one.test"],
+        ["a", SERVICE, "two.test"],
+        ["b", HOST, "untrusted.test"],
+        ["b", SERVICE, "*.test"],
+      ] as const;
+      const traffic = async () => {
+        for (const [client, server, name] of lookups) {
+          const socket = udpSocket(client);
+          socket.send(name, 53, server);
+          await once(socket, "message");
+          await lab.connect(client, EXT, 80);
+        }
+      };
+      const flows = await record(PODS, traffic, { DefaultEndpointToHostAction: "Accept" });
+      assert.deepEqual(
+        totals(flows, (flow) => [flow.workload, flow.protocol, flow.domain]),
+        {
+          "default/a udp": "2/2",
+          "default/a tcp one.test": "1/1",
+          "default/a tcp two.test": "1/1",
+          "default/b udp": "2/2",
+          "default/b tcp": "2/2",
+        },
+      );
+    },
+  );
+
+  it("finds open connections at a restart, and takes none without a handshake for answered", options, async () => {
+    const pickedUp = await lab.openConnection("a", EXT, 81);
+    flush();
+    assert.deepEqual(await record(PODS, () => pickedUp("x")), []);
+    await lab.openConnection("a", EXT, 80);
+    const { flows, send, stop } = startKernelDataplane();
+    await send(...PODS, IN_SYNC);
+    await waitFor("both are reported", () => flows.length >= 2).finally(stop);
+    assert.deepEqual(
+      totals(flows, ({ isOngoing, port }) => [port, isOngoing]),
+      { "80 true": "1/1", "81 true": "1/0" },
+    );
+  });
+
+  /** Connects to pod b before shadow mode knows it. The previous test's rules stand for another agent's. */
+  async function shadow(): Promise<FlowBatch[]> {
+    const batches: FlowBatch[] = [];
+    const state = stateOf([OPEN, pod("a", 2), IN_SYNC]);
+    const config = testConfig({ FlowLogsLocalReporter: "Enabled", ShadowMode: "true" });
+    const dataplane = createShadowDataplane(
+      { config, clock: systemClock(), state: () => state },
+      { onFlows: (batch) => batches.push(batch) },
+    );
+    await dataplane.send([OPEN, pod("a", 2), IN_SYNC]);
+    await lab.connect("a", B, 81);
+    await waitFor("the first batch", () => batches.length > 0);
+    for (const message of ISOLATED) state.apply(message);
+    await dataplane.send(ISOLATED);
+    await dataplane.stop();
+    return batches;
+  }
+
+  it(
+    "shadow mode records its own verdict, also for a connection that precedes the pod's endpoint",
+    options,
+    async () => {
+      const flows = (await shadow()).flatMap((batch) => batch.flows).filter(({ isOngoing }) => !isOngoing);
+      assert.deepEqual(
+        totals(flows, (flow) => [flow.workload, flow.decision.verdict, flow.staged?.verdict]),
+        {
+          "default/a allow allow": "1/1",
+          "default/b allow deny": "1/1",
+        },
+      );
+    },
+  );
+
+  it("shadow mode reports disabled conntrack events as a gap, and leaves them disabled", options, async () => {
+    lab.run(`sysctl -qw ${EVENTS}=0`);
+    assert.match((await shadow())[0]?.gaps[0]?.message ?? "", /nf_conntrack_events is 0/);
+    assert.equal(lab.run(`sysctl -n ${EVENTS}`), "0\n");
   });
 });

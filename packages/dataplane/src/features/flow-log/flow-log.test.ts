@@ -1,118 +1,161 @@
 import assert from "node:assert/strict";
-import { beforeEach, describe, it } from "node:test";
-import type { LogPacket } from "@bulrush/netlink";
+import { test } from "node:test";
+import type { EventReader, Flow } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
 import { FakeHost } from "../../testing/fake-host.ts";
-import { IN_SYNC, workload } from "../../testing/messages.ts";
+import { hostEndpoint, IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
+import type { FlowSockets } from "../../kernel/kernel.ts";
+import { formatFlowPrefix } from "../policy/render/flow-prefix.ts";
 
-const ON = { FlowLogsLocalReporter: "Enabled" };
-const PACKET: LogPacket = {
-  group: 1,
-  prefix: "B1|D|I|default|np/shop/web|rule 0",
-  outDevice: 5,
-  inDevice: 2,
-  mark: 0,
-  hook: 2,
-  source: "10.65.0.2",
-  destination: "10.65.0.7",
-  protocol: 6,
-  sourcePort: 40000,
-  destinationPort: 80,
-};
-const RECORD = {
-  verdict: "deny",
-  direction: "ingress",
-  tier: "default",
-  policy: "np/shop/web",
-  rule: "rule 0",
-  endpoint: "default/a",
-  interfaceName: "calia",
-  source: "10.65.0.2",
-  destination: "10.65.0.7",
-  protocol: "tcp",
-  sourcePort: 40000,
-  destinationPort: 80,
-} as const;
+const [POD, OTHER_POD, PEER, NODE] = ["10.65.0.7", "10.65.0.8", "10.65.1.2", "192.0.2.1"];
+const [OPEN, CLOSED] = [policyId("knp/default/open"), policyId(`knp/default/${"closed".repeat(20)}`)];
+const STATE: readonly ToDataplane[] = [
+  { msg: "IPSetUpdate", id: "s", type: "NET", members: [] },
+  policy(OPEN, [rule("allow", { src_ip_set_ids: ["s"] }), rule("allow")]),
+  policy(CLOSED, []),
+  workload("a", { ipv4_nets: [`${POD}/32`], tiers: [tier("default", [OPEN, CLOSED])] }),
+  {
+    ...workload("b", { ipv4_nets: [`${OTHER_POD}/32`] }),
+    id: { orchestrator: "k8s", workload: "shop/b", endpoint: "eth0" },
+  },
+];
 
-describe("the flow log", () => {
-  let host: FakeHost;
-  const deliver = (...packets: readonly LogPacket[]): void => host.logMonitor?.onPackets(packets);
-  const flows = (): unknown[] =>
-    host.flowBatches.flatMap((batch) => batch.flows.map(({ atMs: _atMs, ...rest }) => rest));
+function tcp(source: string, destination: string, destinationPort: number, sourcePort = 40_000): Flow {
+  const original = { source, destination, sourcePort, destinationPort };
+  const reply = { source: destination, destination: source, sourcePort: destinationPort, destinationPort: sourcePort };
+  return { family: 4, protocol: 6, original, reply, status: 6, mark: 0, zone: 0 };
+}
 
-  beforeEach(async () => {
-    host = new FakeHost();
-    host.routes.setLink(2, "eth0");
-    host.routes.setLink(5, "calia");
-    const dataplane = host.start(ON);
-    await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }), IN_SYNC);
+/** Returns a reader that passes its options to each queued function. */
+function readerOf<T>(queue: ((options: T) => void)[], options: T): EventReader {
+  return { read: (limit) => queue.splice(0, limit).map((deliver) => deliver(options)).length, close() {} };
+}
+
+async function start({ isLogTaken = (): boolean => false } = {}) {
+  const host = new FakeHost();
+  const events: ((options: Parameters<FlowSockets["openFlowEvents"]>[0]) => void)[] = [];
+  const packets: ((options: Parameters<FlowSockets["openPacketLog"]>[0]) => void)[] = [];
+  host.flowSockets = {
+    *dumpFlows() {
+      yield* host.flows.tracked;
+    },
+    openFlowEvents: (options) => readerOf(events, options),
+    openPacketLog(options) {
+      if (!options.groups.includes(1)) return readerOf([], options);
+      if (isLogTaken()) throw new Error("EPERM");
+      return readerOf(packets, options);
+    },
+  };
+  host.routes.setLink(2, "eth0");
+  host.routes.addAddress(2, `${NODE}/24`);
+  host.routes.putRoute({ destination: "0.0.0.0/0", device: 2 });
+  const dataplane = host.start({ FlowLogsLocalReporter: "Enabled" });
+  await host.send(dataplane, ...STATE, IN_SYNC);
+  const connect = (flow: Flow, isAnswered = true): void => {
+    events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 1, 0, () => flow));
+    if (isAnswered) events.push(({ onEvent }) => onEvent(JSON.stringify(flow), 0, 1, () => flow));
+  };
+  const collect = async (durationMs = 2000) => {
+    await host.clock.advance(durationMs);
+    const batches = host.flowBatches.splice(0);
+    return { flows: batches.flatMap(({ flows }) => flows), gaps: batches.flatMap(({ gaps }) => gaps) };
+  };
+  return { host, dataplane, events, packets, connect, collect };
+}
+
+test("a port scan displaces neither the victim's answered flows nor those of other peers and namespaces", async () => {
+  const { collect, connect } = await start();
+  for (let port = 1000; port < 3500; port++) connect(tcp(PEER, POD, port), false);
+  for (let i = 0; i < 3; i++) connect(tcp(PEER, POD, 80));
+  connect(tcp(PEER, OTHER_POD, 81), false);
+  connect(tcp("10.65.1.3", POD, 82), false);
+  const { flows, gaps } = await collect();
+  assert.equal(flows.length, 103);
+  assert.partialDeepStrictEqual(flows, [
+    { port: 80, count: 3, answered: 3 },
+    { port: 81, count: 1, answered: 0 },
+    { port: 82 },
+  ]);
+  assert.deepEqual(
+    gaps.map(({ kind, namespace }) => [kind, namespace]),
+    [["over-limit", "default"]],
+  );
+});
+
+test("the verdicts follow changes to IP sets and to the policies that staged ones replace", async () => {
+  const { collect, connect, dataplane, host } = await start();
+  const verdicts = async () => {
+    connect(tcp(PEER, POD, 80));
+    return (await collect()).flows.flatMap(({ decision, staged }) => [decision.rule, staged?.verdict]);
+  };
+  await collect();
+  assert.deepEqual(await verdicts(), [1, undefined]);
+  await host.send(dataplane, { msg: "IPSetDeltaUpdate", id: "s", added_members: [`${PEER}/32`], removed_members: [] });
+  assert.deepEqual(await verdicts(), [0, undefined]);
+  dataplane.setReplacedByStaged?.(new Set(["KubernetesNetworkPolicy/default/open"]));
+  assert.deepEqual(await verdicts(), [0, "deny"]);
+});
+
+test("the observed verdict stands if the policy now gives another", async () => {
+  const { collect, connect, packets } = await start();
+  connect(tcp(PEER, OTHER_POD, 80));
+  const prefix = formatFlowPrefix({
+    verdict: "deny",
+    direction: "ingress",
+    tier: "default",
+    policy: `knp/default/${CLOSED.name}`,
+    rule: "rule 3",
   });
+  const packet = { ...tcp(PEER, POD, 80).original, protocol: 6, group: 1, mark: 0, hook: 2, bytes: new Uint8Array() };
+  for (const text of [prefix, "another program"]) packets.push(({ onPacket }) => onPacket({ ...packet, prefix: text }));
+  assert.deepEqual(
+    (await collect()).flows.map(({ decision }) => [decision.verdict, decision.policy, decision.rule]),
+    [
+      ["allow", "", null],
+      ["deny", `KubernetesNetworkPolicy/default/${CLOSED.name}`, 3],
+    ],
+  );
+});
 
-  it("binds no NFLOG group when disabled", async () => {
-    const disabledHost = new FakeHost();
-    await disabledHost.send(disabledHost.start(), IN_SYNC);
-    assert.equal(disabledHost.logMonitor, undefined);
-  });
+test("a node with a host endpoint records its own flows", async () => {
+  const { collect, connect, dataplane, host } = await start();
+  await host.send(dataplane, hostEndpoint("uplink", { name: "eth0", tiers: [tier("default", [OPEN])] }));
+  connect(tcp("192.0.2.9", NODE, 80));
+  connect(tcp(NODE, PEER, 80));
+  assert.partialDeepStrictEqual((await collect()).flows, [
+    { direction: "ingress", decision: { rule: 1 } },
+    { direction: "egress", destination: PEER },
+  ]);
+});
 
-  it("aggregates one second of a flow's packets into a record with endpoint, tier, policy and rule", async () => {
-    const atMs = host.clock.nowMs();
-    deliver(PACKET, PACKET);
-    await host.advance(500);
-    deliver(PACKET);
-    await host.advance(500);
-    assert.deepEqual(flows(), [{ ...RECORD, packets: 3 }]);
-    assert.equal(host.flowBatches[0]?.flows[0]?.atMs, atMs);
-    deliver(PACKET);
-    await host.advance(1000);
-    assert.equal(flows().length, 2);
+test("an overflow is a gap, and the table is read soon after it and every five minutes", async () => {
+  const { collect, events, host } = await start();
+  await collect();
+  host.flows.tracked = [
+    { ...tcp(PEER, POD, 80), tcp: { sawHandshake: true, isClosed: true } },
+    { ...tcp(POD, PEER, 40_000, 81), tcp: { sawHandshake: false, isClosed: false } },
+  ];
+  events.push(({ onLost }) => onLost());
+  assert.partialDeepStrictEqual(await collect(35_000), {
+    gaps: [{ kind: "lost-events" }],
+    flows: [
+      { port: 80, answered: 1, isOngoing: true },
+      { direction: "ingress", port: 81, answered: 0 },
+    ],
   });
+  assert.deepEqual(
+    (await collect(300_000)).flows.map(({ port }) => port),
+    [81],
+  );
+});
 
-  it("creates separate records for different flows and rules", async () => {
-    deliver(PACKET, { ...PACKET, sourcePort: 40001 }, { ...PACKET, prefix: "B1|L|I|default|np/shop/web|rule 1" });
-    await host.advance(1000);
-    assert.equal(flows().length, 3);
-  });
-
-  it("identifies the endpoint of an egress packet by its input interface", async () => {
-    deliver({ ...PACKET, prefix: "B1|D|E|||no profile", inDevice: 5, outDevice: 2 });
-    await host.advance(1000);
-    assert.deepEqual(flows(), [
-      { ...RECORD, direction: "egress", tier: "", policy: "", rule: "no profile", packets: 1 },
-    ]);
-  });
-
-  it("reports the interface name for a host endpoint, or an empty name if the interface is unknown", async () => {
-    deliver({ ...PACKET, hook: 1, inDevice: 2, outDevice: 0 }, { ...PACKET, outDevice: 99 });
-    const { outDevice: _none, ...inbound } = PACKET;
-    deliver({ ...inbound, sourcePort: 1 });
-    await host.advance(1000);
-    assert.deepEqual(
-      host.flowBatches[0]?.flows.map(({ endpoint }) => endpoint),
-      ["", "eth0"],
-    );
-  });
-
-  it("counts kernel buffer overruns and flows over the limit as lost", async () => {
-    for (let i = 0; i < 1005; i++) deliver({ ...PACKET, sourcePort: i });
-    host.logMonitor?.onLost();
-    await host.advance(1000);
-    assert.deepEqual([host.flowBatches[0]?.flows.length, host.flowBatches[0]?.lost], [1000, 6]);
-  });
-
-  it("ignores packets with an unrecognized log prefix", async () => {
-    deliver({ ...PACKET, prefix: "someone else" });
-    await host.advance(1000);
-    assert.deepEqual(host.flowBatches, []);
-  });
-
-  it("retries binding NFLOG groups that another process holds", async () => {
-    const busy = new FakeHost();
-    const other = { groups: [1, 2], onPackets: () => {}, onLost: () => {}, onError: () => {} };
-    busy.logMonitor = other;
-    await busy.send(busy.start(ON), IN_SYNC);
-    await busy.advance(30_000);
-    assert.equal(busy.logs.filter((line) => /NFLOG groups/.test(line)).length, 1);
-    busy.logMonitor = undefined;
-    await busy.advance(10_000);
-    assert.notEqual(busy.logMonitor, undefined);
-  });
+test("NFLOG groups that another process holds are a gap until they can be bound", async () => {
+  let isTaken = true;
+  const { collect, host } = await start({ isLogTaken: () => isTaken });
+  const { gaps } = await collect(25_000);
+  assert.partialDeepStrictEqual(gaps.at(-1), { kind: "not-recording", message: "Cannot read denied packets: EPERM" });
+  assert.equal(host.logs.filter((line) => line.includes("denied packets")).length, 1);
+  isTaken = false;
+  await collect(10_000);
+  assert.deepEqual((await collect(20_000)).gaps, []);
 });

@@ -1,146 +1,144 @@
-import { type CancelTimer, messageOf } from "@bulrush/base";
-import type { LogMonitor, LogPacket } from "@bulrush/netlink";
+import { canonicalAddress, familyOf } from "@bulrush/ip";
+import type { Flow, LogPacket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { FlowBatch, FlowRecord, FlowSource } from "../../api/flow-record.ts";
+import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
 import type { Host, Reconciler } from "../../core/reconciler.ts";
-import { addressesOf } from "../../core/workload-endpoints.ts";
+import type { FlowSockets } from "../../kernel/kernel.ts";
+import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import type { DomainNames } from "../domain-names/domain-names.ts";
+import type { EnforcedPolicy } from "../flow-recheck/enforced-policy.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
-import { protocolLiteral } from "../policy/render/rule/protocol.ts";
-import { DeniedNames, type ResolutionsOf } from "./denied-names.ts";
+import { DeniedNames } from "./denied-names.ts";
+import { FlowCapture, type Source } from "./flow-capture.ts";
+import { ObservedNames } from "./observed-names.ts";
+import { REPLY_GROUP, ReplyTable } from "./reply-table.ts";
+import { packetKey, type Tally, toObservedFlow } from "./tally.ts";
 
-/**
- * Length of the flow log's aggregation window. Packets of the same flow and rule within one window become one record.
- */
-const WINDOW_MS = 1000;
-/** Maximum number of flows per aggregation window. Packets of further flows are counted as lost. */
-const MAX_FLOWS = 1000;
-const RETRY_MS = 10_000;
+/** The most DNS replies to read ahead for a verdict that depends on a name. */
+const READ_AHEAD = 100;
 
-/**
- * Aggregates the packets that policy rules send to NFLOG into flow records.
- *
- *     rule (10 packets/s) ──> kernel buffer ──> aggregate by flow and rule for 1 s ──> onFlows
- *
- * If another process holds the NFLOG groups, binding is retried every 10 s.
- * Invariant: the flush timer is set if and only if `#flows` is not empty or `#lost` is not 0.
- */
+interface FlowLogOptions {
+  readonly sockets: FlowSockets;
+  readonly policy: EnforcedPolicy;
+  readonly replyTable: DesiredTable;
+  readonly domainNames: DomainNames;
+  readonly replacedByStaged: () => ReadonlySet<string>;
+  readonly onFlows: (batch: FlowBatch) => void;
+}
+
+/** Runs the flow capture in an enforcing dataplane, and adds what needs rules: denials, Log rules and domain names. */
 export class FlowLog implements Reconciler {
   readonly #host: Host;
-  readonly #onFlows: (batch: FlowBatch) => void;
-  readonly #names: DeniedNames;
-  #monitor: LogMonitor | undefined;
-  #cancelRetry: CancelTimer | undefined;
-  #cancelFlush: CancelTimer | undefined;
-  readonly #flows = new Map<string, { record: FlowRecord; packets: number }>();
-  #lost = 0;
-  #warned = false;
+  readonly #domainNames: DomainNames;
+  readonly #capture: FlowCapture;
+  readonly #table: ReplyTable;
+  readonly #replies: Source;
+  readonly #deniedNames: DeniedNames;
+  readonly #names = new ObservedNames((resolver, isService) => this.#isTrusted(resolver, isService));
+  /** The addresses of the trusted resolvers, as far as they are known. Built on demand. */
+  #resolvers: ReadonlySet<string | undefined> | undefined;
+  #knowsResolvers = false;
+  #havePodsChanged = false;
 
-  constructor(host: Host, resolutionsOf: ResolutionsOf, onFlows: (batch: FlowBatch) => void) {
-    this.#names = new DeniedNames(resolutionsOf);
-    this.#onFlows = onFlows;
+  constructor(host: Host, { domainNames, onFlows, policy, replacedByStaged, replyTable, sockets }: FlowLogOptions) {
     this.#host = host;
-  }
-
-  start(): void {
-    if (!this.#host.config.flowLog) return;
-    this.#cancelRetry = undefined;
-    try {
-      this.#monitor = this.#host.kernel.openLogMonitor({
-        groups: Object.values(FLOW_LOG_GROUPS),
-        onPackets: (packets) => {
-          for (const packet of packets) this.#onPacket(packet);
-        },
-        onLost: () => this.#countLost(),
-        onError: (error) => this.#fail(error),
-      });
-      this.#warned = false;
-    } catch (error) {
-      this.#fail(error);
-    }
-  }
-
-  onUpdate(message: ToDataplane): void {
-    if (this.#host.config.flowLog) this.#names.onUpdate(message);
-  }
-
-  async stop(): Promise<void> {
-    this.#cancelRetry?.();
-    this.#cancelFlush?.();
-    await this.#monitor?.close();
-  }
-
-  #fail(error: unknown): void {
-    this.#monitor = undefined;
-    if (this.#host.signal.aborted) return;
-    // Log only the first of consecutive failures.
-    if (!this.#warned)
-      this.#host.log("warn", "Failed to listen on NFLOG groups; retrying every 10 s", { error: messageOf(error) });
-    this.#warned = true;
-    this.#cancelRetry = this.#host.clock.after(RETRY_MS, () => this.start());
-  }
-
-  #onPacket(packet: LogPacket): void {
-    const source = parseFlowPrefix(packet.prefix);
-    if (source === undefined) return;
-    const key = [
-      packet.prefix,
-      packet.source,
-      packet.destination,
-      packet.protocol,
-      packet.sourcePort,
-      packet.destinationPort,
-      packet.icmp?.type,
-      packet.icmp?.code,
-    ].join(" ");
-    const existing = this.#flows.get(key);
-    if (existing !== undefined) existing.packets++;
-    else if (this.#flows.size >= MAX_FLOWS) this.#countLost();
-    else this.#flows.set(key, { record: this.#createRecord(packet, source), packets: 1 });
-    this.#scheduleFlush();
-  }
-
-  #countLost(): void {
-    this.#lost++;
-    this.#scheduleFlush();
-  }
-
-  #scheduleFlush(): void {
-    this.#cancelFlush ??= this.#host.clock.after(WINDOW_MS, () => {
-      this.#cancelFlush = undefined;
-      const flows = [...this.#flows.values()].map(({ packets, record }) => ({ ...record, packets }));
-      const lost = this.#lost;
-      this.#flows.clear();
-      this.#lost = 0;
-      this.#onFlows({ flows, lost });
+    this.#domainNames = domainNames;
+    this.#table = new ReplyTable(replyTable);
+    this.#deniedNames = new DeniedNames((pod, address) => domainNames.resolutionsOf(pod, address));
+    const source = (name: string, groups: readonly number[], onPacket: (packet: LogPacket) => void): Source => ({
+      name,
+      open(onLost) {
+        if (!host.config.packetLog) throw new Error("the kernel lacks nft_log, nft_limit or nfnetlink_log");
+        return sockets.openPacketLog({ groups, onPacket, onLost });
+      },
+    });
+    this.#replies = source("DNS replies", [REPLY_GROUP], ({ bytes, destination }) => {
+      const pod = this.#capture.pods.at(destination);
+      if (pod !== undefined) this.#names.onReply(pod, bytes, host.clock.monotonicMs());
+    });
+    const denials = source("denied packets", Object.values(FLOW_LOG_GROUPS), (packet) => this.#onLogged(packet));
+    this.#capture = new FlowCapture({
+      ...host,
+      kernel: { ...host.kernel, ...sockets },
+      inputs: () => ({ ...policy.inputs(), isResolved: (flow, patterns) => this.#isResolved(flow, patterns) }),
+      replacedByStaged,
+      sources: [denials, this.#replies],
+      onTally: ({ direction, flow, pod }) => {
+        if (pod !== undefined && direction === "egress") this.#names.onConnection(pod, flow);
+      },
+      report: (tally) => this.#report(tally),
+      onFlows,
     });
   }
 
-  #createRecord(packet: LogPacket, source: FlowSource): FlowRecord {
-    const { clock, endpoints, interfaces } = this.#host;
-    // Ingress packets leave the host through the workload's interface; egress packets arrive on it.
-    const device = source.direction === "ingress" ? packet.outDevice : packet.inDevice;
-    // Host endpoint packets have only an input or an output device, depending on the hook.
-    const name = interfaces.byIndex(device ?? packet.inDevice ?? packet.outDevice ?? 0)?.name ?? "";
-    const address = source.direction === "ingress" ? packet.destination : packet.source;
-    const workload =
-      endpoints.ownerOf(name) ??
-      endpoints
-        .bridged()
-        .find(({ attachment, endpoint }) => attachment.bridge === name && addressesOf(endpoint).includes(address));
-    const record: FlowRecord = {
-      ...source,
-      atMs: clock.nowMs(),
-      endpoint: workload?.id.workload ?? name,
-      interfaceName: name,
-      source: packet.source,
-      destination: packet.destination,
-      protocol: String(protocolLiteral({ number: packet.protocol })),
-      ...(packet.sourcePort === undefined ? {} : { sourcePort: packet.sourcePort }),
-      ...(packet.destinationPort === undefined ? {} : { destinationPort: packet.destinationPort }),
-      ...(packet.icmp === undefined ? {} : { icmp: packet.icmp }),
-      packets: 1,
-    };
-    const resolved = workload && this.#names.describe(record, workload.endpoint);
-    return resolved === undefined ? record : { ...record, resolved };
+  onUpdate(message: ToDataplane): void {
+    this.#capture.onUpdate(message);
+    this.#deniedNames.onUpdate(message);
+    this.#havePodsChanged ||= message.msg.startsWith("WorkloadEndpoint");
+    if (message.msg === "ResolversUpdate") this.#knowsResolvers = message.addresses.length > 0;
+  }
+
+  onInterfaceEvent(): void {
+    this.#capture.judge.invalidate();
+  }
+
+  /** Runs before the policy rules change, so that a new pod's first lookup is copied. */
+  updateTable(): void {
+    if (this.#havePodsChanged && this.#host.config.packetLog)
+      this.#table.update(new Set(this.#capture.pods.addresses()));
+    this.#havePodsChanged = false;
+  }
+
+  /** Runs after the policy rules, which load the conntrack modules. */
+  apply(): void {
+    this.#resolvers = undefined;
+    this.#capture.onBatchEnd();
+  }
+
+  stop(): void {
+    this.#capture.stop();
+  }
+
+  #onLogged(packet: LogPacket): void {
+    const rule = parseFlowPrefix(packet.prefix);
+    if (rule === undefined) return;
+    const { destination, destinationPort, icmp, protocol, source, sourcePort = 0 } = packet;
+    const hasPorts = destinationPort !== undefined;
+    const original = { source, destination, ...(hasPorts && { sourcePort, destinationPort }), ...(icmp && { icmp }) };
+    const reply = { source: destination, destination: source, ...(hasPorts && { sourcePort: destinationPort }) };
+    const flow: Flow = { family: familyOf(source), protocol, original, reply, status: 0, mark: 0, zone: 0 };
+    // A packet that matches a Log rule is counted when it is allowed or denied.
+    const count = rule.verdict === "deny" ? 1 : 0;
+    this.#capture.window.add(`${packet.prefix} ${packetKey(flow)}`, count, 0, () => flow, rule);
+  }
+
+  /** The observed names also cover staged rules, and lookups that the DNS thread has yet to report. */
+  #isResolved(flow: Flow, patterns: readonly string[]): boolean {
+    if (this.#domainNames.isResolved(flow, patterns)) return true;
+    this.#replies.reader?.read(READ_AHEAD);
+    const pod = this.#capture.pods.at(flow.original.source);
+    return pod !== undefined && this.#names.matches(pod, flow.original.destination, patterns);
+  }
+
+  /** A node learns the addresses of the trusted Services only once a rule has domain names. Until then, any Service counts. */
+  #isTrusted(resolver: string, isService: boolean): boolean {
+    const { DNSTrustedServers: servers } = this.#host.config;
+    this.#resolvers ??= new Set([...servers.map(canonicalAddress), ...this.#domainNames.trustedResolvers().addresses]);
+    const namesService = this.#resolvers.has(undefined);
+    return this.#resolvers.has(resolver) || (isService && namesService && !this.#knowsResolvers);
+  }
+
+  #report(tally: Tally): ObservedFlow[] {
+    const flow = toObservedFlow(tally);
+    const { count, direction, origin, pod } = tally;
+    if (pod === undefined || direction === "ingress") return [flow];
+    const denied = this.#deniedNames.describe(flow, pod.workload.endpoint);
+    if (denied !== undefined) return [{ ...flow, ...denied }];
+    const opened = origin === "dump" ? 0 : count;
+    const names = this.#names.take(pod, tally.flow.original.destination, opened, this.#host.clock.monotonicMs());
+    if (names.length === 0) return [flow];
+    // Packets do not tell which connection was for which name, so the names share them evenly.
+    const share = (total: number, i: number): number => Math.floor((total + i) / names.length);
+    return names.map((domain, i) => ({ ...flow, domain, count: share(count, i), answered: share(flow.answered, i) }));
   }
 }

@@ -10,7 +10,6 @@ import type {
   PolicyID,
   ToDataplane,
 } from "@bulrush/proto";
-import type { IpSetLookup } from "@bulrush/verdict/node";
 import type { Host } from "../../core/reconciler.ts";
 import { addressesOf, type LocalWorkload } from "../../core/workload-endpoints.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
@@ -70,7 +69,7 @@ export class EnforcedPolicy {
     else if (message.msg === "Encapsulation") this.#cluster.encapsulation = message;
   }
 
-  /** Returns the inputs of one pass. Call it after the rules are written. The result is valid until the next message. */
+  /** Returns the inputs of one pass. They are valid until the next message, other than a change of IP set members. */
   inputs(): FlowInputs {
     const { config, endpoints, interfaces, kernel } = this.#host;
     const { pods, tunnelDevices } = this.#ruleset;
@@ -87,6 +86,7 @@ export class EnforcedPolicy {
       tunnelDevices,
       isResolved: this.#isResolved,
       ruleLists: [...this.#profiles.values(), ...this.#policies.values().map(({ policy }) => policy)],
+      policyIds: () => this.#policies.values().map(({ id }) => id),
       stateOf: (family) => this.#stateOf(family),
       podInterface(address) {
         const workload = byAddress.get(address);
@@ -115,7 +115,6 @@ export class EnforcedPolicy {
         outbound_rules: hasFailed("egress") ? fallbackRules(rules.outbound_rules) : rules.outbound_rules,
       };
     };
-    const members = new Map<string, IpSetLookup | undefined>();
     return {
       ...this.#cluster,
       policies: {
@@ -125,7 +124,7 @@ export class EnforcedPolicy {
         },
       },
       profiles: { get: (name) => programmed(this.#profiles.get(name), (direction) => profileChain(direction, name)) },
-      ipSets: { get: (id) => members.get(id) ?? members.set(id, ipSets.members(id)).get(id) },
+      ipSets: { get: (id) => ipSets.members(id) },
     };
   }
 }

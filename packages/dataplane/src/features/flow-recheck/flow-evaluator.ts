@@ -2,6 +2,7 @@ import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { must } from "@bulrush/base";
 import { type Family, parseAddress } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
+import type { PolicyID } from "@bulrush/proto";
 import { type Link, type NodeDecision, NodeEvaluator, type NodeFacts, type NodePacket } from "@bulrush/verdict/node";
 import type { Interface } from "../../kernel/interfaces.ts";
 import { type HostEndpointMatch, matchHostEndpoints } from "../policy/managers/host-endpoint-match.ts";
@@ -17,6 +18,8 @@ const MAX_CACHED_VERDICTS = 20_000;
 export interface FlowInputs extends PathInputs, Pick<NodeFacts, "ruleLists"> {
   /** Returns the policy of one IP family, in which the policies that fail closed deny everything. */
   readonly stateOf: (family: Family) => NodeFacts["state"] & Pick<DataplaneState, "ipamPools">;
+  /** Lists the active policies. */
+  readonly policyIds: () => Iterable<PolicyID>;
   /** Returns the workload with an address behind an interface. Each workload must always be the same object. */
   readonly workloadAt: (interfaceName: string, address: string) => Pick<Link, "workload" | "isPodBridge">;
   /** Returns whether the flow's source resolved its destination for any of the patterns, or `undefined` if unknown. */
@@ -35,6 +38,12 @@ type FlowVerdict = Uncertain | { readonly verdict: "allow" | "deny"; readonly de
 
 /** The properties of a flow on which its verdict depends. */
 type KeyFields = readonly (string | number)[];
+
+/** The local pods at the ends of a flow, if the caller knows them. Their interfaces need not exist any more. */
+interface KnownPods {
+  readonly from?: StateWorkload | undefined;
+  readonly to?: StateWorkload | undefined;
+}
 
 const UNFILTERED: FlowVerdict = { verdict: "allow", decisions: [] };
 
@@ -63,16 +72,25 @@ export class FlowEvaluator {
     this.loopback = { hostEndpoint: this.#hostEndpoints.byInterface.get("lo") ?? this.#hostEndpoints.wildcard };
   }
 
-  /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
-  keyOf(flow: Flow): string {
-    return this.#keyFields(flow, false).join(" ");
+  get localAddresses(): Pick<ReadonlySet<string>, "has"> {
+    return this.#paths.localAddresses;
   }
 
-  #keyFields({ family, mark, original, protocol, reply }: Flow, isStaged: boolean): KeyFields {
+  /** See {@link NodeEvaluator.sourcePortClass}. */
+  sourcePortClass(port: number): number {
+    return this.#node(4).sourcePortClass(port);
+  }
+
+  /** Returns a key that only flows with the same verdict share. It omits the source port unless a rule matches on it. */
+  keyOf(flow: Flow): string {
+    return this.#keyFields(flow).join(" ");
+  }
+
+  #keyFields({ family, mark, original, protocol, reply }: Flow): KeyFields {
     const { destination, destinationPort = -1, icmp, source, sourcePort = 0 } = original;
     const detail = icmp === undefined ? this.#node(family).sourcePortClass(sourcePort) : icmp.type * 256 + icmp.code;
     const port = reply.sourcePort ?? -1;
-    return [isStaged ? 1 : 0, protocol, mark, detail, source, destinationPort, destination, reply.source, port];
+    return [protocol, mark, detail, source, destinationPort, destination, reply.source, port];
   }
 
   /** Returns false for a flow whose first packet no rule sees: a RELATED flow, or one in another zone or IP family. */
@@ -88,21 +106,33 @@ export class FlowEvaluator {
     return workload === "unknown" ? undefined : workload;
   }
 
-  /** Returns the verdict of a flow's first packet. `staged` is as in `NodeEvaluator`, and the same throughout a pass. */
-  evaluate(flow: Flow, staged?: ReadonlySet<string>): FlowVerdict {
+  /** Returns the verdict of a flow's first packet. */
+  evaluate(flow: Flow): FlowVerdict {
     if (!this.isFiltered(flow)) return UNFILTERED;
-    const fields = this.#keyFields(flow, staged !== undefined);
+    const fields = this.#keyFields(flow);
     const hash = hashOf(fields);
     const cached = this.#verdicts.get(hash);
     if (cached?.fields.every((field, i) => field === fields[i])) return cached.result;
-    const result = this.#evaluate(flow, staged);
+    const result = this.#evaluate(flow, {}, (packet) => this.#node(flow.family).evaluate(packet));
     if (this.#verdicts.size < MAX_CACHED_VERDICTS) this.#verdicts.set(hash, { fields, result });
     return result;
   }
 
-  #evaluate(flow: Flow, staged: ReadonlySet<string> | undefined): FlowVerdict {
+  /** Like {@link NodeEvaluator.decideEnd}, without caching. Returns `undefined` if the verdict is uncertain. */
+  decideEnd(
+    flow: Flow,
+    end: "ingress" | "egress",
+    pods: KnownPods,
+    staged?: ReadonlySet<string>,
+  ): NodeDecision | undefined {
+    if (!this.isFiltered(flow)) return undefined;
+    const result = this.#evaluate(flow, pods, (packet) => [this.#node(flow.family).decideEnd(packet, end, staged)]);
+    return result.verdict === "uncertain" ? undefined : result.decisions[0];
+  }
+
+  #evaluate(flow: Flow, pods: KnownPods, decide: (packet: NodePacket) => NodeDecision[]): FlowVerdict {
     let result: FlowVerdict | undefined;
-    for (const path of this.#firstPackets(flow)) {
+    for (const path of this.#firstPackets(flow, pods)) {
       let hasGuessed = false;
       const evaluate = (guess: boolean): FlowVerdict => {
         const isResolved = (patterns: readonly string[]): boolean => {
@@ -110,7 +140,7 @@ export class FlowEvaluator {
           hasGuessed ||= answer === undefined;
           return answer ?? guess;
         };
-        const decisions = this.#node(flow.family).evaluate({ ...path, isResolved }, staged);
+        const decisions = decide({ ...path, isResolved });
         return { verdict: decisions.at(-1)?.verdict ?? "allow", decisions };
       };
       const found = evaluate(true);
@@ -124,19 +154,21 @@ export class FlowEvaluator {
   }
 
   /** Turns a conntrack entry into its first packet, once for each path that policy can tell apart. */
-  #firstPackets(flow: Flow): Omit<NodePacket, "isResolved">[] {
+  #firstPackets(flow: Flow, pods: KnownPods): Omit<NodePacket, "isResolved">[] {
     const { family, original, protocol, reply } = flow;
     const paths = this.#paths;
     const { byInterface } = this.#hostEndpoints;
     // Interfaces to other hosts differ only if one has a host endpoint of its own, so other nodes need fewer lookups.
     const isAmbiguous = (location: Location, address: string): location is readonly Interface[] =>
       byInterface.size > 0 && this.#links(location, address).every((link) => link && link.workload === undefined);
-    let from = paths.locate(original.source);
-    if (isAmbiguous(from, original.source)) from = paths.arrivals(flow, from, this.#mayBePod(original.source));
-    let to = paths.locate(reply.source);
+    let from = pods.from ? [this.#inputs.podInterface(original.source) ?? []].flat() : paths.locate(original.source);
+    if (!pods.from && isAmbiguous(from, original.source))
+      from = paths.arrivals(flow, from, this.#mayBePod(original.source));
+    let to = pods.to ? [] : paths.locate(reply.source);
     // The host sends to a group through the interface that has the source address.
-    if (paths.isGroup(reply.source)) to = from === "host" ? (paths.localAddresses.get(original.source) ?? to) : "host";
-    else if (isAmbiguous(to, reply.source)) to = paths.departures(flow, from, this.#mayBePod(reply.source));
+    if (!pods.to && paths.isGroup(reply.source))
+      to = from === "host" ? (paths.localAddresses.get(original.source) ?? to) : "host";
+    else if (!pods.to && isAmbiguous(to, reply.source)) to = paths.departures(flow, from, this.#mayBePod(reply.source));
 
     const addressOf = (text: string) => must(parseAddress(text), "the address of a conntrack entry");
     const { icmp, sourcePort } = original;
@@ -150,8 +182,8 @@ export class FlowEvaluator {
       from === "host" && isTranslated
         ? this.#links(paths.locate(original.destination), original.destination)
         : [undefined];
-    const ends = this.#links(to, reply.source);
-    return this.#links(from, original.source).flatMap((start) =>
+    const ends = this.#links(to, reply.source, pods.to);
+    return this.#links(from, original.source, pods.from).flatMap((start) =>
       ends.flatMap((end) =>
         originalLinks.map((link) => ({
           packet,
@@ -165,9 +197,10 @@ export class FlowEvaluator {
   }
 
   /** Describes the interfaces of a location to policy, omitting those that it treats alike. */
-  #links(location: Location, address: string): (Link | undefined)[] {
+  #links(location: Location, address: string, pod?: StateWorkload): (Link | undefined)[] {
     if (location === "host") return [undefined];
     const { byInterface, wildcard } = this.#hostEndpoints;
+    if (pod !== undefined) return [{ hostEndpoint: wildcard, ...this.#links(location, address)[0], workload: pod }];
     const links: Link[] = [];
     for (const { name } of location) {
       const link = { ...this.#inputs.workloadAt(name, address), hostEndpoint: byInterface.get(name) ?? wildcard };

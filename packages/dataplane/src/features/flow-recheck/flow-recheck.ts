@@ -32,7 +32,7 @@ const NOTICE_MS = 600_000;
  */
 export class FlowRecheck implements Reconciler {
   readonly #host: Host;
-  readonly #policy: EnforcedPolicy;
+  readonly policy: EnforcedPolicy;
   readonly #pacer = new ReadBackPacer();
   readonly #blocklist: FlowBlocklist;
   readonly #revocationPacer = new ReadBackPacer(REVOCATION_PACE);
@@ -52,7 +52,7 @@ export class FlowRecheck implements Reconciler {
 
   constructor(host: Host, ruleset: RulesetManagers, isInputStale: () => boolean, isResolved: FlowInputs["isResolved"]) {
     this.#host = host;
-    this.#policy = new EnforcedPolicy(host, ruleset, isResolved);
+    this.policy = new EnforcedPolicy(host, ruleset, isResolved);
     this.#isInputStale = isInputStale;
     const isQueueing = (): boolean => ruleset.dnsTable.shouldExist;
     this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections, isQueueing });
@@ -64,7 +64,7 @@ export class FlowRecheck implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
-    this.#policy.onUpdate(message);
+    this.policy.onUpdate(message);
     this.#scope?.onUpdate(message);
     // Any flow may have been admitted for an earlier owner of its address.
     this.#isDue ||= message.msg === "AddressesReleased" && message.isIncomplete === true;
@@ -117,7 +117,7 @@ export class FlowRecheck implements Reconciler {
    * the packets that wait in a queue. Throws if a route lookup fails or an entry cannot be deleted.
    */
   deleteDenied(context: ApplyContext, entries: readonly FlowEntry[]): void {
-    const evaluator = new FlowEvaluator(this.#policy.inputs());
+    const evaluator = new FlowEvaluator(this.policy.inputs());
     const denied = entries.filter(({ flow }) => this.#decide(flow, evaluator) !== "keep");
     this.#warnOfUncertain(context);
     this.#blocklist.add(denied.map(({ flow }) => flow).filter(isOpenConnection), context.nowMs);
@@ -155,7 +155,7 @@ export class FlowRecheck implements Reconciler {
    * of conntrack entries deleted. Throws if flows cannot be listed, a route lookup fails or an entry cannot be deleted.
    */
   #terminateDenied(context: ApplyContext, isInScope: (flow: Flow) => boolean): number {
-    const evaluator = new FlowEvaluator(this.#policy.inputs());
+    const evaluator = new FlowEvaluator(this.policy.inputs());
     this.#blocklist.unblockAllowed((flow) => decideAction(flow, evaluator) === "block");
     let overflow = 0;
     const deleted = context.kernel.conntrack.deleteFlowsWhere(
@@ -191,7 +191,7 @@ export class FlowRecheck implements Reconciler {
   /** Unblocks flows that are no longer denied, because policy changed or another pod now owns the address. */
   #unblockAllowed(context: ApplyContext): void {
     try {
-      const evaluator = new FlowEvaluator(this.#policy.inputs());
+      const evaluator = new FlowEvaluator(this.policy.inputs());
       this.#blocklist.unblockAllowed((flow) => decideAction(flow, evaluator) === "block");
       this.#writeBlocklist(context);
     } catch (error) {

@@ -1,7 +1,9 @@
 import type { NftConnection, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
 import type { Log } from "../../api/handle.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { probe } from "../../kernel/nftables/probe.ts";
+import { flowLogRules } from "./render/flow-log-rule.ts";
 import { equals, meta } from "./render/statements.ts";
 
 /** Rule fields that match no packet, because an IPv4 packet never has an IPv6 source. */
@@ -113,6 +115,17 @@ function probeFeature(nft: NftConnection, feature: Feature): boolean | undefined
     transaction.addChain(table, "c");
     for (const statements of PROBE_RULES[feature]) transaction.addRule(table, "c", { statements });
   });
+}
+
+/** Returns the configuration without `packetLog` if the kernel would reject the rules that it adds. */
+export function withSupportedPacketLog(config: DataplaneConfig, nft: NftConnection): DataplaneConfig {
+  if (!config.packetLog) return config;
+  const isSupported = probe(nft, "ip", (transaction, table) => {
+    const rules = flowLogRules([], { verdict: "deny", direction: "ingress", tier: "", policy: "", rule: "" }, config);
+    transaction.addChain(table, "c");
+    for (const rule of rules) transaction.addRule(table, "c", rule);
+  });
+  return { ...config, packetLog: isSupported !== false };
 }
 
 /** Returns the warning of each optional feature that the kernel does not demonstrably support. */

@@ -23,7 +23,6 @@ import {
   workload,
 } from "../../testing/messages.ts";
 import { shadowConnections } from "./shadow-connections.ts";
-import { stagedConnections } from "./staged-connections.ts";
 
 const SETTINGS = { FelixHostname: "oak" };
 const tcp = (port: number) => ({ protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] }) as const;
@@ -205,15 +204,6 @@ kernelTests(import.meta.filename, () => {
       denied: [],
       omitted: 0,
     });
-  });
-
-  test("a staged default deny changes the connections of other hosts, but not those of the node", options, async () => {
-    const id = policyId("snp/default/deny");
-    for (const client of [undefined, "ext"])
-      for (const address of ["10.65.0.2", "fd65::2"]) await lab.connect(client, address, 80);
-    const state = stateOf([...STATE, policy(id, []), pod("db", 2, [tier("default", [id])])]);
-    const { changes, evaluated } = await stagedConnections(state, testConfig(SETTINGS));
-    assert.deepEqual([evaluated, changes.map(({ from }) => from).sort()], [4, ["192.168.7.2", "fd07::2"]]);
   });
 
   test("counts the connections beyond its limits", options, async () => {

@@ -1,8 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { DataplaneState } from "@bulrush/calc";
 import { policyIdText } from "@bulrush/calc/id-text";
-import { type Flow, openConntrack, openRouteConnection } from "@bulrush/netlink";
-import { isOpenFor, type Resolution } from "../../api/resolution.ts";
+import { dumpFlows, type Flow, openRouteConnection } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { addressesOf, WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { isExcludedInterface, isWorkloadInterface } from "../../kernel/interface-names.ts";
@@ -16,19 +15,10 @@ import { overBudgetPolicies } from "../policy/managers/ruleset-budget.ts";
 /** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */
 const BATCH_SIZE = 100;
 
-/** The kernel state that a survey reads. */
-export interface SurveyedKernel {
-  readonly routes: RouteAccess;
-  readonly forEachFlow: (visit: (flow: Flow) => void) => void;
-}
-
 /** Selects and visits the connections of a survey. */
 interface Survey {
   /** Maximum number of distinct connections to visit. */
   readonly limit: number;
-  readonly includes?: (flow: Flow) => boolean;
-  /** The addresses that pods have resolved. A verdict that depends on the name of any other address is uncertain. */
-  readonly resolutions?: readonly Resolution[];
   /** Evaluates one connection. Returns false if its verdict is uncertain. */
   readonly visit: (flow: Flow, evaluator: FlowEvaluator) => boolean;
 }
@@ -42,20 +32,20 @@ interface Survey {
 export async function surveyFlows(
   state: DataplaneState,
   config: DataplaneConfig,
-  { includes, limit, resolutions = [], visit }: Survey,
-  kernel: SurveyedKernel = openKernel(config),
+  { limit, visit }: Survey,
 ): Promise<{ readonly evaluated: number; readonly skipped: number }> {
+  const routes = openRouteConnection({ timeoutMs: config.netlinkTimeoutMs });
   try {
-    const evaluator = new FlowEvaluator(inputsOf(state, config, kernel, resolutions));
+    const evaluator = new FlowEvaluator(inputsOf(state, config, routes));
     const flows = new Map<string, Flow>();
     let [evaluated, skipped] = [0, 0];
-    kernel.forEachFlow((flow) => {
-      if (!evaluator.isFiltered(flow) || includes?.(flow) === false) return;
+    for (const flow of dumpFlows()) {
+      if (!evaluator.isFiltered(flow)) continue;
       const key = evaluator.keyOf(flow);
-      if (flows.has(key)) return;
+      if (flows.has(key)) continue;
       if (flows.size < limit) flows.set(key, flow);
       else skipped++;
-    });
+    }
     for (const [i, flow] of [...flows.values()].entries()) {
       if (i % BATCH_SIZE === 0) await setImmediate();
       const isToSelf = [flow.original, flow.reply].every(({ source }) => evaluator.ownerOf(source) === "host");
@@ -65,31 +55,12 @@ export async function surveyFlows(
     }
     return { evaluated, skipped };
   } finally {
-    kernel.routes.close();
+    routes.close();
   }
 }
 
-function openKernel({ netlinkTimeoutMs: timeoutMs }: DataplaneConfig): SurveyedKernel {
-  return {
-    routes: openRouteConnection({ timeoutMs }),
-    forEachFlow(visit) {
-      const conntrack = openConntrack({ timeoutMs });
-      try {
-        conntrack.forEachFlow(visit);
-      } finally {
-        conntrack.close();
-      }
-    },
-  };
-}
-
-/** Takes a shallow copy of the state, which changes while the survey yields. */
-function inputsOf(
-  state: DataplaneState,
-  config: DataplaneConfig,
-  { routes }: SurveyedKernel,
-  resolutions: readonly Resolution[],
-): FlowInputs {
+/** Returns the inputs for evaluating flows without a dataplane. It copies the state, except the members of IP sets. */
+export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes: RouteAccess): FlowInputs {
   const links = routes.links();
   const interfaces = new Interfaces();
   const byDevice = Map.groupBy(routes.addresses(), ({ device }) => device);
@@ -116,7 +87,6 @@ function inputsOf(
     new Map(state.hostEndpoints),
   ];
   const bridges = new Set(links.flatMap(({ kind, name }) => (kind === "bridge" ? name : [])));
-  const resolved = Map.groupBy(resolutions, ({ address, podAddress }) => `${podAddress} ${address}`);
   return {
     config,
     interfaces,
@@ -132,8 +102,7 @@ function inputsOf(
         : byAddress.get(address),
       isPodBridge: bridges.has(name),
     }),
-    // Expiry does not end a connection.
-    isResolved: ({ original }, patterns) =>
-      resolved.get(`${original.source} ${original.destination}`)?.some((each) => isOpenFor(patterns, each, true)),
+    policyIds: () => policies.values().map(({ id }) => id),
+    isResolved: () => undefined,
   };
 }

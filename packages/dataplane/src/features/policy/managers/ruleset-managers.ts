@@ -40,6 +40,8 @@ export class RulesetManagers implements Manager {
   readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
   /** The table that queues the packets of starting pods. Pod discovery fills it. */
   readonly holdTable: DesiredTable = new DesiredTable("inet", "calico-hold", { onDemand: true });
+  /** The table that copies DNS replies. The flow log fills it. */
+  readonly replyTable: DesiredTable = new DesiredTable("inet", "calico-flows", { onDemand: true });
   readonly #arp: ArpManager;
   readonly #fixed: FixedChainsManager;
   readonly #managers: readonly Manager[];
@@ -89,9 +91,16 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS and hold tables. */
+  /** All desired nftables tables: one per IP family, and the ARP, bridge, DNS, hold and reply tables. */
   get allTables(): readonly DesiredTable[] {
-    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable, this.holdTable];
+    return [
+      ...this.tables.values(),
+      this.#arp.table,
+      this.pods.bridgeTable,
+      this.dnsTable,
+      this.holdTable,
+      this.replyTable,
+    ];
   }
 
   get tunnelDevices(): readonly TunnelDevice[] {

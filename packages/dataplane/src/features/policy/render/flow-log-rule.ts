@@ -16,9 +16,9 @@ const SNAP_BYTES = 128;
 export function flowLogRules(
   condition: readonly Statement[],
   source: FlowSource,
-  { flowLog }: Pick<DataplaneConfig, "flowLog">,
+  { packetLog }: Pick<DataplaneConfig, "packetLog">,
 ): RuleState[] {
-  if (!flowLog) return [];
+  if (!packetLog) return [];
   return [
     {
       statements: [

@@ -1,6 +1,9 @@
 import { createHash } from "node:crypto";
+import { memoize } from "@bulrush/base";
+import { policyIdText } from "@bulrush/calc/id-text";
+import type { PolicyID } from "@bulrush/proto";
 import type { FlowSource } from "../../../api/flow-record.ts";
-import type { Direction } from "./names.ts";
+import { type Direction, SHORT_KINDS, shortPolicyId } from "./names.ts";
 
 /** NFLOG group numbers for endpoint ingress and egress. They are the same as Calico's. */
 export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1, egress: 2 };
@@ -21,8 +24,8 @@ export function formatFlowPrefix({ direction, policy, rule, tier, verdict }: Flo
     FORMAT_TAG,
     verdict === "deny" ? "D" : "L",
     directionCode,
-    truncate(tier, MAX_TIER),
-    truncate(policy, MAX_POLICY),
+    loggedTierName(tier),
+    loggedPolicyName(policy),
     rule,
   ].join(SEPARATOR);
 }
@@ -40,6 +43,21 @@ export function parseFlowPrefix(prefix: string): FlowSource | undefined {
     policy,
     rule,
   };
+}
+
+/** Returns a tier's name as it appears in a prefix. */
+export function loggedTierName(tier: string): string {
+  return truncate(tier, MAX_TIER);
+}
+
+const loggedPolicyName = memoize(1024, (name: string) => truncate(name, MAX_POLICY));
+
+/** Returns the full ID of the policy or profile in a prefix. A truncated name is looked up among the active policies. */
+export function loggedPolicyId(name: string, active: () => Iterable<PolicyID>): string {
+  for (const id of name.includes("~") ? active() : [])
+    if (loggedPolicyName(shortPolicyId(id)) === name) return policyIdText(id);
+  const [kind, short] = Object.entries(SHORT_KINDS).find((entry) => name.startsWith(`${entry[1]}/`)) ?? [];
+  return short === undefined ? name.replace(" ", "/") : `${kind}${name.slice(short.length)}`;
 }
 
 function truncate(name: string, maxLength: number): string {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { must } from "@bulrush/base";
-import { kernelTests, waitFor } from "@bulrush/testkit";
+import { kernelTests } from "@bulrush/testkit";
 import { hasErrno } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
-import type { LogMonitor, LogPacket } from "./log-packet.ts";
-import { openLogMonitor } from "./open-log-monitor.ts";
+import type { LogPacket } from "./log-packet.ts";
+import { openPacketLog } from "./open-packet-log.ts";
 
-const FLOOD = 5000;
+const FLOOD = 500;
 const RULES = `table inet t {
   chain out {
     type filter hook output priority 0;
@@ -18,29 +18,11 @@ const RULES = `table inet t {
   }
 }`;
 
-interface Watch {
-  readonly monitor: LogMonitor;
-  readonly packets: LogPacket[];
-  lost: number;
-}
-
-function watch(options: { readonly receiveBufferBytes?: number } = {}): Watch {
-  const state: Watch = {
-    packets: [],
-    lost: 0,
-    monitor: openLogMonitor({
-      groups: [1, 2],
-      ...options,
-      onPackets(packets) {
-        state.packets.push(...packets);
-      },
-      onLost() {
-        state.lost++;
-      },
-      onError: (error) => assert.fail(error),
-    }),
-  };
-  return state;
+function watch(options: { readonly receiveBufferBytes?: number } = {}) {
+  const packets: LogPacket[] = [];
+  const onLost = mock.fn();
+  const reader = openPacketLog({ groups: [1, 2], ...options, onPacket: (packet) => packets.push(packet), onLost });
+  return { reader, packets, onLost };
 }
 
 kernelTests(import.meta.filename, () => {
@@ -55,13 +37,13 @@ kernelTests(import.meta.filename, () => {
     });
   };
 
-  test("openLogMonitor() reports IPv4 and IPv6 packets with their group and prefix", async () => {
-    const { monitor, packets } = watch();
+  test("openPacketLog() reports IPv4 and IPv6 packets with their group and prefix", async () => {
+    const { reader, packets } = watch();
     await send("127.0.0.1", 9);
     await send("::1", 10);
-    await waitFor(() => packets.length >= 2);
-    await monitor.close();
-    const [first, second] = packets.map(({ sourcePort, ...rest }) => {
+    assert.equal(reader.read(10), 2);
+    reader.close();
+    const [first, second] = packets.map(({ bytes: _bytes, sourcePort, ...rest }) => {
       assert.ok((sourcePort ?? 0) > 0);
       return rest;
     });
@@ -84,24 +66,25 @@ kernelTests(import.meta.filename, () => {
     });
   });
 
-  test("openLogMonitor() fails with EPERM until the group's current subscriber closes", async () => {
+  test("openPacketLog() fails with EPERM until the group's current subscriber closes", () => {
     const first = watch();
     assert.throws(
       () => watch(),
       (error) => hasErrno(error, "EPERM"),
     );
-    await first.monitor.close();
-    await watch().monitor.close();
+    first.reader.close();
+    watch().reader.close();
   });
 
-  test("openLogMonitor() reports a buffer overflow and continues", async () => {
+  test("openPacketLog() reports a buffer overflow and continues", async () => {
     const state = watch({ receiveBufferBytes: 4096 });
-    // Sending the packets synchronously blocks the event loop, so the monitor's receive buffer overflows.
     execFileSync("bash", ["--norc", "-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
-    await waitFor(() => state.lost > 0);
+    state.reader.read(FLOOD);
+    assert.equal(state.onLost.mock.callCount(), 1);
     await send("::1", 10);
-    await waitFor(() => state.packets.some(({ group }) => group === 2));
+    state.reader.read(1);
+    assert.ok(state.packets.some(({ group }) => group === 2));
     assert.ok(state.packets.length < FLOOD);
-    await state.monitor.close();
+    state.reader.close();
   });
 });

@@ -1,0 +1,322 @@
+import { type CancelTimer, messageOf } from "@bulrush/base";
+import type { EventReader, Flow } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { FlowBatch, ObservedFlow } from "../../api/flow-record.ts";
+import type { Host } from "../../core/reconciler.ts";
+import type { FlowSockets, Kernel } from "../../kernel/kernel.ts";
+import { FlowJudge, type JudgeOptions } from "./flow-judge.ts";
+import { FlowWindow } from "./flow-window.ts";
+import { LocalPods } from "./local-pods.ts";
+import { addressAt, FIRST_UNPRIVILEGED_PORT, isTranslated, packetKey, type Tally, toObservedFlow } from "./tally.ts";
+
+const WINDOW_MS = 1000;
+/** The pause between polls, and the shorter one after a poll that found more than one chunk of events. */
+const POLL_MS = { idle: 250, busy: 50 } as const;
+/** The time after which a poll lets other work run. It is checked after each chunk of events. */
+const SLICE_MS = 3;
+const CHUNK_EVENTS = 32;
+const BATCH_FLOWS = 250;
+/** The most time to spend on waiting events when a pod gains or loses an address, and at a stop. */
+const DRAIN_MS = { handover: 20, stop: 500 } as const;
+const RETRY_MS = 10_000;
+/** The time between dumps of the conntrack table, and the least time if events were lost. */
+const DUMP_MS = { regular: 300_000, afterLoss: 30_000 } as const;
+/** A dump pauses while the window has this many flows, for the rest of the window. */
+const DUMP_FLOWS = 1000;
+/** How long the flows of an unknown local address wait for its endpoint, and how many may wait. */
+const WAIT_MS = 15_000;
+const MAX_WAITING = 2000;
+const EVENTS_SYSCTL = "net/netfilter/nf_conntrack_events";
+/** IPS_SEEN_REPLY (enum ip_conntrack_status). */
+const SEEN_REPLY = 2;
+
+/** A subscription to kernel events. It is opened again after a failure. */
+export interface Source {
+  /** What the source provides, as a plural noun for messages. */
+  readonly name: string;
+  readonly open: (onLost: () => void) => EventReader;
+  reader?: EventReader | undefined;
+  /** Why the source could not be opened at the last attempt. */
+  problem?: string | undefined;
+}
+
+interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
+  readonly kernel: Pick<Kernel, "routes" | "sysctls"> & Pick<FlowSockets, "dumpFlows" | "openFlowEvents">;
+  /** Sources besides conntrack. They are read last, so that every connection finds the packets that preceded it. */
+  readonly sources?: readonly Source[];
+  readonly onTally?: (tally: Tally) => void;
+  /** Converts a tally to the flows to report. */
+  readonly report?: (tally: Tally) => ObservedFlow[];
+  readonly onFlows: (batch: FlowBatch) => void;
+}
+
+/**
+ * Reports the connections of the local pods and the host.
+ *
+ *     conntrack events, other sources ─┬─> FlowWindow ──each second──> outbox ──> onFlows
+ *     conntrack dump ──────────────────┘       │   └──> waiting for an endpoint ──^
+ *                                     LocalPods, FlowJudge
+ *
+ * All work runs on a timer, in short slices. Events are read only while the outbox is empty, so the only backlog is in
+ * the sockets. An error becomes a gap in the record, and never reaches the caller.
+ */
+export class FlowCapture {
+  readonly pods: LocalPods = new LocalPods(() => this.#beforeRelease());
+  readonly judge: FlowJudge;
+  readonly window: FlowWindow;
+  readonly #options: CaptureOptions;
+  readonly #sources: readonly Source[];
+  readonly #hostEndpoints = new Set<string>();
+  readonly #gaps = new Map<string, FlowBatch["gaps"][number]>();
+  #outbox: Tally[] = [];
+  #waiting: Tally[] = [];
+  #dump: { readonly flows: Generator<Flow>; readonly includesClosed: boolean } | undefined;
+  /** The monotonic times at which each periodic task last ran. */
+  readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
+  /** The Unix time at which no event was waiting. Any loss happened later. */
+  #caughtUpMs = 0;
+  #dumpedInWindow = 0;
+  #hasLostEvents = false;
+  #hasDrained = false;
+  /** Set while the capture runs. */
+  #cancel: CancelTimer | undefined;
+
+  constructor(options: CaptureOptions) {
+    const { config, kernel, onTally = () => {}, sources = [] } = options;
+    this.#options = options;
+    this.judge = new FlowJudge(options);
+    this.window = new FlowWindow({
+      pods: this.pods,
+      judge: this.judge,
+      routes: kernel.routes,
+      recordsHost: () => config.standalone || this.#hostEndpoints.size > 0,
+      onOverLimit: (kind, namespace) =>
+        this.#addGap("over-limit", `Too many distinct ${kind} flows in one second`, namespace),
+      onTally,
+    });
+    this.#sources = [{ name: "conntrack events", open: (onLost) => this.#openEvents(onLost) }, ...sources];
+  }
+
+  onUpdate(message: ToDataplane): void {
+    this.pods.onUpdate(message);
+    this.judge.onUpdate(message);
+    if (message.msg === "HostEndpointUpdate") this.#hostEndpoints.add(message.id);
+    else if (message.msg === "HostEndpointRemove") this.#hostEndpoints.delete(message.id);
+  }
+
+  /** Call it after each batch of messages, once the state is complete. The first call starts the capture. */
+  onBatchEnd(): void {
+    this.#hasDrained = false;
+    if (this.#cancel !== undefined) return;
+    this.#caughtUpMs = this.#options.clock.nowMs();
+    this.#openSources();
+    this.#schedule(0);
+  }
+
+  /** Reports the remaining flows and closes the sockets. */
+  stop(): void {
+    if (this.#cancel === undefined) return;
+    this.#cancel();
+    this.#cancel = undefined;
+    this.#guard(() => {
+      if (this.judge.refresh()) this.#closeWindow();
+      if (this.#read(DRAIN_MS.stop) === 0) this.#addGap("lost-events", "The agent stopped with unread events");
+      this.#closeWindow();
+      do this.#send();
+      while (this.#outbox.length > 0);
+    });
+    this.#dump?.flows.return(undefined);
+    for (const { reader } of this.#sources) reader?.close();
+  }
+
+  #schedule(delayMs: number): void {
+    this.#cancel = this.#options.clock.after(delayMs, () =>
+      this.#schedule(this.#guard(() => this.#poll()) ?? POLL_MS.busy),
+    );
+  }
+
+  /** Does one slice of work, and returns the delay until the next. */
+  #poll(): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.judge.refresh()) this.#closeWindow();
+    if (this.#outbox.length > 0) {
+      this.#send();
+      return 0;
+    }
+    if (nowMs - this.#lastMs.open >= RETRY_MS) this.#openSources();
+    const delayMs = this.#read(SLICE_MS);
+    if (nowMs - this.#lastMs.close < WINDOW_MS) return delayMs > 0 && this.#continueDump(nowMs) ? 0 : delayMs;
+    this.#closeWindow();
+    this.#send();
+    return this.#outbox.length > 0 ? 0 : delayMs;
+  }
+
+  /** Reads events for about `limitMs` at most. Returns the delay until the next poll, which is 0 if some are left. */
+  #read(limitMs: number): number {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + limitMs;
+    const wasBehind = this.#caughtUpMs < this.window.nowMs;
+    this.window.nowMs = clock.nowMs();
+    let events = 0;
+    for (let hasMore = true; hasMore; ) {
+      hasMore = false;
+      for (const { reader } of this.#sources) {
+        const { size } = this.window;
+        let count = 0;
+        // A new flow ends the chunk, because its evaluation can be slow.
+        while (count < CHUNK_EVENTS && this.window.size === size && reader?.read(1) === 1) count++;
+        hasMore ||= count > 0;
+        events += count;
+      }
+      if (hasMore && clock.monotonicMs() >= endMs) return 0;
+    }
+    this.#caughtUpMs = this.window.nowMs;
+    return wasBehind || events > CHUNK_EVENTS ? POLL_MS.busy : POLL_MS.idle;
+  }
+
+  /** Events carry no time, so those that wait must be read while their pod still has its address and its policies. */
+  #beforeRelease(): void {
+    if (this.#cancel === undefined || this.#hasDrained) return;
+    this.#hasDrained = true;
+    this.#guard(() => {
+      if (this.judge.refresh()) this.#closeWindow();
+      if (this.#read(DRAIN_MS.handover) === 0)
+        this.#addGap("lost-events", "A pod was deleted before its events were read");
+    });
+  }
+
+  #closeWindow(): void {
+    const { clock } = this.#options;
+    const [nowMs, tallies] = [clock.nowMs(), [...this.#waiting, ...this.window.close()]];
+    [this.#lastMs.close, this.#dumpedInWindow, this.#waiting] = [clock.monotonicMs(), 0, []];
+    for (const tally of tallies) {
+      if (!tally.isWaiting) this.#outbox.push(tally);
+      // An unanswered connection may have been meant for the address's previous pod.
+      else if (nowMs - tally.lastMs < WAIT_MS && (tally.direction === "egress" || tally.answered > 0))
+        this.#adopt(tally);
+    }
+    this.#waiting = this.#waiting.slice(-MAX_WAITING);
+  }
+
+  /** Gives a waiting flow to the pod that now has its address, if there is one. */
+  #adopt(tally: Tally): void {
+    const pod = this.pods.at(addressAt(tally.flow, tally.direction));
+    const hasTime = pod !== undefined && this.#options.clock.monotonicMs() - this.#lastMs.close < DRAIN_MS.handover;
+    if (!hasTime) return void this.#waiting.push(tally);
+    const adopted = { ...tally, pod, isWaiting: false };
+    this.#outbox.push({ ...adopted, verdicts: this.judge.decide(adopted) });
+  }
+
+  #send(): void {
+    const { report = toObservedFlow } = this.#options;
+    this.#emit(this.#outbox.splice(0, BATCH_FLOWS).flatMap((tally) => report(tally)));
+  }
+
+  #emit(flows: readonly ObservedFlow[]): void {
+    const gaps = [...this.#gaps.values()];
+    this.#gaps.clear();
+    if (flows.length > 0 || gaps.length > 0) this.#options.onFlows({ flows, gaps });
+  }
+
+  /** Reads a slice of the conntrack table, if a dump is due. Returns false if there was nothing to do. */
+  #continueDump(nowMs: number): boolean {
+    if (this.#dump === undefined) {
+      if (nowMs - this.#lastMs.dump < (this.#hasLostEvents ? DUMP_MS.afterLoss : DUMP_MS.regular)) return false;
+      this.#dump = { flows: this.#options.kernel.dumpFlows(), includesClosed: this.#hasLostEvents };
+      [this.#lastMs.dump, this.#hasLostEvents] = [nowMs, false];
+      this.judge.invalidate();
+      return true;
+    }
+    if (this.#dumpedInWindow >= DUMP_FLOWS || !this.judge.hasTime("answered", 0.25)) return false;
+    const { flows, includesClosed } = this.#dump;
+    const sizeBefore = this.window.size;
+    for (let i = 0; i < DUMP_FLOWS && this.#dump !== undefined; i++) {
+      const next = flows.next();
+      if (next.done) this.#dump = undefined;
+      else if (includesClosed || next.value.tcp?.isClosed !== true) this.#addOngoing(next.value);
+      if (this.#options.clock.monotonicMs() - nowMs >= SLICE_MS) break;
+    }
+    this.#dumpedInWindow += this.window.size - sizeBefore;
+    return true;
+  }
+
+  #addOngoing(entry: Flow): void {
+    const { original, reply, status, tcp } = entry;
+    const hasReply = (status & SEEN_REPLY) !== 0;
+    if ((tcp && !hasReply) || original.source.startsWith("127.") || !this.judge.evaluator.isFiltered(entry)) return;
+    // If conntrack missed the handshake, the lower port is likely the server's. No rule may be drafted from a guess.
+    const isGuess = tcp?.sawHandshake === false && !isTranslated(entry);
+    const isReversed = isGuess && (original.sourcePort ?? 0) < (original.destinationPort ?? 0);
+    const flow = isReversed ? { ...entry, original: reply, reply: original } : entry;
+    const { destination, destinationPort, sourcePort = 0 } = flow.original;
+    const key = [packetKey(flow), destination, destinationPort, this.#sourcePortClass(sourcePort)].join();
+    this.window.add(key, 1, hasReply && !isGuess ? 1 : 0, () => flow, "dump");
+  }
+
+  #sourcePortClass(port: number): number {
+    const lowest = port < FIRST_UNPRIVILEGED_PORT ? 0 : FIRST_UNPRIVILEGED_PORT;
+    return Math.max(lowest, this.judge.evaluator.sourcePortClass(port));
+  }
+
+  #openEvents(onLost: () => void): EventReader {
+    const { config, kernel } = this.#options;
+    const setting = kernel.sysctls.read(EVENTS_SYSCTL);
+    if (setting === "0" && !config.ShadowMode) kernel.sysctls.write(EVENTS_SYSCTL, "1");
+    else if (setting === "0" || setting === undefined)
+      throw new Error(`the sysctl net.netfilter.nf_conntrack_events is ${setting ?? "missing"}, but must be 1 or 2`);
+    return kernel.openFlowEvents({
+      sourcePortClass: (port) => this.#sourcePortClass(port),
+      onEvent: (key, opened, answered, decode) => this.window.add(key, opened, answered, decode),
+      onLost: () => {
+        this.#hasLostEvents = true;
+        onLost();
+      },
+    });
+  }
+
+  #openSources(): void {
+    const { clock, kernel, log } = this.#options;
+    const sinceMs = clock.nowMs() - (clock.monotonicMs() - this.#lastMs.open);
+    this.#lastMs.open = clock.monotonicMs();
+    const [events] = this.#sources;
+    if (events?.reader && kernel.sysctls.read(EVENTS_SYSCTL) === "0") {
+      events.reader.close();
+      [events.reader, events.problem] = [undefined, "Another program disabled conntrack events"];
+    }
+    for (const source of this.#sources) {
+      const { name, open, problem } = source;
+      if (problem !== undefined) this.#addGap("not-recording", problem, undefined, Math.round(sinceMs));
+      try {
+        source.reader ??= open(() => this.#addGap("lost-events", `The buffer for ${name} overflowed`));
+        source.problem = undefined;
+      } catch (error) {
+        source.problem = `Cannot read ${name}: ${messageOf(error)}`;
+        if (problem !== undefined) continue;
+        this.#addGap("not-recording", source.problem);
+        log("warn", `Failed to subscribe to ${name}; the flow record is incomplete`, { error: messageOf(error) });
+      }
+    }
+  }
+
+  #guard<T>(work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      this.#addGap("lost-events", `Failed to read flows: ${messageOf(error)}`);
+      this.#emit([]);
+      return undefined;
+    }
+  }
+
+  #addGap(
+    kind: FlowBatch["gaps"][number]["kind"],
+    message: string,
+    namespace?: string,
+    sinceMs = this.#caughtUpMs,
+  ): void {
+    const key = `${namespace} ${message}`;
+    const fromMs = this.#gaps.get(key)?.fromMs ?? sinceMs;
+    const toMs = this.#options.clock.nowMs() + (kind === "over-limit" ? WINDOW_MS : 0);
+    this.#gaps.set(key, { kind, message, fromMs, toMs, ...(namespace !== undefined && { namespace }) });
+  }
+}

@@ -1,0 +1,208 @@
+import { memoize } from "@bulrush/base";
+import type { Flow } from "@bulrush/netlink";
+import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { FlowJudge } from "./flow-judge.ts";
+import type { LocalPods } from "./local-pods.ts";
+import { addressAt, packetKey, type Tally } from "./tally.ts";
+
+/** Distinct flows per window, namespace and direction. Each kind has a quota, so a scan displaces no answered flow. */
+const MAX_ANSWERED = 2000;
+const MAX_UNANSWERED = 500;
+/** The part of a quota for unanswered or denied flows that one peer address can use. */
+const MAX_PER_PEER = 100;
+/** Once a window has as many flows as this many quotas, a quota shrinks to `RESERVED_FLOWS`. */
+const CROWDED_QUOTAS = 5;
+const RESERVED_FLOWS = 150;
+/** Flows per window that are remembered as having no local end, which saves decoding their events. */
+const MAX_IGNORED = 2000;
+/** Route lookups per window for addresses that may belong to a starting pod. */
+const MAX_LOOKUPS = 500;
+const OPPOSITE = { egress: "ingress", ingress: "egress" } as const;
+
+/** The tally of one end, or why it has none. */
+type Slot = Tally | "remote" | "over-limit";
+type Owner = Pick<Tally, "direction" | "isWaiting" | "origin" | "pod">;
+
+/** Limits the flows of one kind, namespace and direction. */
+class Quota {
+  isExceeded = false;
+  readonly #limit: number;
+  readonly #byPeer: Map<string, number> | undefined;
+  #used = 0;
+
+  constructor(isAnswered: boolean) {
+    this.#limit = isAnswered ? MAX_ANSWERED : MAX_UNANSWERED;
+    this.#byPeer = isAnswered ? undefined : new Map();
+  }
+
+  /** Counts a flow, or returns false if it does not fit. */
+  take(peer: string, windowSize: number): boolean {
+    const limit = windowSize < CROWDED_QUOTAS * this.#limit ? this.#limit : RESERVED_FLOWS;
+    const usedByPeer = this.#byPeer?.get(peer) ?? 0;
+    if (this.#used >= limit || usedByPeer >= MAX_PER_PEER) return false;
+    this.#used++;
+    this.#byPeer?.set(peer, usedByPeer + 1);
+    return true;
+  }
+
+  release(peer: string): void {
+    this.#used--;
+    this.#byPeer?.set(peer, (this.#byPeer.get(peer) ?? 1) - 1);
+  }
+}
+
+interface WindowOptions {
+  readonly pods: LocalPods;
+  readonly judge: FlowJudge;
+  readonly routes: Pick<RouteAccess, "link" | "lookupRoute">;
+  /** Returns whether flows without a local pod are recorded. */
+  readonly recordsHost: () => boolean;
+  /** Called once per window for each namespace and kind of flow that exceeds its limit. */
+  readonly onOverLimit: (kind: string, namespace: string | undefined) => void;
+  /** Called for each new tally. */
+  readonly onTally: (tally: Tally) => void;
+}
+
+/** Assigns connections to their local ends and sums them, until {@link close} starts the next window. */
+export class FlowWindow {
+  /** The time that is recorded for the following connections, in Unix milliseconds. */
+  nowMs = 0;
+  readonly #options: WindowOptions;
+  readonly #entries = new Map<string, { readonly flow: Flow; egress: Slot; ingress: Slot }>();
+  readonly #quotas = new Map<string, Quota>();
+  readonly #attached = new Map<string, boolean>();
+  readonly #kindOf: (device: number) => string;
+  #tallies: Tally[] = [];
+  #ignored = 0;
+
+  constructor(options: WindowOptions) {
+    this.#options = options;
+    this.#kindOf = memoize(1024, (device: number) => options.routes.link(device)?.kind ?? "");
+  }
+
+  get size(): number {
+    return this.#tallies.length;
+  }
+
+  /** Adds to the tallies of a key. Calls `decode` only for a new key. Throws a NetlinkError if a route lookup fails. */
+  add(key: string, count: number, answered: number, decode: () => Flow, origin: Tally["origin"] = "event"): void {
+    let entry = this.#entries.get(key);
+    if (entry === undefined) {
+      const flow = decode();
+      const egress = this.#open(key, flow, origin, "egress", answered);
+      const ingress = this.#open(key, flow, origin, "ingress", answered);
+      entry = { flow, egress, ingress };
+      const hasTally = typeof egress === "object" || typeof ingress === "object";
+      if (hasTally || this.#ignored++ < MAX_IGNORED) this.#entries.set(key, entry);
+    } else if (answered > 0) {
+      if (entry.egress === "over-limit") entry.egress = this.#open(key, entry.flow, origin, "egress", answered);
+      if (entry.ingress === "over-limit") entry.ingress = this.#open(key, entry.flow, origin, "ingress", answered);
+    }
+    if (typeof entry.egress === "object") this.#count(entry.egress, count, answered);
+    if (typeof entry.ingress === "object") this.#count(entry.ingress, count, answered);
+  }
+
+  /** Returns the window's tallies. Those of a dump come last, because they are lower bounds for the others' sums. */
+  close(): Tally[] {
+    const kindOf = ({ origin }: Tally) => {
+      if (typeof origin === "string") return origin;
+      return origin.verdict === "log" ? "log" : "event";
+    };
+    const { dump = [], event = [], log = [] } = Object.groupBy(this.#tallies, kindOf);
+    for (const map of [this.#entries, this.#quotas, this.#attached]) map.clear();
+    [this.#tallies, this.#ignored] = [[], 0];
+    return [...event, ...mergeLogs(log, event), ...dump];
+  }
+
+  #count(tally: Tally, count: number, answered: number): void {
+    const { origin } = tally;
+    if (origin === "event" && answered > 0 && tally.answered === 0) {
+      const unanswered = this.#quota(tally, false);
+      const peer = addressAt(tally.flow, OPPOSITE[tally.direction]);
+      if (tally.count > 0 && this.#quota(tally, true).take(peer, this.size)) unanswered.release(peer);
+      // The start of this connection did not fit.
+      if (tally.count + count === 0 && unanswered.isExceeded) tally.count = 1;
+    }
+    tally.count = origin === "dump" ? 1 : tally.count + count;
+    tally.answered = origin === "dump" ? Math.max(tally.answered, answered) : tally.answered + answered;
+    tally.lastMs = this.nowMs;
+    if (!tally.isWaiting) tally.verdicts ??= this.#options.judge.decide(tally);
+  }
+
+  #open(key: string, flow: Flow, origin: Tally["origin"], direction: Tally["direction"], answered: number): Slot {
+    const { judge, onOverLimit, onTally, pods } = this.#options;
+    const isLogged = typeof origin === "object";
+    if (isLogged && origin.direction !== direction) return "remote";
+    const address = addressAt(flow, direction);
+    const pod = pods.at(address);
+    const peerAddress = addressAt(flow, OPPOSITE[direction]);
+    const peer = pods.at(peerAddress);
+    const isWaiting = pod === undefined && !isLogged && (peer !== undefined || this.#hostEnd(flow) !== direction);
+    if (isWaiting && (origin === "dump" || !this.#mayBePod(address))) return "remote";
+
+    const quota = this.#quota({ direction, isWaiting, origin, pod }, answered > 0);
+    if (!quota.take(peerAddress, this.size)) {
+      const kind = answered > 0 ? "answered" : "unanswered";
+      if (!quota.isExceeded && !isWaiting) onOverLimit(isLogged ? "denied or logged" : kind, pod?.namespace);
+      quota.isExceeded = true;
+      return "over-limit";
+    }
+    const tally: Tally = {
+      key,
+      flow,
+      direction,
+      origin,
+      pod,
+      peer,
+      isWaiting,
+      verdicts: undefined,
+      loggedBy: isLogged && origin.verdict === "log" ? judge.denialBy(origin).policy : undefined,
+      count: 0,
+      answered: 0,
+      firstMs: this.nowMs,
+      lastMs: this.nowMs,
+    };
+    this.#tallies.push(tally);
+    onTally(tally);
+    return tally;
+  }
+
+  #quota({ direction, isWaiting, origin, pod }: Owner, isAnswered: boolean): Quota {
+    const key = `${typeof origin === "string" ? origin : origin.verdict} ${isAnswered} ${isWaiting} ${direction} ${pod?.namespace}`;
+    let quota = this.#quotas.get(key);
+    if (quota === undefined) this.#quotas.set(key, (quota = new Quota(isAnswered)));
+    return quota;
+  }
+
+  /** Returns the direction of a flow without a local pod. A forwarded flow is egress only if the host masquerades it. */
+  #hostEnd({ original, reply }: Flow): Tally["direction"] | undefined {
+    if (!this.#options.recordsHost()) return undefined;
+    const own = this.#options.judge.evaluator.localAddresses;
+    if (own.has(original.source)) return own.has(reply.source) ? undefined : "egress";
+    return own.has(reply.destination) && !own.has(original.destination) ? "egress" : "ingress";
+  }
+
+  /** Returns true if an address is on a bridge, or has a route of its own to a veth. */
+  #mayBePod(destination: string): boolean {
+    const known = this.#attached.get(destination);
+    if (known !== undefined || this.#attached.size >= MAX_LOOKUPS) return known === true;
+    const route = this.#options.routes.lookupRoute({ destination });
+    const isDirect = route?.device !== undefined && route.via === undefined && route.type !== "local";
+    const kind = isDirect ? this.#kindOf(route.device) : "";
+    const isAttached = kind === "bridge" || (kind === "veth" && route?.destination.split("/")[0] === destination);
+    this.#attached.set(destination, isAttached);
+    return isAttached;
+  }
+}
+
+/** Moves the matches of Log rules to the flows of the same packets. Returns those that have no such flow. */
+function mergeLogs(logs: readonly Tally[], flows: readonly Tally[]): Tally[] {
+  if (logs.length === 0) return [];
+  const keyOf = ({ direction, flow }: Tally): string => direction + packetKey(flow);
+  const byPacket = Map.groupBy(flows, keyOf);
+  return logs.filter((log) => {
+    const matches = byPacket.get(keyOf(log))?.filter(({ loggedBy }) => loggedBy === undefined) ?? [];
+    for (const tally of matches) tally.loggedBy = log.loggedBy;
+    return matches.length === 0;
+  });
+}

@@ -1,0 +1,50 @@
+import type { StateWorkload } from "@bulrush/calc";
+import type { ToDataplane } from "@bulrush/proto";
+import { addressesOf, workloadKey } from "../../core/workload-endpoints.ts";
+
+/** A local workload, for as long as it keeps its addresses. */
+export interface Pod {
+  workload: StateWorkload;
+  readonly addresses: readonly string[];
+  /** Absent unless the workload's name has one. */
+  readonly namespace: string | undefined;
+}
+
+/** Tracks which local workload has each address. */
+export class LocalPods {
+  readonly #byKey = new Map<string, Pod>();
+  readonly #byAddress = new Map<string, Pod>();
+  readonly #beforeRelease: () => void;
+
+  /** @param beforeRelease Called while a pod that is about to lose an address still has it. */
+  constructor(beforeRelease: () => void) {
+    this.#beforeRelease = beforeRelease;
+  }
+
+  at(address: string): Pod | undefined {
+    return this.#byAddress.get(address);
+  }
+
+  addresses(): Iterable<string> {
+    return this.#byAddress.keys();
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg !== "WorkloadEndpointUpdate" && message.msg !== "WorkloadEndpointRemove") return;
+    const key = workloadKey(message.id);
+    const old = this.#byKey.get(key);
+    const workload = message.msg === "WorkloadEndpointUpdate" ? message : undefined;
+    const addresses = workload ? addressesOf(workload.endpoint) : [];
+    if (workload && old?.addresses.join() === addresses.join()) {
+      old.workload = workload;
+      return;
+    }
+    if (old !== undefined || addresses.some((address) => this.#byAddress.has(address))) this.#beforeRelease();
+    for (const address of old?.addresses ?? []) if (this.at(address) === old) this.#byAddress.delete(address);
+    this.#byKey.delete(key);
+    if (workload === undefined) return;
+    const pod = { workload, addresses, namespace: /^([^/]+)\//.exec(workload.id.workload)?.[1] };
+    this.#byKey.set(key, pod);
+    for (const address of addresses) this.#byAddress.set(address, pod);
+  }
+}

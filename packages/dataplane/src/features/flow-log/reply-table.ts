@@ -1,0 +1,72 @@
+import { familyOf } from "@bulrush/ip";
+import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
+import { rule } from "../policy/render/layer.ts";
+import {
+  address,
+  addressKey,
+  equals,
+  goto,
+  inDirection,
+  meta,
+  port,
+  withoutFlow,
+} from "../policy/render/statements.ts";
+
+/** The NFLOG group of DNS replies. It is arbitrary, and far from the low numbers that other programs use. */
+export const REPLY_GROUP = 25_353;
+
+/** Each address has its own limit, so that no pod can hide the lookups of another. */
+const COPY = rule(
+  { kind: "limit", rate: 50, unit: "second", burst: 500, over: false },
+  { kind: "nflog", group: REPLY_GROUP, prefix: "dns", snaplen: 4096 },
+);
+const FAMILIES = [4, 6] as const;
+
+/** Maintains the table that copies the DNS replies to local pods to NFLOG. It holds and drops no packet. */
+export class ReplyTable {
+  readonly #table: DesiredTable;
+  #addresses: ReadonlySet<string> = new Set();
+
+  constructor(table: DesiredTable) {
+    this.#table = table;
+  }
+
+  /** Sets the pods' addresses. The table stays after the last pod, because removing a hook drops queued packets. */
+  update(addresses: ReadonlySet<string>): void {
+    const changed = addresses.symmetricDifference(this.#addresses);
+    if (changed.size === 0) return;
+    this.#addresses = addresses;
+    for (const text of changed) {
+      const name = chainOf(text);
+      if (addresses.has(text)) this.#table.registerChain(name, () => ({ name, rules: [COPY] }));
+      else this.#table.unregisterChain(name);
+    }
+    for (const family of FAMILIES) {
+      const own = [...addresses].filter((text) => familyOf(text) === family);
+      const elements = new Map(own.map((text) => [text, { kind: "goto", chain: chainOf(text) } as const]));
+      this.#table.registerMap({ name: `pods-v${family}`, key: addressKey(family), elements });
+    }
+    if (!this.#table.shouldExist) this.#addHook();
+  }
+
+  /** The hook follows policy and the reversal of DNAT. The replies of NodeLocal DNSCache are untracked. */
+  #addHook(): void {
+    const toPods = FAMILIES.flatMap((family) =>
+      [inDirection("reply"), withoutFlow()].map((state) =>
+        rule(state, { kind: "vmap", key: address("dst", family), map: `pods-v${family}` }),
+      ),
+    );
+    this.#table.registerChain("to-pods", () => ({ name: "to-pods", rules: toPods }));
+    this.#table.registerBaseChain({
+      name: "replies",
+      base: { type: "filter", hook: "postrouting", priority: 120, policy: "accept" },
+      rules: ["udp", "tcp"].map((name) =>
+        rule(equals(meta("l4proto"), name), equals(port("src"), 53), goto("to-pods")),
+      ),
+    });
+  }
+}
+
+function chainOf(text: string): string {
+  return `to-${text.replaceAll(":", "_")}`;
+}

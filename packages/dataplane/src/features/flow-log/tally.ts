@@ -1,0 +1,77 @@
+import type { Flow } from "@bulrush/netlink";
+import type { FlowSource, ObservedFlow } from "../../api/flow-record.ts";
+import { protocolLiteral } from "../policy/render/rule/protocol.ts";
+import type { Pod } from "./local-pods.ts";
+
+/** Like connections or logged packets, at one of their ends, within one window. */
+export interface Tally {
+  /** Equal for like connections, also across windows. */
+  readonly key: string;
+  readonly flow: Flow;
+  readonly direction: "ingress" | "egress";
+  /** A conntrack event, a dump of the table, or the rule that logged the packets. */
+  readonly origin: "event" | "dump" | FlowSource;
+  /** Undefined at the host's end, and while `isWaiting`. */
+  readonly pod: Pod | undefined;
+  readonly peer: Pod | undefined;
+  /** True if the end's address may belong to a local pod that is not known yet. */
+  readonly isWaiting: boolean;
+  verdicts: Verdicts | undefined;
+  loggedBy: string | undefined;
+  count: number;
+  answered: number;
+  readonly firstMs: number;
+  lastMs: number;
+}
+
+export type Verdicts = Pick<ObservedFlow, "decision" | "staged">;
+
+/** The decision of a connection that was seen to be allowed, by a rule that is not known. */
+export const ALLOWED = { verdict: "allow", tier: "", policy: "", rule: null, by: "" } as const;
+export const FIRST_UNPRIVILEGED_PORT = 1024;
+const FIRST_EPHEMERAL_PORT = 32_768;
+const UDP = 17;
+
+/** Returns the address that policy sees at one end of a flow. */
+export function addressAt({ original, reply }: Flow, direction: Tally["direction"]): string {
+  return direction === "egress" ? original.source : reply.source;
+}
+
+/** Returns a key of the headers that both a conntrack entry and a logged packet have, without the source port. */
+export function packetKey({ original, protocol, reply }: Flow): string {
+  return [original.source, reply.source, protocol, reply.sourcePort, original.icmp?.type, original.icmp?.code].join();
+}
+
+/** Returns true if DNAT or IPVS has changed the flow's destination. */
+export function isTranslated({ original, reply }: Flow): boolean {
+  return original.destination !== reply.source || original.destinationPort !== reply.sourcePort;
+}
+
+export function toObservedFlow(tally: Tally): ObservedFlow {
+  const { count, direction, firstMs, flow, lastMs, loggedBy, origin, peer, pod, verdicts } = tally;
+  const { destination: address, destinationPort: port, icmp, source, sourcePort = 0 } = flow.original;
+  // A server that sends first after the entry has expired looks like a client.
+  const mayBeReversed =
+    flow.protocol === UDP && sourcePort < FIRST_UNPRIVILEGED_PORT && (port ?? 0) >= FIRST_EPHEMERAL_PORT;
+  const observed: { -readonly [K in keyof ObservedFlow]: ObservedFlow[K] } = {
+    direction,
+    source,
+    destination: flow.reply.source,
+    ipVersion: flow.family,
+    protocol: String(protocolLiteral({ number: flow.protocol })),
+    decision: verdicts?.decision ?? ALLOWED,
+    count,
+    answered: mayBeReversed ? 0 : tally.answered,
+    firstMs,
+    lastMs,
+  };
+  if (flow.reply.sourcePort !== undefined) observed.port = flow.reply.sourcePort;
+  if (icmp) observed.icmp = icmp;
+  if (isTranslated(flow)) observed.service = port === undefined ? { address } : { address, port };
+  if (pod) observed.workload = pod.workload.id.workload;
+  if (peer) observed.peerWorkload = peer.workload.id.workload;
+  if (verdicts?.staged) observed.staged = verdicts.staged;
+  if (loggedBy !== undefined) observed.loggedBy = loggedBy;
+  if (origin === "dump") observed.isOngoing = true;
+  return observed;
+}
