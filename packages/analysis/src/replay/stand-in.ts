@@ -96,7 +96,8 @@ export function standInOf(
     inherit(ofAccount ?? [[SERVICE_ACCOUNT_LABEL_PREFIX + NAME_LABEL, account]]);
     if (!ofAccount) unknownPrefixes.push(SERVICE_ACCOUNT_LABEL_PREFIX);
   }
-  return peer.kind === "hidden" ? { ...UNKNOWN, labels } : { labels, unknownPrefixes, ports };
+  // A hidden peer has no recorded labels, and neither has a static pod without a mirror.
+  return peer.labels === undefined ? { ...UNKNOWN, labels } : { labels, unknownPrefixes, ports };
 }
 
 /** Evaluates a selector. Returns undefined if the result depends on an unknown label. */
