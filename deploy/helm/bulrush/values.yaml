@@ -160,8 +160,8 @@ agent:
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false
-  # Report denied and logged flows, for "bulrushctl flows" and the console.
-  flowLogs: false
+  # Record 30 days of allowed and denied flows on each node, for bulrushctl and the console.
+  flowLogs: true
   # See docs/how-to/export-flows.md.
   flowExport:
     # Write JSON lines to /var/log/calico/flowlogs on each node.

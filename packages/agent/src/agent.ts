@@ -6,11 +6,10 @@ import { createWireValidator } from "@bulrush/convert";
 import {
   dataplaneConfig,
   type DataplaneEvents,
+  type FlowBatch,
   type FromDataplane,
-  type StagedConnections,
   type StandaloneReport,
   type Resolution,
-  stagedConnections,
 } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/verdict";
 import {
@@ -36,7 +35,7 @@ import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.
 import { ProtectionLog } from "./report/protection-log.ts";
 import { RejectedPolicies } from "./report/rejected-policies.ts";
 import { standaloneReport, withDirectoryProblems } from "./report/standalone-report.ts";
-import { nodeReport, reportedFlow } from "./report/typha-reports.ts";
+import { nodeReport } from "./report/typha-reports.ts";
 import { isStaticUid } from "./sandbox/cni-result.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import { type RestartableSource, restartableSource } from "./source/restartable-source.ts";
@@ -106,6 +105,7 @@ export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
   /** Receives the effective settings before the first update and after each change. */
   onSettings?(values: FelixConfig): void;
   onDataplane?(message: FromDataplane): void;
+  onFlows?(batch: FlowBatch): void;
 }
 
 type AgentState =
@@ -251,15 +251,6 @@ export class Agent {
     return this.dataplane?.explain(flow, this.#driver.lookups, [...this.#pendingPods.values()], resolutions);
   }
 
-  /** Lists the connections that staged policies would change. Returns undefined until there is a dataplane. */
-  async staged(): Promise<StagedConnections | undefined> {
-    const { dataplane } = this;
-    if (dataplane === undefined) return undefined;
-    const config = dataplaneConfig(this.#options.settings.current.values);
-    const resolutions = await dataplane.resolutions();
-    return stagedConnections(dataplane.state, config, this.#driver.lookups.replacedByStaged, { resolutions });
-  }
-
   /**
    * Restores the state saved on disk and starts reading from Typha or the datastore. Does not wait for the initial
    * sync.
@@ -401,6 +392,7 @@ export class Agent {
     this.#startDeadlineMs = Math.min(this.#startDeadlineMs, this.#options.clock.monotonicMs() + HUNG_START_MS);
     this.#health.watch(dataplane);
     const mark = (sequence: number): void => {
+      dataplane.setReplacedByStaged(this.#driver.lookups.replacedByStaged);
       this.#heldMark = () => dataplane.mark(sequence);
       this.#releaseMark();
     };
@@ -612,6 +604,8 @@ export class Agent {
         // dataplane reports its status. While the dataplane depends on knowing whether the source is connected, it
         // reports twice a second.
         this.dataplane?.setInputStale(this.#isInputStale());
+        // Not every source has marks, which also pass this on.
+        this.dataplane?.setReplacedByStaged(this.#driver.lookups.replacedByStaged);
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems, status.notices ?? []);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
@@ -619,7 +613,9 @@ export class Agent {
         this.#source.reportProtection?.(protectionReport(protection));
         this.#reportNode();
       },
-      onFlows: ({ flows, lost }) => this.#source.reportFlows?.(flows.map(reportedFlow), lost),
+      onFlows: (batch) => {
+        for (const listener of this.#listeners) listener.onFlows?.(batch);
+      },
       onApplied: (sequence) => this.#source.ack(sequence, this.#health.dataplaneStatus?.isClean),
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);

@@ -22,6 +22,8 @@ import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
 import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { isShadowMode, type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
+import { startFlowExport } from "./flows/export/flow-export.ts";
+import { FlowRecorder } from "./flows/flow-recorder.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { enterEnforcingMode } from "./mode/enforcing-mode.ts";
 import { shadowMode } from "./mode/shadow-mode.ts";
@@ -41,8 +43,9 @@ const STOP_TIMEOUT_MS = 10_000;
  *                                     bulrushctl ─> admin socket ─┘
  * ```
  *
- * The mode supplies the dataplane, the controllers and the StateStore; shadow mode has none that write. In enforcing
- * mode, on a host without rules, workload traffic is blocked before anything else can fail.
+ * The mode supplies the dataplane, the controllers and the StateStore; shadow mode has none that write.
+ * Both modes keep the flow record. In enforcing mode,
+ * on a host without rules, workload traffic is blocked before anything else can fail.
  * The health server starts next, so that probes can report invalid settings. These are reread every second until they
  * are corrected. Components stop in reverse order.
  */
@@ -121,12 +124,26 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     },
   };
 
+  const flows = new FlowRecorder({
+    ...context,
+    node: config.FelixHostname,
+    directory: initial.settings.flowDirectory,
+    flowExport: startFlowExport(context),
+  });
+  shutdown.onStop("flow record", () => flows.stop());
+
   const agent = new Agent({
     ...context,
     ...components,
-    source,
+    source: flows.attach(source),
     log,
-    listeners: [servers, collectAfterStart(clock, releaseMemory), notifySystemd(options.env, logger), ...listeners],
+    listeners: [
+      servers,
+      flows,
+      collectAfterStart(clock, releaseMemory),
+      notifySystemd(options.env, logger),
+      ...listeners,
+    ],
   });
   const handlers = attach(agent);
   if (config.AdminSocketPath !== "") {
@@ -136,9 +153,9 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       path: config.AdminSocketPath,
       report: () => agent.dataplane?.report(),
       standalone: (withKeys) => agent.standalone(withKeys),
+      flows: (query) => flows.query(query, true),
       rejected: () => agent.rejected.list(),
       explain: (flow, resolutions) => agent.explain(flow, resolutions),
-      staged: () => agent.staged(),
       resolutions: () => agent.dataplane?.resolutions(),
     });
     shutdown.onStop("admin socket", closeSocket);

@@ -7,8 +7,6 @@ cniGate:
 agent:
   # A change of policy also ends the established connections that it denies.
   terminateDeniedConnections: true
-  # Denied flows are recorded.
-  flowLogs: true
 
 # Every container has a memory limit.
 hooks:

@@ -71,6 +71,7 @@ labTests(import.meta.filename, () => {
     );
 
     // The agents stop before the connection has its names.
+    fixture.prober.serve(must(fixture.network.pod("world/server"), "the server").namespace, "TCP", 7002);
     const friend = must(fixture.network.pod("world/friend-far"), "the allowed client").namespace;
     await fixture.prober.run([
       { from: friend, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: true },
@@ -88,7 +89,8 @@ labTests(import.meta.filename, () => {
         ],
       );
       assert.ok(flows.every(({ unverified }) => !unverified));
-      assert.deepEqual(gaps.map(({ kind, node }) => `${kind} ${node}`).sort(), [
+      const ofAgents = gaps.filter(({ node }) => node.startsWith("host-"));
+      assert.deepEqual(ofAgents.map(({ kind, node }) => `${kind} ${node}`).sort(), [
         "not-recording host-a",
         "not-recording host-b",
       ]);

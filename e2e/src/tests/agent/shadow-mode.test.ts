@@ -44,7 +44,6 @@ const FELIX_CONFIGURATION: Resource = {
     healthPort: 9099,
     prometheusMetricsEnabled: true,
     prometheusMetricsPort: 9091,
-    flowLogsLocalReporter: "Enabled",
   },
 };
 
@@ -67,7 +66,7 @@ labTests(import.meta.filename, () => {
     sysctls: onHost(
       "grep -rs '' /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf /proc/sys/net/ipv4/ip_forward || true",
     ),
-    files: readdirSync(FILES, { recursive: true }),
+    files: readdirSync(FILES, { recursive: true, encoding: "utf8" }).filter((path) => !/^state($|\/flows)/.test(path)),
   });
   const startShadow = async (): Promise<void> => {
     shadow = session.cluster.startAgent("host-a", SHADOW_ENV);
@@ -156,6 +155,17 @@ labTests(import.meta.filename, () => {
     assert.equal(await connect("stranger-near"), true);
   });
 
+  test("a shadow agent records flows with their peers' names and its own verdict", options, async () => {
+    assert.equal(await connect("stranger-far"), true);
+    const flows = (): string =>
+      ctl("flows", "--socket", "/var/run/calico/bulrush-agent.sock", "--verdict", "staged-deny").stdout;
+    await waitFor(
+      "the flow is recorded",
+      () => assert.match(flows(), /world\/stranger-far +world\/server +7001/),
+      shadow.whileRunning,
+    );
+  });
+
   test("bulrushctl wait does not count a shadow agent", options, () => {
     const { status, stderr } = ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", "0");
     assert.equal(status, 1);
@@ -168,25 +178,30 @@ labTests(import.meta.filename, () => {
     assert.match(ctl("shadow").stderr, /not in sync/);
   });
 
-  test("the host is unchanged after shadow mode, its cleanup command and a mistyped ShadowMode", options, async (t) => {
-    assert.equal(await shadow.stop(), 0);
-    const configFile = join(WORK_DIR, "felix.cfg");
-    const start = (logName: string, ...args: string[]) =>
-      Program.start({
-        name: "bulrush-agent",
-        args: [...args, "--config-file", configFile],
-        namespace: host(),
-        logFile: join(WORK_DIR, logName),
-      });
-    writeFileSync(configFile, "ShadowMode = true\n");
-    for (const command of ["cleanup", "hand-over"]) assert.equal(await start("cleanup.log", command).exited, 2);
-    writeFileSync(configFile, "ShadowMode = ture\nHealthEnabled = true\nHealthPort = 9099\n");
-    const mistyped = start("mistyped.log");
-    t.after(() => mistyped.stop());
-    const isReported = async () =>
-      /invalid settings: ShadowMode/.test((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text);
-    await waitFor("the invalid setting is reported", isReported, mistyped.whileRunning);
-    await mistyped.stop();
-    assert.deepEqual(hostState(), untouched);
-  });
+  test(
+    "only the flow record remains of shadow mode, its cleanup command and a mistyped ShadowMode",
+    options,
+    async (t) => {
+      assert.equal(await shadow.stop(), 0);
+      assert.ok(readdirSync(join(FILES, "state/flows")).includes("flows-v1.db"));
+      const configFile = join(WORK_DIR, "felix.cfg");
+      const start = (logName: string, ...args: string[]) =>
+        Program.start({
+          name: "bulrush-agent",
+          args: [...args, "--config-file", configFile],
+          namespace: host(),
+          logFile: join(WORK_DIR, logName),
+        });
+      writeFileSync(configFile, "ShadowMode = true\n");
+      for (const command of ["cleanup", "hand-over"]) assert.equal(await start("cleanup.log", command).exited, 2);
+      writeFileSync(configFile, "ShadowMode = ture\nHealthEnabled = true\nHealthPort = 9099\n");
+      const mistyped = start("mistyped.log");
+      t.after(() => mistyped.stop());
+      const isReported = async () =>
+        /invalid settings: ShadowMode/.test((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text);
+      await waitFor("the invalid setting is reported", isReported, mistyped.whileRunning);
+      await mistyped.stop();
+      assert.deepEqual(hostState(), untouched);
+    },
+  );
 });

@@ -3,12 +3,12 @@ import { statSync } from "node:fs";
 import { createServer, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import type { DriftReport, FlowRecord, HostReport } from "@bulrush/dataplane";
+import type { DriftReport, HostReport } from "@bulrush/dataplane";
 import { HealthAggregator } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";
-import { FlowRing } from "./flow-ring.ts";
+import { testFlow } from "../testing/flows.ts";
 
 const REPORT: DriftReport = {
   ready: true,
@@ -17,20 +17,6 @@ const REPORT: DriftReport = {
   omitted: 0,
   problems: [],
   repairs: [],
-};
-const FLOW: FlowRecord = {
-  verdict: "deny",
-  direction: "ingress",
-  tier: "default",
-  policy: "np/default/p",
-  rule: "rule 0",
-  atMs: 1000,
-  endpoint: "default/a",
-  interfaceName: "calia",
-  source: "10.65.0.2",
-  destination: "10.65.0.3",
-  protocol: "tcp",
-  packets: 1,
 };
 
 const directory = tempDirectory();
@@ -56,9 +42,8 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     rejected: () => [],
     standalone: () => undefined,
     explain: () => undefined,
-    staged: () => undefined,
     resolutions: () => undefined,
-    flows: () => undefined,
+    flows: () => Promise.reject(new Error("Recording is disabled")),
     ...options,
   });
   await waitFor(() => socketExists(path));
@@ -100,17 +85,11 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await close();
   });
 
-  it("serves the endpoint and staged-policy reports", async () => {
+  it("serves the endpoint report", async () => {
     const report: HostReport = { phase: "in-sync", reason: "In sync", problems: [], endpoints: [] };
-    const staged = { evaluated: 1, skipped: 0, changes: [] };
-    const { close, path } = await serve({ report: () => report, staged: () => Promise.resolve(staged) });
-    for (const [name, expected] of [
-      ["endpoints", report],
-      ["staged", staged],
-    ] as const) {
-      const response = await get(path, `/api/v1/${name}`);
-      assert.deepEqual([response.statusCode, JSON.parse(await readBody(response))], [200, expected]);
-    }
+    const { close, path } = await serve({ report: () => report });
+    const response = await get(path, "/api/v1/endpoints");
+    assert.deepEqual([response.statusCode, JSON.parse(await readBody(response))], [200, report]);
     await close();
   });
 
@@ -160,9 +139,10 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     const cases: [string, string, number, RegExp][] = [
       ["GET", "/api/v1/drift", 503, /has not started/],
       ["GET", "/api/v1/endpoints", 503, /has not started/],
-      ["GET", "/api/v1/staged", 503, /has not started/],
       ["GET", "/api/v1/explain?from=a/b&to=10.0.0.1&port=80", 503, /has not started/],
-      ["GET", "/api/v1/flows", 404, /FlowLogsLocalReporter/],
+      ["GET", "/api/v1/flows", 409, /Recording is disabled/],
+      ["GET", "/api/v1/flows?query={", 400, /Invalid JSON/],
+      ["GET", '/api/v1/flows?query={"limit":-1}', 400, /limit/],
       ["GET", "/else", 404, /\/api\/v1\/drift/],
       ["POST", "/api/v1/drift", 405, /Only GET/],
       ["GET", "//", 400, /Invalid request path/],
@@ -189,26 +169,10 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await close();
   });
 
-  it("returns recent flows, and streams new flows with follow=1", async () => {
-    const ring = new FlowRing();
-    ring.add({ flows: [FLOW], lost: 0 });
-    const { close, path } = await serve({ flows: () => ring });
-    assert.equal(await readBody(await get(path, "/api/v1/flows")), `${JSON.stringify(FLOW)}\n`);
-
-    const response = (await get(path, "/api/v1/flows?follow=1")).setEncoding("utf8");
-    let text = "";
-    response.on("data", (chunk: string) => (text += chunk));
-    response.on("error", () => {});
-    await waitFor(() => text.endsWith("\n"));
-    ring.add({ flows: [{ ...FLOW, atMs: 2000 }], lost: 3 });
-    await waitFor(() => text.split("\n").length > 3);
-    assert.deepEqual(
-      text
-        .trimEnd()
-        .split("\n")
-        .map((line) => JSON.parse(line) as unknown),
-      [FLOW, { ...FLOW, atMs: 2000 }, { lost: 3 }],
-    );
+  it("passes a flow query on and returns the record", async () => {
+    const record = { fromMs: 1, toMs: 2, nodes: 1, flows: [testFlow(), testFlow({ port: 81 })], gaps: [] };
+    const { close, path } = await serve({ flows: async ({ sinceMs = 0 }) => ({ ...record, fromMs: sinceMs }) });
+    assert.deepEqual(JSON.parse(await readBody(await get(path, '/api/v1/flows?query={"sinceMs":1}'))), record);
     await close();
   });
 
@@ -224,18 +188,5 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await waitFor(() => socketExists(path));
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
     await close();
-  });
-});
-
-describe("FlowRing", () => {
-  it("keeps the last 1,000 flows and stops notifying a removed subscriber", () => {
-    const ring = new FlowRing();
-    const seen: unknown[] = [];
-    const stop = ring.subscribe((lines) => seen.push(...lines));
-    ring.add({ flows: Array.from({ length: 1500 }, (_, i) => ({ ...FLOW, atMs: i })), lost: 0 });
-    stop();
-    ring.add({ flows: [FLOW], lost: 1 });
-    assert.equal(seen.length, 1500);
-    assert.deepEqual([ring.recent().length, ring.recent()[0]?.atMs, ring.recent().at(-1)], [1000, 501, FLOW]);
   });
 });

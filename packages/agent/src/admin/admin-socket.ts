@@ -1,15 +1,9 @@
 import { Readable } from "node:stream";
-import type { Clock } from "@bulrush/base";
+import { setImmediate } from "node:timers/promises";
+import { type Clock, messageOf } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/verdict";
-import type {
-  DriftReport,
-  HostReport,
-  Resolution,
-  ShadowReport,
-  StagedConnections,
-  StandaloneReport,
-} from "@bulrush/dataplane";
+import type { DriftReport, HostReport, Resolution, ShadowReport, StandaloneReport } from "@bulrush/dataplane";
 import {
   type HealthAggregator,
   type Logger,
@@ -19,11 +13,9 @@ import {
   simpleRouter,
   textReply,
 } from "@bulrush/service";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import * as v from "valibot";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
-import type { FlowLine, FlowRing } from "./flow-ring.ts";
-
-/** Buffer limit per streaming client. Further flow records are dropped, and the client receives the dropped count. */
-const MAX_BUFFERED_BYTES = 1024 * 1024;
 
 /** A shadow report, or the reason why the agent cannot produce one yet. */
 export type ShadowResult = ShadowReport | { readonly problem: string };
@@ -42,12 +34,10 @@ export interface AdminSocketOptions {
   readonly rejected: () => readonly Rejection[];
   /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
   readonly explain: (flow: FlowText, resolutions?: readonly Resolution[]) => HostExplanation | undefined;
-  /** Evaluates staged policies against current connections. Returns undefined until the dataplane has started. */
-  readonly staged: () => Promise<StagedConnections | undefined> | undefined;
   /** Returns the addresses that the local pods have resolved, or undefined until the dataplane has started. */
   readonly resolutions: () => Promise<readonly Resolution[]> | undefined;
-  /** Returns the buffer of recent flows, or undefined if flow logging is disabled. */
-  readonly flows: () => FlowRing | undefined;
+  /** Queries the flow record. Rejects if recording is disabled. */
+  readonly flows: (query: FlowQuery) => Promise<FlowRecord>;
   /** Evaluates the agent's rules against current connections. Present only in shadow mode. */
   readonly shadow?: () => Promise<ShadowResult>;
 }
@@ -62,9 +52,8 @@ export interface AdminSocketOptions {
  *     GET /api/v1/health            the components of the readiness and liveness probes
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
- *     GET /api/v1/staged            connections whose verdict staged policies would change
  *     GET /api/v1/standalone        the state of a standalone host, or null; `keys` adds what the agent has read
- *     GET /api/v1/flows[?follow=1]  denied and logged flows as JSON lines; `follow` keeps streaming
+ *     GET /api/v1/flows?query=JSON  the FlowRecord that answers a FlowQuery
  */
 export function serveAdminSocket(options: AdminSocketOptions): () => Promise<void> {
   const { clock, logger, path, shadow } = options;
@@ -86,15 +75,8 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       const result = await shadow();
       return "problem" in result ? textReply(503, `${result.problem}\n`) : jsonReply(result);
     },
-    "/api/v1/staged": async () => jsonReply(await options.staged()),
     "/api/v1/standalone": (query) => jsonReply(options.standalone(query.has("keys")) ?? null),
-    "/api/v1/flows": (query) => {
-      if (notEnforcing !== undefined) return notEnforcing;
-      const flows = options.flows();
-      if (flows === undefined) return textReply(404, "Flow logging is disabled. Set FlowLogsLocalReporter=Enabled\n");
-      const body = query.has("follow") ? followFlows(flows) : toJsonLines(flows.recent());
-      return { status: 200, contentType: "application/x-ndjson", body };
-    },
+    "/api/v1/flows": (query) => flowsReply(query.get("query") ?? "{}", options),
   };
   const server = serveUnixSocket(path, { name: "admin", handler: simpleRouter(routes, logger), clock, logger });
   return () => server.close();
@@ -105,20 +87,21 @@ function jsonReply(report: object | null | undefined): Reply {
   return { status: 200, contentType: "application/json", body: `${JSON.stringify(report)}\n` };
 }
 
-function followFlows(flows: FlowRing): Readable {
-  const stream = new Readable({ read() {} });
-  stream.push(toJsonLines(flows.recent()));
-  let missed = 0;
-  const unsubscribe = flows.subscribe((lines) => {
-    if (stream.readableLength > MAX_BUFFERED_BYTES) missed += lines.length;
-    else {
-      stream.push(toJsonLines(missed > 0 ? [{ lost: missed }, ...lines] : lines));
-      missed = 0;
-    }
-  });
-  return stream.once("close", unsubscribe);
+async function flowsReply(text: string, { flows }: AdminSocketOptions): Promise<Reply> {
+  // Most agents never need the schemas.
+  const { flowQuery } = await import("@bulrush/proto/admin");
+  const query = v.safeParse(v.pipe(v.string(), v.parseJson(), flowQuery), text);
+  if (!query.success) return textReply(400, `Invalid flow query: ${v.summarize(query.issues)}\n`);
+  try {
+    return { status: 200, contentType: "application/json", body: Readable.from(jsonParts(await flows(query.output))) };
+  } catch (error) {
+    return textReply(409, `${messageOf(error)}\n`);
+  }
 }
 
-function toJsonLines(lines: readonly FlowLine[]): string {
-  return lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+/** Encodes one flow per turn of the event loop, so that a large record delays no update. */
+async function* jsonParts({ flows, ...rest }: FlowRecord): AsyncGenerator<string> {
+  yield '{"flows":[';
+  for (const [i, flow] of flows.entries()) yield setImmediate((i > 0 ? "," : "") + JSON.stringify(flow));
+  yield `],${JSON.stringify(rest).slice(1)}\n`;
 }

@@ -33,7 +33,7 @@ import {
 } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
-import { listStateFiles, MANIFESTS_DIRECTORY } from "../state/state-files.ts";
+import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY } from "../state/state-files.ts";
 import { StatusKeys } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
@@ -112,6 +112,8 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("tunnel addresses in the datastore", releaseTunnelAddresses);
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
   await step("status reports in the datastore", deleteStatusReports);
+  if (config.StateDir !== "")
+    await step("flow record", () => removePaths([join(config.StateDir, FLOWS_DIRECTORY)], { recursive: true }));
   // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
   if (failures.length === 0)
     await step(`saved state in ${config.StateDir}`, async () =>

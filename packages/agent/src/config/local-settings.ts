@@ -11,6 +11,7 @@ import {
 } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
 import type { SettingsReadResult } from "@bulrush/service";
+import { FLOWS_DIRECTORY } from "../state/state-files.ts";
 import { standaloneDefaults } from "./standalone-defaults.ts";
 
 export const DEFAULT_CONFIG_FILE = "/etc/calico/felix.cfg";
@@ -25,6 +26,8 @@ export interface ProcessOptions {
 export interface LocalSettings extends SettingsReadResult {
   readonly sources: ConfigSources;
   readonly loaded: LoadedConfig<FelixConfig>;
+  /** The directory of the flow record, which shadow mode also writes. Empty if StateDir is `none`. */
+  readonly flowDirectory: string;
 }
 
 /** Settings that shadow mode always overrides, because they make the agent write files. */
@@ -48,7 +51,9 @@ export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: Pro
   const defaults = { ...local.defaults, ...standaloneDefaults(values, env) };
   const sources = { ...local, defaults, lastGood: readLastGood(values) };
   const loaded = loadFelixConfig(sources);
-  return { sources, loaded, problems: loaded.errors.map(({ message }) => message) };
+  const { StateDir } = local === read ? values : loadFelixConfig(read).values;
+  const flowDirectory = StateDir && join(StateDir, FLOWS_DIRECTORY);
+  return { sources, loaded, flowDirectory, problems: loaded.errors.map(({ message }) => message) };
 }
 
 /** Returns true if ShadowMode is on or has an invalid value. A typo must not make the agent write beside Felix. */

@@ -7,7 +7,6 @@ import {
 } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/service";
-import { FlowRing } from "../admin/flow-ring.ts";
 import { markAgentRunning } from "../cleanup/running-agent.ts";
 import { createControllers } from "../controllers.ts";
 import { registerRuleMetrics } from "../report/rule-metrics.ts";
@@ -20,7 +19,8 @@ import type { Mode } from "./mode.ts";
 
 /**
  * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
- * state directory is created here. On a host without rules, this call blocks workload traffic.
+ * state directory is created here, except the flow record.
+ * On a host without rules, this call blocks workload traffic.
  *
  * @param local The local settings, which may still be invalid.
  */
@@ -53,27 +53,19 @@ export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
     shutdown.onStop("sandboxes", () => sandboxes.stop());
 
     const { FelixHostname: hostname, StateDir: directory } = config;
-    const flows = new FlowRing();
     let worker: InspectableDataplane | undefined;
     return {
       hasRules,
       state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
       listeners: [recordWorkloadScope(config, logger), controlPath, ...Object.values(controllers), sandboxes],
       async startDataplane(values, events) {
-        const onFlows: typeof events.onFlows = (batch) => {
-          flows.add(batch);
-          events.onFlows?.(batch);
-        };
-        worker = await startDataplaneWorker({ config: values }, { ...events, onFlows });
+        worker = await startDataplaneWorker({ config: values }, events);
         controlPath.attach(worker);
         return worker;
       },
       attach(agent) {
         sandboxes.start(agent);
-        return {
-          inspect: () => worker?.inspect(),
-          flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
-        };
+        return { inspect: () => worker?.inspect() };
       },
     };
   };

@@ -21,7 +21,7 @@ export interface ModeContext extends Pick<ProcessOptions, "env"> {
 /** The components that differ between enforcing mode and shadow mode. */
 export interface ModeComponents extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners"> {
   /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
-  readonly attach: (agent: Agent) => Pick<AdminSocketOptions, "inspect" | "flows" | "shadow">;
+  readonly attach: (agent: Agent) => Pick<AdminSocketOptions, "inspect" | "shadow">;
 }
 
 /** Creates the components of a mode, once the settings are valid. They register their own shutdown steps. */

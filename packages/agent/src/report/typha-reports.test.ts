@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Rejection } from "@bulrush/calc";
 import type { PodNotice } from "@bulrush/dataplane";
 import { decodeClientMessage, encodeMessage } from "@bulrush/proto";
-import { nodeReport, reportedFlow } from "./typha-reports.ts";
+import { nodeReport } from "./typha-reports.ts";
 
 test("a server accepts the node report of any rejections, and one namespace does not hide another", () => {
   const rejection = (namespace: string, name: string): Rejection => ({
@@ -17,30 +17,6 @@ test("a server accepts the node report of any rejections, and one namespace does
   assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
   assert.ok(report.rejected.some(({ policy }) => policy === "NetworkPolicy quiet/p"));
   assert.equal(report.rejected.length + report.omitted, 1001);
-});
-
-test("a server accepts a flow whose rule and domain have any name", () => {
-  const rule = {
-    verdict: "deny",
-    direction: "egress",
-    tier: "",
-    policy: `profile ${"é\n".repeat(200)}`,
-    rule: "rule 0",
-  } as const;
-  const flow = reportedFlow({
-    ...rule,
-    atMs: 0,
-    endpoint: "",
-    interfaceName: "",
-    source: "::1",
-    destination: "::2",
-    protocol: "icmpv6",
-    resolved: { name: "\x1b[2Jé".repeat(100), reason: "r" },
-    packets: 1,
-  });
-  assert.match(flow.resolved?.name ?? "", /^\?\[2J\?/);
-  const report = { type: "flow-report", flows: [flow], lost: 0 } as const;
-  assert.deepEqual(decodeClientMessage(encodeMessage(report)), report);
 });
 
 const notices = (kind: PodNotice["kind"], length: number, message = "m"): PodNotice[] =>

@@ -1,13 +1,11 @@
 import type { Rejection } from "@bulrush/calc";
-import type { FlowRecord, PodNotice, ProtectionProblem } from "@bulrush/dataplane";
+import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
 import { objectName } from "@bulrush/model";
 import {
   CLIENT_MESSAGE_LIMITS,
   degradedIdentitySummary,
-  FLOW_REPORT_LIMITS,
   NODE_REPORT_LIMITS,
   type NodeReport,
-  type ReportedFlow,
   type ReportedProblem,
   truncateProblem,
 } from "@bulrush/proto";
@@ -66,25 +64,4 @@ function noticesWithin(report: NodeReport, notices: readonly ReportedProblem[]):
   while (listed.length > 0 && Buffer.byteLength(JSON.stringify([report, listed])) > CLIENT_MESSAGE_LIMITS.maxBodyBytes)
     listed.pop();
   return { listed, omitted: blocked.length - listed.filter(({ kind }) => kind === "BlockedPod").length };
-}
-
-/** Converts a flow log record to its wire form, in which text is printable ASCII. */
-export function reportedFlow(record: FlowRecord): ReportedFlow {
-  const { verdict, direction, source, destination, protocol, packets, destinationPort: port } = record;
-  const ascii = (text: string, limit: number = FLOW_REPORT_LIMITS.text): string =>
-    text.slice(0, limit).replaceAll(/[^ -~]/g, "?");
-  const rule = { tier: ascii(record.tier), policy: ascii(record.policy), rule: ascii(record.rule) };
-  const flow = {
-    verdict,
-    direction,
-    source,
-    destination,
-    protocol,
-    ...rule,
-    packets,
-    ...(port !== undefined && { port }),
-  };
-  if (record.resolved === undefined) return flow;
-  const [{ name, reason }, limit] = [record.resolved, FLOW_REPORT_LIMITS.resolved];
-  return { ...flow, resolved: { name: ascii(name, limit), reason: ascii(reason, limit) } };
 }

@@ -43,7 +43,6 @@ export function restartableSource(
     },
     reportProtection: (report) => source.reportProtection?.(report),
     reportNode: (report) => source.reportNode?.(report),
-    reportFlows: (flows, lost) => source.reportFlows?.(flows, lost),
     report: () => source.report(),
     async restart(whileStopped) {
       await source.stop();

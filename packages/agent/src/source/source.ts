@@ -1,6 +1,6 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
-import type { AddressChange, ProtectionReport, NodeReport, ReportedFlow } from "@bulrush/proto";
-import type { ServerAddress } from "@bulrush/sync-client";
+import type { AddressChange, ProtectionReport, NodeReport } from "@bulrush/proto";
+import type { ServerAddress, SyncClient, SyncClientOptions } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
@@ -12,7 +12,7 @@ export interface RestoredState {
 }
 
 /** Callbacks of an update source. The source calls them one at a time and awaits a returned promise. */
-export interface SourceCallbacks extends SyncerCallbacks {
+export interface SourceCallbacks extends SyncerCallbacks, Pick<SyncClientOptions, "queryFlows"> {
   /** Called when all updates up to `sequence` have been delivered. Only Typha and a directory have sequence numbers. */
   onSequence(sequence: number): void | Promise<void>;
   /** Receives the workload addresses that changed owner anywhere in the cluster. Only a scoped stream has them. */
@@ -57,8 +57,8 @@ export interface Source {
   reportProtection?(report: ProtectionReport): void;
   /** Reports the node's rejected policies and flow log setting to Typha. Absent without Typha. */
   reportNode?(report: NodeReport): void;
-  /** Queues denied and logged flows for Typha. Absent without Typha. */
-  reportFlows?(flows: readonly ReportedFlow[], lost: number): void;
+  /** Names the addresses of flows. Absent without Typha. */
+  readonly lookUpNames?: SyncClient["lookUpNames"];
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;
 }

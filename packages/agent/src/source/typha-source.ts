@@ -67,6 +67,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       syncer,
       ...(syncer === "felix" && { scope: { allPeers, namespaces: [] } }),
       addressesSinceMs: checkpoint?.atMs,
+      queryFlows: callbacks.queryFlows,
       callbacks: {
         onUpdates(updates) {
           delivered = Infinity;
@@ -110,7 +111,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       },
       reportProtection: (report) => client.reportProtection(report),
       reportNode: (report) => client.reportNode(report),
-      reportFlows: (flows, lost) => client.reportFlows(flows, lost),
+      lookUpNames: (lookups) => client.lookUpNames(lookups),
       report: () => describe(client.state()),
     };
   };

@@ -36,6 +36,8 @@ export const SERVERS_FILE = "servers.json";
 export const ADDRESSES_FILE = "addresses.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
 export const MANIFESTS_DIRECTORY = "manifests";
+/** Holds the flow record. */
+export const FLOWS_DIRECTORY = "flows";
 /** Returns the name under which a JSON file is written before it replaces the previous version. */
 export const temporaryName = (name: string): string => name.replace(/json$/, "tmp");
 const SET_ASIDE_PREFIX = "rejected.";

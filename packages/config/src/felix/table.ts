@@ -16,7 +16,7 @@ const STARTUP = settings(
     FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
     ShadowMode: {
       type: bool(),
-      doc: "Run beside another policy agent, write nothing, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
+      doc: "Run beside another policy agent, write nothing but the flow record, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
     },
     TyphaAddr: {
       type: authority({ ipv6: true }),
@@ -65,7 +65,7 @@ const STARTUP = settings(
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",
-      doc: "Directory for the last good settings and manifests, and for the state that the agent starts from when its source is unreachable; `none` disables it.",
+      doc: "Directory for the last good settings and manifests, the flow record, and the state that the agent starts from when its source is unreachable; `none` disables it.",
     },
     AdminSocketPath: {
       type: text("path"),
@@ -191,7 +191,7 @@ const ENFORCEMENT = settings(
     },
     TerminateDeniedConnections: {
       type: bool(),
-      doc: "Terminate the established connections that a change of policy, labels or sets denies. If false, changes affect only new connections.",
+      doc: "Terminate the established connections that a change of policy, labels or sets denies. If false, changes affect only new connections, with one exception: an agent whose history of pod addresses is incomplete, as after a long disconnection, terminates every connection that current policy denies.",
     },
     Ipv6Support: { type: bool(), default: true, doc: "Program IPv6 rules and routes." },
     IPForwarding: {
@@ -361,8 +361,8 @@ const NETWORKING = settings(
     LogActionRateLimitBurst: { type: int({ min: 0, max: 9999 }), default: 5, doc: "Burst of `Log` rules; 0 means 5." },
     FlowLogsLocalReporter: {
       type: felix.toggle,
-      default: "Disabled",
-      doc: "Record denied and logged flows for `bulrushctl flows`. Samples at most 10 packets per second per rule.",
+      default: "Enabled",
+      doc: "Keep 30 days of totals of allowed and denied flows in `StateDir`, for `bulrushctl flows`, `suggest`, `diff` and the console. Without a writable `StateDir`, the last hour is kept in memory.",
     },
     NFTablesFlowTableOffload: {
       type: oneOf(["Disabled", "All"]),

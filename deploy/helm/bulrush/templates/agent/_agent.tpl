@@ -101,8 +101,8 @@ resources:
 - {name: BULRUSH_SCOPED_AGENT, value: "true"}
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
 {{ include "bulrush.clientTlsEnv" . }}
-{{- if .Values.agent.flowLogs }}
-- {name: FELIX_FLOWLOGSLOCALREPORTER, value: Enabled}
+{{- if not .Values.agent.flowLogs }}
+- {name: FELIX_FLOWLOGSLOCALREPORTER, value: Disabled}
 {{- end }}
 {{- if (.Values.agent.flowExport).file }}
 - {name: FELIX_FLOWLOGSFILEENABLED, value: "true"}

@@ -57,6 +57,7 @@ spec:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
             {{- with include "bulrush.agent.exportMounts" . }}{{ trim . | nindent 12 }}{{ end }}
+            - {name: flows, mountPath: /var/lib/bulrush/flows}
             - {name: admin-socket, mountPath: /var/run/calico}
             # For "bulrushctl preflight --host".
             - {name: cni-conf, mountPath: /host/etc/cni/net.d, readOnly: true}
@@ -66,6 +67,8 @@ spec:
         {{- with include "bulrush.agent.exportVolumes" . }}{{ trim . | nindent 8 }}{{ end }}
         - name: state
           hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
+        - name: flows
+          hostPath: {path: /var/lib/bulrush/flows, type: DirectoryOrCreate}
         - name: cni-conf
           hostPath: {path: {{ .Values.cni.confDir | quote }}, type: DirectoryOrCreate}
         - name: admin-socket

@@ -1,0 +1,149 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { must } from "@bulrush/base";
+import type { ObservedFlow } from "@bulrush/dataplane";
+import { type FlowName, type FlowRecord, type NameLookup, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { createMetrics } from "@bulrush/service";
+import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
+import type { SourceCallbacks } from "../source/source.ts";
+import { testFlow, testPeer } from "../testing/flows.ts";
+import { FlowRecorder } from "./flow-recorder.ts";
+
+const START = Date.UTC(2030, 0, 1);
+const CLIENT = "10.65.9.1";
+const root = tempDirectory();
+
+/** Starts a recorder for the pod shop/db. `typha.ownerOf` answers the lookups of remote addresses. */
+function startRecorder(t: TestContext, directory = "", startMs = START) {
+  const clock = new ManualClock(startMs);
+  const exported: RecordedFlow[] = [];
+  const flowExport = { add: (flows: readonly RecordedFlow[]) => void exported.push(...flows), async stop() {} };
+  const recorder = new FlowRecorder({
+    node: "n1",
+    directory,
+    clock,
+    logger: recordingLogger(),
+    metrics: createMetrics(),
+    flowExport,
+  });
+  t.after(() => recorder.stop());
+  const typha = { connected: true, lookups: 0, ownerOf: (_lookup: NameLookup): string | undefined => "shop/web" };
+  const answer = (lookup: NameLookup): FlowName | undefined => {
+    typha.lookups++;
+    if (lookup.pod !== undefined) return { peer: { ...testPeer(lookup.pod), signature: "signed" } };
+    const owner = typha.ownerOf(lookup);
+    return owner === undefined ? undefined : { peer: testPeer(owner) };
+  };
+  let callbacks: SourceCallbacks | undefined;
+  recorder.attach((given) => {
+    callbacks = given;
+    const report = () => ({ connected: typha.connected, detail: "" });
+    return { start() {}, async stop() {}, ack() {}, report, lookUpNames: async (lookups) => lookups.map(answer) };
+  })({ onUpdates() {}, onStatusUpdated() {}, onSequence() {} });
+  recorder.onDataplane({ msg: "DataplaneInSync" });
+  const observe = (...flows: Partial<ObservedFlow>[]): void => {
+    const base = {
+      ...testFlow({ lastMs: clock.nowMs() }),
+      source: CLIENT,
+      destination: "10.65.0.2",
+      workload: "shop/db",
+    };
+    recorder.onFlows({ flows: flows.map((fields) => ({ ...base, ...fields })), gaps: [] });
+  };
+  const counts = async () => countsBySource(await recorder.query({}));
+  return { recorder, clock, typha, exported, observe, counts, callbacks: must(callbacks, "the callbacks") };
+}
+
+function countsBySource({ flows }: FlowRecord): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const { source, count } of flows) counts[peerName(source)] = (counts[peerName(source)] ?? 0) + count;
+  return counts;
+}
+
+for (const [condition, delaySeconds] of [
+  ["Typha reports it late", 15],
+  ["Typha has fallen silent", 60],
+] as const)
+  test(`a busy node rarely asks Typha, and a reused address never gets the old name if ${condition}`, async (t) => {
+    const { clock, typha, observe, counts, callbacks } = startRecorder(t);
+    const clients = Array.from({ length: 50 }, (_, i) => ({ source: `10.65.9.${i}` }));
+    const run = async (seconds: number): Promise<void> => {
+      for (let i = 0; i < seconds; i++) {
+        observe(...clients);
+        await clock.advance(1000);
+      }
+    };
+    const ownerOf = ({ address }: NameLookup): string => (address === CLIENT ? "shop/old" : "shop/web");
+    typha.ownerOf = ownerOf;
+    await run(60);
+    typha.lookups = 0;
+    await run(60);
+    assert.ok(typha.lookups < 200, `${typha.lookups} lookups for 3,000 flows`);
+
+    const reusedMs = clock.nowMs();
+    typha.ownerOf = (lookup) => (lookup.address === CLIENT || delaySeconds > 20 ? undefined : ownerOf(lookup));
+    await run(delaySeconds);
+    typha.ownerOf = (lookup) => (lookup.address === CLIENT && lookup.toMs >= reusedMs ? "shop/new" : ownerOf(lookup));
+    await callbacks.onAddressChanges?.([{ address: CLIENT, isOwned: true, releasedBy: "n2" }]);
+    await clock.advance(90_000);
+    const { "shop/old": old = 0, "shop/new": reused = 0, "shop/web": others } = await counts();
+    assert.ok(old <= 120, `${old} connections have the old name`);
+    assert.deepEqual([old + reused, others], [120 + delaySeconds, 49 * (120 + delaySeconds)]);
+  });
+
+test("a restart during an outage of Typha loses no flow and no name, and leaves a gap", async (t) => {
+  const first = startRecorder(t, root);
+  first.observe({});
+  await first.clock.advance(5000);
+  first.typha.connected = false;
+  first.observe({}, {}, {});
+  await first.recorder.stop();
+
+  const { recorder, clock, exported, counts } = startRecorder(t, root, START + 60_000);
+  await waitFor(() => clock.advance(1000).then(() => exported.length === 2));
+  assert.deepEqual(await counts(), { "shop/web": 4 });
+  assert.partialDeepStrictEqual(await recorder.query({}), {
+    fromMs: START,
+    flows: [{ destination: { signature: "signed" } }],
+    gaps: [{ kind: "not-recording", fromMs: START + 5000, toMs: START + 60_000 }],
+  });
+});
+
+test("without Typha, flows wait within a bound and then have an unknown peer", async (t) => {
+  const { recorder, clock, typha, observe, counts } = startRecorder(t);
+  typha.connected = false;
+  observe(...Array.from({ length: 5000 }, (_, port) => ({ source: "198.51.100.1", port, answered: 0 })), {});
+  assert.deepEqual(await counts(), {});
+  const provisional = await recorder.query({ workload: CLIENT }, true);
+  assert.partialDeepStrictEqual(provisional.gaps, [{ kind: "over-limit", namespace: "shop" }, { kind: "no-answer" }]);
+  await clock.advance(700_000);
+  for (const { flows } of [provisional, await recorder.query({ workload: CLIENT })])
+    assert.partialDeepStrictEqual(flows, [{ source: { kind: "unknown" }, destination: { name: "db" }, count: 1 }]);
+});
+
+test("does not ask who had an address at a time from before a step of the clock", async (t) => {
+  const { clock, observe, counts } = startRecorder(t);
+  observe({});
+  clock.nowMs = () => clock.monotonicMs() - 60_000;
+  observe({});
+  await clock.advance(5000);
+  assert.deepEqual(await counts(), { [CLIENT]: 1, "shop/web": 1 });
+});
+
+test("exports a long connection once, without the signature", async (t) => {
+  const { clock, observe, exported } = startRecorder(t);
+  observe({ isOngoing: true }, { isOngoing: true });
+  await clock.advance(10_000);
+  assert.deepEqual(exported, [testFlow({ lastMs: START }), testFlow({ lastMs: START, count: 0, answered: 0 })]);
+});
+
+test("refuses queries while recording is disabled, and reports that time as a gap", async (t) => {
+  const { recorder, clock } = startRecorder(t);
+  recorder.onSettings({ FlowLogsLocalReporter: "Disabled", ShadowMode: false });
+  await assert.rejects(recorder.query({}), /FlowLogsLocalReporter=Enabled/);
+  await clock.advance(5000);
+  recorder.onSettings({ FlowLogsLocalReporter: "Enabled", ShadowMode: false });
+  assert.partialDeepStrictEqual((await recorder.query({})).gaps, [
+    { kind: "not-recording", fromMs: START, toMs: START + 5000 },
+  ]);
+});

@@ -1,0 +1,63 @@
+import type { FlowGap } from "@bulrush/proto/flows";
+
+/** A gap of this node. */
+export type Gap = Omit<FlowGap, "node">;
+
+/** Like gaps that are at most this far apart become one. */
+const JOIN_MS = 10_000;
+const MAX_PER_GROUP = 10;
+/** Beyond this number of gaps, those of further namespaces count for the whole node. */
+const MAX_GAPS = 200;
+
+/** A bounded list of gaps. To stay within its bounds it widens gaps, and never forgets one. */
+export class GapList {
+  /** By kind and namespace, oldest first. */
+  readonly #groups = new Map<string, Gap[]>();
+  #size = 0;
+
+  constructor(gaps: readonly Gap[] = []) {
+    for (const gap of gaps) this.add(gap);
+  }
+
+  /** An empty namespace stands for the whole node. */
+  add({ namespace = "", ...gap }: Gap): void {
+    const key = `${gap.kind} ${namespace}`;
+    const group = this.#groups.get(key) ?? [];
+    const isFull = this.#size >= MAX_GAPS && namespace !== "";
+    if (isFull && group.length === 0) return this.add(gap);
+    const sorted = [...group, namespace === "" ? gap : { ...gap, namespace }].sort((a, b) => a.fromMs - b.fromMs);
+    let joined = join(sorted, JOIN_MS);
+    for (let withinMs = JOIN_MS; joined.length > (isFull ? group.length : MAX_PER_GROUP); withinMs *= 2)
+      joined = join(joined, withinMs);
+    this.#size += joined.length - group.length;
+    this.#groups.set(key, joined);
+  }
+
+  list(): Gap[] {
+    return [...this.#groups.values()].flat();
+  }
+
+  /** Removes and returns all gaps. */
+  take(): Gap[] {
+    const gaps = this.list();
+    this.#groups.clear();
+    this.#size = 0;
+    return gaps;
+  }
+}
+
+function join(sorted: readonly Gap[], withinMs: number): Gap[] {
+  const joined: Gap[] = [];
+  for (const gap of sorted) {
+    const last = joined.at(-1);
+    if (last === undefined || gap.fromMs - last.toMs > withinMs) joined.push(gap);
+    else joined[joined.length - 1] = { ...gap, fromMs: last.fromMs, toMs: Math.max(last.toMs, gap.toMs) };
+  }
+  return joined;
+}
+
+/** Returns the gap for a flow that a limit excludes. */
+export function overLimit(namespace: string, { firstMs, lastMs }: { firstMs: number; lastMs: number }): Gap {
+  const message = "Too many different flows, as in a port scan or a flood; some were not recorded";
+  return { kind: "over-limit", namespace, fromMs: firstMs, toMs: lastMs, message };
+}

@@ -1,0 +1,57 @@
+import { setOrDelete } from "@bulrush/base";
+
+/** Who is charged for the space that a flow takes. */
+export interface Account {
+  /** The namespace that opened the connections, or another name for a source that is not a pod. */
+  readonly origin: string;
+  /** The namespace of the local end. Empty for the host. */
+  readonly namespace: string;
+  /** 1 if the first connections were answered. A port scan so leaves room for real traffic between the same parties. */
+  readonly wasAnswered: number;
+}
+
+/**
+ * Shares a capacity without evicting anything. An account may grow while its usage, its origin's and its namespace's
+ * add up to less than the free space. One account thus gets at most a quarter of the capacity, and one origin or
+ * namespace at most half. The target of a flood keeps room for its other peers.
+ */
+export class Quota {
+  readonly #used = new Map<string, number>();
+  #free: number;
+
+  constructor(capacity: number) {
+    this.#free = capacity;
+  }
+
+  /** Charges `weight` to the account and returns true, if there is room. */
+  admit(account: Account, weight: number): boolean {
+    const used = countersOf(account).reduce((sum, counter) => sum + (this.#used.get(counter) ?? 0), 0);
+    if (used + weight > this.#free) return false;
+    this.charge(account, weight);
+    return true;
+  }
+
+  /** Charges regardless of the limits. A negative weight releases space. */
+  charge(account: Account, weight: number): void {
+    this.#free -= weight;
+    for (const counter of countersOf(account))
+      setOrDelete(this.#used, counter, (this.#used.get(counter) ?? 0) + weight || undefined);
+  }
+}
+
+function countersOf({ origin, namespace, wasAnswered }: Account): string[] {
+  return [`from ${origin}`, `in ${namespace}`, `${wasAnswered} ${origin} ${namespace}`];
+}
+
+/** Orders items so that origins take turns, as do the accounts of each origin. Keeps the order within an account. */
+export function inFairOrder<T extends Account>(items: Iterable<T>): T[] {
+  const origins = [...Map.groupBy(items, ({ origin }) => origin).values()];
+  const accountsOf = (own: T[]): T[][] => [...Map.groupBy(own, (item) => item.wasAnswered + item.namespace).values()];
+  return interleave(origins.map((own) => interleave(accountsOf(own))));
+}
+
+function interleave<T>(lists: readonly T[][]): T[] {
+  const rounds: T[][] = [];
+  for (const list of lists) for (const [round, item] of list.entries()) (rounds[round] ??= []).push(item);
+  return rounds.flat();
+}
