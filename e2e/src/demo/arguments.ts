@@ -11,8 +11,8 @@ export interface DemoArguments {
   readonly json: boolean;
   /** Path of the manifest file or directory. */
   readonly path: string;
-  /** True if the demo uses the sample manifests in e2e/demo. */
-  readonly isSample: boolean;
+  /** True if the demo drafts the policies of the sample's shop, instead of running the manifests as they are. */
+  readonly hasStory: boolean;
   /** The datastore that Typha reads. Kubernetes and etcd are populated from the manifests. */
   readonly datastore: DemoDatastore;
 }
@@ -20,20 +20,24 @@ export interface DemoArguments {
 export const DEMO_HELP = `Usage: npm start -- [--once] [-f PATH] [-o json] [--datastore file|kubernetes|etcdv3]
 
 Run a small cluster on this machine, with two Typhas and one agent per node. Each Node, Pod and workload in the manifests
-becomes a network namespace, and each pod listens on its containerPorts. The demo tests every connection between pods,
-prints a connectivity table and compares it with 'bulrushctl explain'. Edit a manifest to see the updated table and the
-propagation latency. Type 1 or 2 and press Enter to stop or start that Typha. The console is served at
-http://localhost:9097/, or on a free port if 9097 is in use.
+becomes a network namespace, and each pod listens on its containerPorts.
+
+The demo starts with a copy of e2e/demo in which the namespace shop has no policies. It observes the shop's traffic,
+suggests policies, checks them, applies them with a deadline and confirms them. Before it confirms, it tests every
+connection between pods, prints a connectivity table and compares it with 'bulrushctl explain'.
+
+Edit a manifest to see the updated table and the propagation latency. Type 1 or 2 and press Enter to stop or start that
+Typha. The console is served at http://localhost:9097/, or on a free port if 9097 is in use.
 
 The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled. If
 namespaces are not available, only the Typhas and the console run, and the verdicts are computed, not probed.
 
 Options:
-  -f, --file PATH     Read manifests from this file or directory. Default: the sample in e2e/demo.
-      --once          Print one table and exit. The exit code is 0 if there are connections and all match 'explain'.
+  -f, --file PATH     Run the manifests in this file or directory as they are, without drafting policies.
+      --once          Exit after the first run. The exit code is 0 if there are connections and all match 'explain'.
   -o, --output json   Print the results as JSON. The last line is {"probed":true,"flows":[...]}.
       --datastore T   Use the file (default), kubernetes or etcdv3 datastore. The last two start a real kube-apiserver
-                      or etcd, populated from the manifests, and require 'npm run setup:kube'.
+                      or etcd, run the manifests as they are, and require 'npm run setup:kube'.
   -h, --help          Show this help.
 `;
 
@@ -58,7 +62,8 @@ export function parseDemoArguments(args: readonly string[]): DemoArguments | "he
     const base = process.env["INIT_CWD"] ?? process.cwd();
     const path = values.file === undefined ? join(REPOSITORY, "e2e", "demo") : resolve(base, values.file);
     if (!existsSync(path)) return { error: `No such file or directory: '${path}'` };
-    return { once: values.once, json: values.output === "json", path, isSample: values.file === undefined, datastore };
+    const hasStory = values.file === undefined && datastore === "file";
+    return { once: values.once, json: values.output === "json", path, hasStory, datastore };
   } catch (error) {
     return { error: (error as Error).message };
   }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NetConnectOpts } from "node:net";
+import type { NetConnectOpts, TcpNetConnectOpts } from "node:net";
 import { join } from "node:path";
 import type { Update } from "@bulrush/model";
 import { freePorts, waitFor } from "@bulrush/testkit";
@@ -58,7 +58,7 @@ export class ControlPlane {
   }
 
   /** Returns the admin address of the first running Typha. */
-  adminAddress(): NetConnectOpts | undefined {
+  adminAddress(): TcpNetConnectOpts | undefined {
     const [replica] = this.#running;
     return replica && { host: HOST, port: replica.adminPort };
   }

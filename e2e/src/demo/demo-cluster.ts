@@ -1,14 +1,17 @@
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { formatProblem } from "@bulrush/convert";
 import { loadRepository } from "@bulrush/analysis/repository";
-import type { Update } from "@bulrush/model";
+import { type CliResult, runCli } from "@bulrush/ctl/testing";
+import { loadManifests } from "@bulrush/datastore/manifests";
+import type { Resource, Update } from "@bulrush/model";
 import { LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
 import { allFlows } from "../harness/lab/matrix.ts";
 import { FABRIC_ADDRESS } from "../harness/lab/network.ts";
 import { type LabPlan, planLab } from "../harness/lab/plan.ts";
 import { explainFlows, type ProbedFlow, probeFlows } from "../harness/lab/session.ts";
-import { directoryStore, type LabStore } from "../harness/lab/store.ts";
+import { directoryStore, type LabStore, type StoreSyncResult } from "../harness/lab/store.ts";
 import { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import type { Env } from "../harness/program.ts";
 import { issueSyncTls } from "../harness/tls.ts";
@@ -58,9 +61,8 @@ export class DemoCluster {
     const { datastore, hasKernel, typhaEnv, workDir } = options;
     const manifestDir = join(workDir, "manifests");
     mkdirSync(manifestDir, { recursive: true });
-    const agentEnv = { FELIX_FLOWLOGSLOCALREPORTER: "Enabled" };
     const lab = hasKernel
-      ? await LabCluster.create({ workDir, manifestDir, agentEnv, openStore: () => openStore(datastore, manifestDir) })
+      ? await LabCluster.create({ workDir, manifestDir, openStore: () => openStore(datastore, manifestDir) })
       : undefined;
     const store = lab?.store ?? directoryStore(manifestDir);
     const tls = lab?.tls ?? issueSyncTls();
@@ -76,16 +78,46 @@ export class DemoCluster {
     const resources = repository.resources.map(({ resource }) => resource);
     const draft = join(workDir, "draft.yaml");
     writeFileSync(draft, resources.map((resource) => `---\n${JSON.stringify(resource)}\n`).join(""));
-    renameSync(draft, join(workDir, "manifests", "resources.yaml"));
-    const { problems, updates } = await this.#store.sync(resources);
-    this.#updates = updates;
-    this.#evaluator.update(updates);
+    const stored = join(workDir, "manifests");
+    renameSync(draft, join(stored, "resources.yaml"));
+    // The manifests also replace what "bulrushctl apply" has written.
+    for (const name of readdirSync(stored))
+      if (name !== "resources.yaml") rmSync(join(stored, name), { recursive: true });
+    const { problems, updates } = await this.#sync(resources);
     this.#plan = this.#lab?.reconcile(resources, updates) ?? planLab(resources, updates);
     // An agent that starts before the Typhas listen would wait for its reconnect delay.
     await this.controlPlane.waitForSync(updates, []);
     for (const { name } of this.#plan.hosts) if (this.#lab?.hasAgent(name) === false) this.#lab.startAgent(name);
     const messages = [...repository.problems.map((problem) => formatProblem(problem)), ...problems];
     return { plan: this.#plan, notes: repository.notes, problems: messages };
+  }
+
+  /** Makes the contents of the file datastore the expected state, after `bulrushctl` has changed them. */
+  async readDatastore(): Promise<void> {
+    const { resources } = await loadManifests(join(this.#options.workDir, "manifests"));
+    await this.#sync(resources.map(({ resource }) => resource));
+  }
+
+  async #sync(resources: readonly Resource[]): Promise<StoreSyncResult> {
+    const result = await this.#store.sync(resources);
+    this.#updates = result.updates;
+    this.#evaluator.update(result.updates);
+    return result;
+  }
+
+  get hasKernel(): boolean {
+    return this.#options.hasKernel;
+  }
+
+  /** Runs `bulrushctl` with the cluster's datastore. */
+  bulrushctl(args: readonly string[]): Promise<CliResult> {
+    return runCli(args, "", this.#store.typhaEnv);
+  }
+
+  /** Returns the arguments with which `bulrushctl` reaches a running Typha. */
+  adminOption(): string[] {
+    const { host, port } = must(this.controlPlane.adminAddress(), "a running Typha");
+    return ["--admin", `http://${host}:${port}`];
   }
 
   /** Waits until every agent has applied the loaded manifests. Returns the nodes that each running Typha serves. */
@@ -96,9 +128,15 @@ export class DemoCluster {
     });
   }
 
-  /** Returns every flow between pods. Without a kernel, `connects` is computed and not probed. */
-  async flows(): Promise<ProbedFlow[]> {
-    const flows = explainFlows(this.#evaluator, allFlows(this.#plan.pods));
+  /**
+   * Probes every flow between pods, or `only` some, given as `FROM TO PROTOCOL/PORT`. Without a kernel, `connects` is
+   * computed.
+   */
+  async flows(only?: readonly string[]): Promise<ProbedFlow[]> {
+    const selected = allFlows(this.#plan.pods).filter(
+      ({ from, to, protocol, port }) => only?.includes(`${from.name} ${to.name} ${protocol}/${port}`) ?? true,
+    );
+    const flows = explainFlows(this.#evaluator, selected);
     if (this.#lab !== undefined) return probeFlows(this.#lab, flows);
     return flows.map((flow) => ({ ...flow, connects: flow.explained }));
   }

@@ -19,7 +19,7 @@ test("parseDemoArguments() parses options and reports invalid values", () => {
     once: true,
     json: true,
     path: SAMPLE,
-    isSample: false,
+    hasStory: false,
     datastore: "file",
   });
   assert.deepEqual(parseDemoArguments(["--datastore", "tape"]), { error: "Unknown datastore 'tape'" });
@@ -111,11 +111,12 @@ test("demo without namespaces runs the Typhas and says that the verdicts are com
     stderr,
     /Namespaces are not available[\s\S]*typha-2 serves no agent[\s\S]*40 flows computed, not probed/,
   );
+  assert.match(stderr, /saved record[\s\S]*breaks 0 of 6 recorded connections[\s\S]*shop\/db confirmed/);
   assert.partialDeepStrictEqual(JSON.parse(stdout), { probed: false });
   checkSample(lastFlows(stdout));
 });
 
-test("the tutorial's command prints the documented table, and ends on Ctrl-C", {
+test("the tutorial's command prints the documented steps, follows an edit of the draft, and ends on Ctrl-C", {
   skip: skipWithoutNamespaces(),
 }, async () => {
   const [block = assert.fail()] = readStep("demo");
@@ -126,6 +127,9 @@ test("the tutorial's command prints the documented table, and ends on Ctrl-C", {
   try {
     await waitFor(() => output.includes("Ctrl-C exits") || shell.exitCode !== null, { diagnostics: () => output });
     expectOutput(block, output);
+    const draft = join(/Edit (\S+) and save/.exec(output)?.[1] ?? "", "30-shop-policy.yaml");
+    writeFileSync(draft, readFileSync(draft, "utf8").replace(/ +# From shop\/web[^}]*}}[^}]*}\n/, ""));
+    await waitFor(() => /shop\/web -> shop\/api .* no longer connects/.test(output), { diagnostics: () => output });
   } finally {
     if (shell.exitCode === null) process.kill(-(shell.pid ?? assert.fail()), "SIGINT");
     await closed;

@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { formatAddress } from "@bulrush/ip";
@@ -15,18 +16,19 @@ import { TYPHA_NAMES } from "./control-plane.ts";
 import { DemoCluster } from "./demo-cluster.ts";
 import { ManifestWatcher } from "./manifest-watcher.ts";
 import { checkDatastoreBinaries } from "./open-store.ts";
+import { copySample, SAMPLE_TRAFFIC, tellStory } from "./story.ts";
 import { flowsAsJson, renderTable } from "./table.ts";
 
 /**
  * Runs the demo cluster for `npm start`.
  * ```
- *  start -> load manifests -> wait for acks -> probe and explain flows -> print table ── --once ──> exit
- *                 ^                 ^                                          │
- *                 │                 └──── the user stops or starts a Typha ────┤
- *                 └─────────────────────────── a manifest changed ─────────────┘
+ *  start -> observe, suggest, check, apply -> probe and explain flows -> confirm ── --once ──> exit
+ *                                                                          v
+ *                 a manifest changed: load, wait for acks, probe again <─ wait ─> stop or start a Typha
  * ```
  */
 const HAS_KERNEL = isInsideLab();
+const TRAFFIC_INTERVAL_MS = 3000;
 
 function progress(text: string): void {
   process.stderr.write(`${text}\n`);
@@ -81,20 +83,6 @@ function printChanges(before: readonly ProbedFlow[], after: readonly ProbedFlow[
   }
 }
 
-/** Prints the console URL and an example link that explains a denied flow. */
-function printConsoleLinks(url: string, flows: readonly ProbedFlow[]): void {
-  progress(`Typha console: ${url}`);
-  const denied = flows.find(({ connects }) => !connects);
-  if (denied === undefined) return;
-  const query = new URLSearchParams({
-    from: denied.from.name,
-    to: denied.to.name,
-    protocol: denied.protocol,
-    port: String(denied.port),
-  });
-  progress(`  why ${describeFlow(denied)} does not connect: ${url}#/explain?${query.toString()}`);
-}
-
 /** Stops or starts the Typha whose number the user typed, and reports where the agents went. */
 async function toggleTypha(cluster: DemoCluster, line: string): Promise<void> {
   const name = TYPHA_NAMES[Number(line) - 1];
@@ -103,6 +91,12 @@ async function toggleTypha(cluster: DemoCluster, line: string): Promise<void> {
   if (result === "last") return progress(`${name} is the last running Typha. Start the other one first.`);
   progress(`${result === "started" ? "Started" : "Stopped"} ${name}`);
   printAgents(await cluster.waitForSync());
+}
+
+/** Keeps the sample's pods talking, so that the console shows live traffic. */
+async function sendTrafficUntil(event: Promise<unknown>, cluster: DemoCluster): Promise<void> {
+  const isOver = event.then(() => true);
+  while (!(await Promise.race([isOver, sleep(TRAFFIC_INTERVAL_MS, false)]))) await cluster.flows(SAMPLE_TRAFFIC);
 }
 
 /** Handles manifest edits and typed commands, one at a time, until `signal` aborts. */
@@ -122,7 +116,9 @@ async function interact(
   let flows = first;
   for (;;) {
     progress(`Edit ${options.path} and save, or type 1 or 2 and Enter to stop or start that Typha. Ctrl-C exits.`);
-    const event = await Promise.race([line, change]);
+    const next = Promise.race([line, change]);
+    if (options.hasStory && HAS_KERNEL) await sendTrafficUntil(next, cluster);
+    const event = await next;
     if (typeof event === "string") {
       await toggleTypha(cluster, event);
       line = nextLine();
@@ -132,19 +128,19 @@ async function interact(
     await cluster.waitForSync();
     const elapsedMs = Math.max(0, Math.round(Date.now() - event));
     progress(`Applied the change on ${HAS_KERNEL ? "all nodes" : "the Typhas"} in ${elapsedMs} ms`);
-    const next = await cluster.flows();
-    printResults(next, options);
-    printChanges(flows, next);
-    flows = next;
+    const probed = await cluster.flows();
+    printResults(probed, options);
+    printChanges(flows, probed);
+    flows = probed;
     change = watcher.nextChange(signal);
   }
 }
 
 async function runDemo(options: DemoArguments, workDir: string, signal: AbortSignal): Promise<number> {
   const { datastore, path } = options;
-  const watcher = new ManifestWatcher(path);
+  let watcher = new ManifestWatcher(path);
   const startedMs = performance.now();
-  progress(`Reading ${options.isSample ? relative(process.cwd(), path) || path : path}`);
+  progress(`Reading ${path}${options.hasStory ? ", a copy of e2e/demo without the shop's policies" : ""}`);
   const url = consoleUrl();
   const consoleDir = join(workDir, "console");
   if (url !== undefined) await buildConsole(consoleDir);
@@ -156,10 +152,16 @@ async function runDemo(options: DemoArguments, workDir: string, signal: AbortSig
     await load(cluster);
     printAgents(await cluster.waitForSync());
     if (HAS_KERNEL) progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-    const flows = await cluster.flows();
-    const isPassed = printResults(flows, options);
+    const test = async () => {
+      // Edits count from here on. The draft has already been applied.
+      if (options.hasStory) watcher = new ManifestWatcher(path);
+      const flows = await cluster.flows();
+      return { flows, isPassed: printResults(flows, options) };
+    };
+    const { flows, isPassed } = await (options.hasStory ? tellStory(cluster, path, test) : test());
     if (options.once) return isPassed ? 0 : 1;
-    if (url !== undefined) printConsoleLinks(url, flows);
+    if (url !== undefined)
+      progress(`Typha console: ${url}\n  the traffic map: ${url}#/map${HAS_KERNEL ? "" : "?unused=1"}`);
     return interact(cluster, watcher, flows, options, signal);
   };
   try {
@@ -176,15 +178,22 @@ async function runDemo(options: DemoArguments, workDir: string, signal: AbortSig
 async function runHere(options: DemoArguments): Promise<number> {
   if (HAS_KERNEL) prepareLab();
   const workDir = mkdtempSync(join(HAS_KERNEL ? "/run" : tmpdir(), "bulrush-demo-"));
+  // Unlike the lab's /run, the temporary directory is visible to the user's editor.
+  const copy = options.hasStory ? mkdtempSync(join(tmpdir(), "bulrush-demo-")) : undefined;
   const controller = new AbortController();
   for (const name of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(name, () => controller.abort());
   try {
-    return await runDemo(options, workDir, HAS_KERNEL ? labSignal() : controller.signal);
+    if (copy !== undefined) copySample(options.path, copy);
+    return await runDemo(
+      { ...options, path: copy ?? options.path },
+      workDir,
+      HAS_KERNEL ? labSignal() : controller.signal,
+    );
   } catch (error) {
     progress(`The demo failed: ${messageOf(error)}`);
     return 1;
   } finally {
-    rmSync(workDir, { recursive: true, force: true });
+    for (const directory of [workDir, copy]) if (directory) rmSync(directory, { recursive: true, force: true });
   }
 }
 
