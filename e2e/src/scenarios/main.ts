@@ -18,7 +18,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30,
                domain-names on the real cluster: 1000)
-  --network X  Run real-cluster, no-harm, hostile-node, mistakes, conformance, release or domain-names on one
+  --network X  Run real-cluster, no-harm, hostile-node, mistakes, adopt, conformance, release or domain-names on one
                pod network: ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)

@@ -1,3 +1,4 @@
+import { adopt } from "./adopt/scenario.ts";
 import { agentChaos } from "./agent-chaos/scenario.ts";
 import { agentKill } from "./agent-kill.ts";
 import { bareHost } from "./bare-host.ts";
@@ -74,6 +75,7 @@ export const SCENARIOS: readonly Scenario[] = [
   noHarm,
   hostileNode,
   mistakes,
+  adopt,
   fleet,
   guides,
   release,

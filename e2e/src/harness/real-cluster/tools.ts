@@ -193,3 +193,21 @@ export function firstPacketPrograms(): Promise<string> {
     await install({ cwd, env: goEnvironment() })`go build -trimpath ${"-ldflags=-s -w"} -o ${directory}/go main.go`;
   });
 }
+
+/** Builds e2e/tools/otlp-receiver, the OpenTelemetry Collector's receiver, and returns its path. Needs Go. */
+export async function otlpReceiverBinary(): Promise<string> {
+  const cwd = join(TOOLS_DIRECTORY, "otlp-receiver");
+  const sources = readdirSync(cwd).map((file) => readFileSync(join(cwd, file)));
+  const build = (GOBIN: string) =>
+    install({ cwd, env: { ...goEnvironment(), GOBIN } })`go install -trimpath ${"-ldflags=-s -w"} .`;
+  return join(await cached("otlp-receiver", sources, build), "otlp-receiver");
+}
+
+/** Returns the path of the static program in e2e/tools/echo. */
+export async function echoProgram(): Promise<string> {
+  const cwd = join(TOOLS_DIRECTORY, "echo");
+  const directory = await cached("echo-program", [readFileSync(join(cwd, "main.go"))], async (target) => {
+    await install({ cwd, env: goEnvironment() })`go build -trimpath ${"-ldflags=-s -w"} -o ${target}/echo main.go`;
+  });
+  return join(directory, "echo");
+}

@@ -1,0 +1,111 @@
+// The application of the adopt scenario. A TARGET is tcp/HOST:PORT or udp/HOST:PORT, with an optional /SOURCE_ADDRESS.
+//
+//	echo serve PORT...          Echo on each port, over TCP and UDP.
+//	echo call TIMEOUT TARGET... Call all targets at once. Print "open", "timeout" or the error of each, in order.
+//	echo hold TARGET            Connect and print the outcome. When standard input ends, use the connection again.
+package main
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"os"
+	"strings"
+	"time"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+func serveTCP(listener net.Listener) {
+	for {
+		connection := must(listener.Accept())
+		go func() {
+			defer connection.Close()
+			io.Copy(connection, connection)
+		}()
+	}
+}
+
+func serveUDP(socket net.PacketConn) {
+	buffer := make([]byte, 1500)
+	for {
+		if size, peer, err := socket.ReadFrom(buffer); err == nil {
+			socket.WriteTo(buffer[:size], peer)
+		}
+	}
+}
+
+func dial(target string, timeout time.Duration) (net.Conn, error) {
+	parts := strings.Split(target, "/")
+	// Without keep-alive probes, a held connection is silent.
+	dialer := net.Dialer{Timeout: timeout, KeepAlive: -1}
+	if len(parts) > 2 {
+		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(parts[2])}
+	}
+	return dialer.Dial(parts[0], parts[1])
+}
+
+func exchange(connection net.Conn, timeout time.Duration) error {
+	connection.SetDeadline(time.Now().Add(timeout))
+	message := []byte("hello")
+	if _, err := connection.Write(message); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(connection, message)
+	return err
+}
+
+func call(target string, timeout time.Duration) error {
+	connection, err := dial(target, timeout)
+	if err != nil {
+		return err
+	}
+	defer connection.Close()
+	return exchange(connection, timeout)
+}
+
+func report(err error) {
+	switch {
+	case err == nil:
+		fmt.Println("open")
+	case os.IsTimeout(err):
+		fmt.Println("timeout")
+	default:
+		fmt.Println(err)
+	}
+}
+
+func main() {
+	switch args := os.Args[1:]; {
+	case len(args) > 0 && args[0] == "serve":
+		for _, port := range args[1:] {
+			go serveUDP(must(net.ListenPacket("udp", ":"+port)))
+			go serveTCP(must(net.Listen("tcp", ":"+port)))
+		}
+		time.Sleep(24 * time.Hour)
+	case len(args) > 1 && args[0] == "call":
+		timeout := must(time.ParseDuration(args[1]))
+		var results []chan error
+		for _, target := range args[2:] {
+			result := make(chan error)
+			results = append(results, result)
+			go func(target string) { result <- call(target, timeout) }(target)
+		}
+		for _, result := range results {
+			report(<-result)
+		}
+	case len(args) == 2 && args[0] == "hold":
+		connection := must(dial(args[1], time.Minute))
+		report(exchange(connection, time.Minute))
+		io.Copy(io.Discard, os.Stdin)
+		report(exchange(connection, time.Minute))
+	default:
+		log.Fatal("Usage: echo serve PORT... | echo call TIMEOUT TARGET... | echo hold TARGET")
+	}
+}
