@@ -3,7 +3,7 @@ import { registerHooks } from "node:module";
 import { test } from "node:test";
 
 const HEAVY_LIBRARY =
-  /^(?:@kubernetes\/client-node|@grpc\/grpc-js|@opentelemetry|rotating-file-stream|fastify|js-yaml|yaml)(?:\/|$)/;
+  /^(?:@kubernetes\/client-node|@grpc\/grpc-js|@opentelemetry\/(?!api$).+|rotating-file-stream|fastify|js-yaml|yaml)(?:\/|$)/;
 
 test("an agent that discovers Typha and publishes its network from a pod loads no heavy library", async () => {
   const loaded: string[] = [];

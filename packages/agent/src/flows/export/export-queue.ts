@@ -1,10 +1,11 @@
-import { messageOf, must, truncate } from "@bulrush/base";
-import { addFlows, type FlowGap, flowKey, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { messageOf, truncate } from "@bulrush/base";
+import { addFlows, type FlowGap, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Counter, Logger } from "@bulrush/service";
+import { type Account, Quota } from "../quota.ts";
+import { totalsOf, weightOf } from "../totals.ts";
 
+/** A flow with many labels counts as several. See {@link Quota} for the share of one namespace. */
 const MAX_QUEUED_FLOWS = 10_000;
-/** A namespace may use this share of the free space, so that a few flooded ones leave room for the others. */
-const NAMESPACE_SHARE = 1 / 4;
 const MAX_QUEUED_GAPS = 100;
 /** Bounds the size of a request, and the time for which its encoding occupies the main thread. */
 const BATCH_CHARACTERS = 128 * 1024;
@@ -37,8 +38,8 @@ export class ExportQueue {
   size = 0;
   isFailing = false;
   readonly #options: ExportQueueOptions;
-  /** By namespace, then by flow key. */
-  readonly #flows = new Map<string | undefined, Map<string, RecordedFlow>>();
+  readonly #flows = new Map<string, { readonly account: Account; readonly weight: number; flow: RecordedFlow }>();
+  readonly #quota = new Quota(MAX_QUEUED_FLOWS);
   readonly #gaps = new Map<string, FlowGap>();
   /** Limits the warnings to one per flush. */
   #hasOverflowed = false;
@@ -50,20 +51,7 @@ export class ExportQueue {
 
   add(flows: readonly RecordedFlow[], gaps: readonly FlowGap[]): void {
     for (const gap of gaps) this.#addGap(gap);
-    for (const flow of flows) {
-      const { namespace } = localEnd(flow);
-      const queued = this.#flows.get(namespace) ?? new Map<string, RecordedFlow>();
-      const key = flowKey(flow);
-      const previous = queued.get(key);
-      if (previous === undefined && queued.size >= (MAX_QUEUED_FLOWS - this.size) * NAMESPACE_SHARE) {
-        if (!this.#hasOverflowed) this.#options.logger.warn("Dropping flows: the export queue is full", { namespace });
-        this.#hasOverflowed = true;
-        this.#drop(flow, { kind: "over-limit", message: "The export queue was full", ...(namespace && { namespace }) });
-        continue;
-      }
-      if (previous === undefined) this.size++;
-      this.#flows.set(namespace, queued.set(key, addFlows(previous, flow)));
-    }
+    for (const flow of flows) this.#addFlow(flow);
   }
 
   /** Sends the queued gaps and flows, or joins the flush that is in progress. Never rejects. */
@@ -78,14 +66,14 @@ export class ExportQueue {
     this.#hasOverflowed = false;
     if (gaps.length > 0) await this.#send(gaps);
     // Flows that arrive meanwhile wait for the next flush, so that a flood cannot prolong this one.
-    const due = [...this.#flows].flatMap(([namespace, queued]) =>
-      [...queued.keys()].map((key) => ({ namespace, key })),
-    );
+    const due = [...this.#flows];
     let batch: Line[] = [];
     let characters = 0;
-    for (const [i, { namespace, key }] of due.entries()) {
+    for (const [i, [key, { account, weight, flow }]] of due.entries()) {
       if (this.isFailing) return;
-      const line = lineOf(this.#take(namespace, key));
+      this.#flows.delete(key);
+      this.#quota.charge(account, -weight);
+      const line = lineOf(flow);
       batch.push(line);
       characters += line.text.length;
       if (characters < BATCH_CHARACTERS && i < due.length - 1) continue;
@@ -96,12 +84,23 @@ export class ExportQueue {
     }
   }
 
-  #take(namespace: string | undefined, key: string): RecordedFlow {
-    const queued = must(this.#flows.get(namespace), "a queued namespace");
-    const flow = must(queued.get(key), "a queued flow");
-    queued.delete(key);
-    if (queued.size === 0) this.#flows.delete(namespace);
-    return flow;
+  #addFlow(flow: RecordedFlow): void {
+    const account = totalsOf(flow);
+    const { key, namespace } = account;
+    const queued = this.#flows.get(key);
+    if (queued !== undefined) {
+      queued.flow = addFlows(queued.flow, flow);
+      return;
+    }
+    const weight = weightOf(account);
+    if (this.#quota.admit(account, weight)) {
+      this.#flows.set(key, { account, weight, flow });
+      this.size++;
+      return;
+    }
+    if (!this.#hasOverflowed) this.#options.logger.warn("Dropping flows: the export queue is full", { namespace });
+    this.#hasOverflowed = true;
+    this.#drop(flow, { kind: "over-limit", message: "The export queue was full", ...(namespace && { namespace }) });
   }
 
   async #send(lines: readonly Line[]): Promise<void> {

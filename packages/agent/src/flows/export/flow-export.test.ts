@@ -75,7 +75,7 @@ test("an outage costs one batch, which becomes a gap, and later flows arrive sum
 test("port scans in several namespaces leave room for another namespace, and are reported as gaps", async () => {
   const { queue, target } = queueWithTarget();
   const scanners = ["a", "b", "c", "d", "e", "f"];
-  for (const namespace of scanners) queue.add(scan(namespace, 2001), []);
+  for (const namespace of scanners) queue.add(scan(namespace, 2501), []);
   queue.add(scan("shop", 100), []);
   await queue.flush();
   assert.equal(target.flows.filter(({ source }) => source.namespace === "shop").length, 100);
@@ -83,7 +83,7 @@ test("port scans in several namespaces leave room for another namespace, and are
     target.gaps.map(({ namespace }) => namespace),
     scanners,
   );
-  assert.equal(target.flows.length + target.dropped, 6 * 2001 + 100);
+  assert.equal(target.flows.length + target.dropped, 6 * 2501 + 100);
 });
 
 test("the file is rotated between lines, and old files are deleted across restarts", async () => {
