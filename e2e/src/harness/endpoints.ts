@@ -1,5 +1,6 @@
 /** Clients for the HTTP endpoints of a process on 127.0.0.1. All reject if the port is not open. */
 import type { ClientView, StatusView } from "@bulrush/proto/admin";
+import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 
 function get(port: number, path: string): Promise<Response> {
   return fetch(`http://127.0.0.1:${port}${path}`);
@@ -27,4 +28,11 @@ export async function fetchStatus(port: number): Promise<StatusView> {
 
 export async function fetchClients(port: number): Promise<readonly ClientView[]> {
   return ((await (await get(port, "/api/v1/clients")).json()) as { clients: ClientView[] }).clients;
+}
+
+export async function fetchFlows(port: number, query: FlowQuery): Promise<FlowRecord> {
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(query) };
+  const response = await fetch(`http://127.0.0.1:${port}/api/v1/flows`, request);
+  if (!response.ok) throw new Error(`Failed to query flows: ${await response.text()}`);
+  return (await response.json()) as FlowRecord;
 }
