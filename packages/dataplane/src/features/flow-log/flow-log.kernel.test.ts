@@ -165,9 +165,11 @@ kernelTests(import.meta.filename, () => {
   });
 
   it("names the deciding rule, the isolating policy, the Log rule and the staged verdict", options, async () => {
-    const audit = policy(AUDIT, [rule("log", onPort(6, 80)), rule("deny", onPort(17, 7)), rule("pass")]);
+    const audit = policy(AUDIT, [rule("log", onPort(6, 80)), rule("deny", onPort(17, 7)), rule("pass")], [], {
+      tier: "first",
+    });
     const tiers = [tier("first", [AUDIT]), tier("default", [DB, NEXT])];
-    const messages = [...PODS, ...ISOLATED, { ...audit, policy: { ...audit.policy, tier: "first" } }];
+    const messages = [...PODS, ...ISOLATED, audit];
     const flows = await record(
       [...messages, policy(NEXT, [rule("allow", onPort(17, 8))]), pod("b", 3, tiers)],
       async () => {
