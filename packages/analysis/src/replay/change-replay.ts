@@ -30,6 +30,8 @@ export interface ReplayResult {
   readonly replayed: number;
   /** How many of them are denied both before and after the change. */
   readonly alreadyDenied: number;
+  /** How many of them are TCP attempts that never succeeded, and that the change may deny. They are in neither list. */
+  readonly neverConnected: number;
 }
 
 type Outcome = "kept" | "already-denied" | "broken" | "unknown";
@@ -56,6 +58,7 @@ export class ChangeReplay {
   readonly #connections = new Map<string, RecordedFlow[]>();
   readonly #found = { broken: [] as BrokenConnection[], unknown: [] as BrokenConnection[] };
   #alreadyDenied = 0;
+  #neverConnected = 0;
 
   /** @param changed The namespaces whose policies differ between the states. "" stands for all. */
   constructor(before: Replayer, after: Replayer, changed: ReadonlySet<string>) {
@@ -81,7 +84,10 @@ export class ChangeReplay {
         yield;
       }
       const byOutcome = Object.groupBy(findings, ({ outcome }) => outcome);
-      if (byOutcome.broken) this.#found.broken.push(summarize(byOutcome.broken));
+      // Unlike UDP, TCP cannot work one way, so a scan or a refused client has nothing to lose.
+      const isFutile = flows.every(({ protocol, answered }) => protocol === "tcp" && answered === 0);
+      if (isFutile && (byOutcome.broken || byOutcome.unknown)) this.#neverConnected++;
+      else if (byOutcome.broken) this.#found.broken.push(summarize(byOutcome.broken));
       else if (byOutcome.unknown) this.#found.unknown.push(summarize(byOutcome.unknown));
       else if (byOutcome["already-denied"]) this.#alreadyDenied++;
     }
@@ -94,7 +100,13 @@ export class ChangeReplay {
         (a, b) => Math.sign(b.answered) - Math.sign(a.answered) || b.count - a.count || b.lastMs - a.lastMs,
       ),
     );
-    return { broken, unknown, replayed: this.#connections.size, alreadyDenied: this.#alreadyDenied };
+    return {
+      broken,
+      unknown,
+      replayed: this.#connections.size,
+      alreadyDenied: this.#alreadyDenied,
+      neverConnected: this.#neverConnected,
+    };
   }
 
   /** Both states get the same assumptions, so that an unknown that the change does not touch raises no doubt. */

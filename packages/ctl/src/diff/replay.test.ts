@@ -29,7 +29,9 @@ const toOutside = (fields: Partial<RecordedFlow>): RecordedFlow => ({
 });
 
 test("diff --flows lists answered connections, then one-way traffic, and summarizes a scan", async () => {
-  const scan = Array.from({ length: 100 }, (_, i) => toOutside({ port: i + 1, count: 1, answered: 0 }));
+  const scan = Array.from({ length: 100 }, (_, i) =>
+    toOutside({ protocol: "udp", port: i + 1, count: 1, answered: 0 }),
+  );
   const flows = [...scan, toOutside({ protocol: "udp", port: 514, answered: 0 }), FLOW];
   const { code, out } = await diff(flows, "--enforce-staged", "--recorded-only");
   assert.equal(code, 1);
@@ -42,6 +44,12 @@ test("diff --flows lists answered connections, then one-way traffic, and summari
   assert.match(out, /^Not shown: 96 unanswered.*\nObserved 2026-01-01/m);
   const json = JSON.parse((await diff(flows, "--enforce-staged", "-o", "json")).out) as { replay: { broken: [] } };
   assert.equal(json.replay.broken.length, 102);
+});
+
+test("a TCP attempt that never succeeded does not fail the check", async () => {
+  const { code, out } = await diff([toOutside({ answered: 0 })], "--enforce-staged", "--recorded-only");
+  assert.equal(code, 0);
+  assert.match(out, /breaks 0 of 1 .*\nNot counted as broken: 1 TCP connection /);
 });
 
 test("diff --recorded-only passes only if the whole record was read", async () => {

@@ -60,7 +60,7 @@ export interface ReplayReport {
 export function replayReport(replay: Replay): ReplayReport {
   if ("unavailable" in replay)
     return { title: "Recorded connections were not checked", rows: [], notes: replay.unavailable.split("\n") };
-  const { broken, unknown, replayed, alreadyDenied, gaps } = replay;
+  const { broken, unknown, replayed, alreadyDenied, neverConnected, gaps } = replay;
   const listed = new Map<string, number>();
   const isListed = ({ answered, from, to, traffic }: BrokenConnection): boolean => {
     const keys = answered > 0 ? [] : [from, `${to} ${traffic}`];
@@ -80,6 +80,9 @@ export function replayReport(replay: Replay): ReplayReport {
     notes: [
       ...(omitted > 0 ? [`Not shown: ${pluralize(omitted, "unanswered connection")}, which -o json lists`] : []),
       ...(alreadyDenied > 0 ? [`The baseline already denies ${pluralize(alreadyDenied, "recorded connection")}`] : []),
+      ...(neverConnected > 0
+        ? [`Not counted as broken: ${pluralize(neverConnected, "TCP connection")} that never got a reply`]
+        : []),
       `Observed ${periodText(replay)}`,
       ...gapTexts(gaps),
     ],
