@@ -71,4 +71,6 @@ export type WarningCode = (typeof WARNING_CODES)[number];
 export interface Warning extends Pick<Issue, "path" | "message"> {
   readonly code: WarningCode;
   readonly entry: ManifestResource;
+  /** For `selector-matches-nothing`: the selector in v1 form. */
+  readonly selector?: string;
 }

@@ -63,7 +63,7 @@ export function validateManifests(
     byEntry.set(entry, found);
   }
   const validResources = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
-  for (const { entry, ...warning } of lint(validResources, updates)) {
+  for (const { entry, selector: _selector, ...warning } of lint(validResources, updates)) {
     if (ignored.includes(warning.code)) continue;
     const { workload }: RepositoryResource = entry;
     const problem = problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source);

@@ -67,7 +67,8 @@ export function writeOf(
 }
 
 /**
- * Returns a replay of a write, and the flows to run it on. `isPartial` is set if these omit some that it may affect.
+ * Returns a replay of a write, the state after it, and the flows to run it on. `isPartial` is set if these omit some
+ * that it may affect.
  *
  * @throws RangeError if a policy is too large.
  */
@@ -78,7 +79,12 @@ export function* prepareReplay(
   nowMs: number,
 ): Generator<
   void,
-  { readonly replay: ChangeReplay; readonly flows: readonly RecordedFlow[]; readonly isPartial: boolean }
+  {
+    readonly replay: ChangeReplay;
+    readonly flows: readonly RecordedFlow[];
+    readonly isPartial: boolean;
+    readonly after: Replayer;
+  }
 > {
   const { namespace } = write;
   const before = new Replayer({ updates: [] }, { namespace });
@@ -139,7 +145,7 @@ export function* prepareReplay(
   // The peers of Kubernetes policies are never network sets.
   if (policies.some(({ key }) => key.type === "Policy" && !isKubernetesPolicy(key.kind)))
     yield* loadStored(index.updates("set", ""));
-  return { replay: new ChangeReplay(before, after, new Set([namespace ?? ""])), flows, isPartial };
+  return { replay: new ChangeReplay(before, after, new Set([namespace ?? ""])), flows, isPartial, after };
 }
 
 function* load(updates: Iterable<Update>, states: readonly Replayer[]): Generator<void> {

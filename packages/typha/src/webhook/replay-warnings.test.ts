@@ -8,7 +8,7 @@ import * as v from "valibot";
 import type { FlowAccess } from "../flows/flow-access.ts";
 import { testFlow, testPeer, testRecord } from "../testing/flows.ts";
 import { testPipeline } from "../testing/pipeline.ts";
-import { replayWarnings } from "./replay-warnings.ts";
+import { type ReplayContext, replayWarnings } from "./replay-warnings.ts";
 import { ReviewQueue } from "./review-queue.ts";
 import { admissionReview } from "./review.ts";
 import { StoredIndex } from "./stored-index.ts";
@@ -34,11 +34,12 @@ interface Options extends Partial<FlowAccess> {
   readonly stored?: readonly Resource[];
   /** A user may read the namespace of the same name. */
   readonly username?: string;
+  readonly decision?: ReplayContext["decision"];
   readonly clock?: ManualClock;
 }
 
-function warn(oldObject: Resource | null, written: Resource | null, options: Options = {}): Promise<string[]> {
-  const { stored = [], username = "admin", clock = new ManualClock() } = options;
+function warn(oldObject: Resource | null, written: Resource | null, options: Options = {}): Promise<readonly string[]> {
+  const { stored = [], username = "admin", clock = new ManualClock(), decision = { warnings: [] } } = options;
   const { cache } = testPipeline();
   cache.publish({ updates: convertResources([stored, oldObject ?? []].flat()).updates, nowMs: 0 });
   const body = JSON.stringify({ request: { uid: "1", userInfo: { username }, object: written, oldObject } });
@@ -48,7 +49,7 @@ function warn(oldObject: Resource | null, written: Resource | null, options: Opt
     ...options,
   };
   const queue = new ReviewQueue(clock, async () => {});
-  const context = { index: new StoredIndex(cache), flows, queue, clock, startMs: clock.monotonicMs() };
+  const context = { index: new StoredIndex(cache), flows, queue, clock, decision, startMs: clock.monotonicMs() };
   return replayWarnings(v.parse(admissionReview, body).request, context);
 }
 
@@ -89,6 +90,13 @@ test("checks network sets, tiers and staged policies", async () => {
     await warn(null, object(kind, "shop/allow", { stagedAction: "Delete" }), { stored: [DENY, allow({})] }),
     expected,
   );
+});
+
+test("drops the warning that a selector matches nothing if it matches a recorded workload", async () => {
+  const unmatched = new Map(Object.entries({ idle: "app == 'db'", typo: "app == 'bd'" }));
+  const decision = { warnings: ["idle", "typo", "other"], unmatched };
+  assert.deepEqual(await warn(null, allow({}), { decision }), ["typo", "other"]);
+  assert.deepEqual(await warn(null, allow({}), { decision, username: "bank" }), decision.warnings);
 });
 
 test("names only what the requester may read", async () => {

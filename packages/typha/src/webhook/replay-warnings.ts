@@ -2,11 +2,11 @@
 import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { abortable, type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
 import { formatDeadline } from "@bulrush/model";
-import type { FlowPeer } from "@bulrush/proto/flows";
+import { type FlowPeer, localEnd } from "@bulrush/proto/flows";
 import type { FlowAccess } from "../flows/flow-access.ts";
 import { prepareReplay, writeOf } from "./replay-state.ts";
 import type { ReviewQueue } from "./review-queue.ts";
-import { type AdmissionRequest, MAX_WARNING_LENGTH, resourceOf } from "./review.ts";
+import { type AdmissionRequest, type AdmissionResponse, MAX_WARNING_LENGTH, resourceOf } from "./review.ts";
 import type { StoredIndex } from "./stored-index.ts";
 
 /** The ends of the phases, in milliseconds from the request's arrival. The response is due at 500. */
@@ -21,31 +21,51 @@ export interface ReplayContext {
   readonly clock: Clock;
   /** The monotonic time at which the request arrived. */
   readonly startMs: number;
+  readonly decision: Pick<AdmissionResponse, "warnings" | "unmatched">;
 }
 
-/** Returns the warnings for an admitted request. Rejects if the record cannot be read and replayed in time. */
-export function replayWarnings(request: AdmissionRequest, context: ReplayContext): Promise<string[]> {
+/**
+ * Returns the warnings for an admitted request: the broken connections, and then those of the decision that the record
+ * does not refute. Rejects if the record cannot be read and replayed in time.
+ */
+export function replayWarnings(request: AdmissionRequest, context: ReplayContext): Promise<readonly string[]> {
   return within("all", context, (signal) => findWarnings(request, context, signal));
 }
 
-async function findWarnings(request: AdmissionRequest, context: ReplayContext, signal: AbortSignal): Promise<string[]> {
+async function findWarnings(
+  request: AdmissionRequest,
+  context: ReplayContext,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   const { object, oldObject, userInfo: user } = request;
-  const { index, flows, clock } = context;
-  if (user === undefined) return [];
+  const { index, flows, clock, decision } = context;
+  if (user === undefined) return decision.warnings;
   if (remainingMs("query", context) === 0) throw new Error("No time is left to query the flow record");
   const write = writeOf(resourceOf(oldObject), resourceOf(object), index, clock.nowMs());
-  if (write === undefined || !(await flows.canRead(user, write.namespace))) return [];
+  if (write === undefined || !(await flows.canRead(user, write.namespace))) return decision.warnings;
   signal.throwIfAborted();
   const { namespace } = write;
   const record = await flows.query(
     { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) },
     { caller: user.username ?? "", timeoutMs: remainingMs("query", context), signal },
   );
-  if (record.nodes === 0) return [];
+  if (record.nodes === 0) return decision.warnings;
   const prepared = await inSlices(prepareReplay(write, record.flows, index, clock.nowMs()), namespace, context);
   if (!prepared.done) throw new Error("No time is left to replay the flow record");
-  const { replay, flows: affected, isPartial } = prepared.value;
+  const { replay, flows: affected, isPartial, after } = prepared.value;
   const { done } = await inSlices(replay.run(affected), namespace, context);
+  const lint = new Set(decision.warnings);
+  // A CronJob between its runs has no pods, but a selector for it is no mistake.
+  function* dropRefuted(): Generator<void> {
+    for (const [text, selector] of decision.unmatched ?? [])
+      for (const peer of record.flows.map(localEnd)) {
+        const isReadable = namespace === undefined || peer.namespace === namespace;
+        if (isReadable && peer.labels !== undefined && after.maySelect(selector, peer)) lint.delete(text);
+        if (!lint.has(text)) break;
+        yield;
+      }
+  }
+  await inSlices(dropRefuted(), namespace, context);
   const { broken, unknown } = replay.result();
   const found = [...broken, ...unknown].sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered));
 
@@ -77,7 +97,7 @@ async function findWarnings(request: AdmissionRequest, context: ReplayContext, s
   // Every restart of an agent leaves a gap for 30 days, which must not put a warning on every write.
   else if (gaps.length > 0 && found.length > 0)
     warnings.push("The flow record is incomplete, so more connections may break; bulrushctl flows lists its gaps");
-  return warnings.map((text) => truncate(printable(text), MAX_WARNING_LENGTH - 3));
+  return [...warnings.map((text) => truncate(printable(text), MAX_WARNING_LENGTH - 3)), ...lint];
 }
 
 /** Runs steps in the namespace's turns of the review queue, until they end or the time is up. */

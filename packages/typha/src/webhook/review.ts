@@ -58,7 +58,11 @@ export interface AdmissionResponse {
   readonly allowed: boolean;
   readonly status?: { readonly code: number; readonly message: string };
   readonly warnings: readonly string[];
+  /** Not for the API server: the selector of each warning that a selector matches nothing, by the warning's text. */
+  readonly unmatched?: ReadonlyMap<string, string>;
 }
+
+type Finding = Problem & { readonly selector?: string | undefined };
 
 export interface ReviewContext {
   readonly nowMs: number;
@@ -81,15 +85,20 @@ export function review(request: AdmissionRequest, context: ReviewContext): Admis
   const [errors = [], warnings = []] = ["error", "warning"].map((wanted) =>
     problems.filter(({ severity }) => severity === wanted),
   );
+  const lines = format(warnings, MAX_WARNING_LENGTH);
+  const unmatched = warnings
+    .slice(0, MAX_MESSAGES)
+    .flatMap(({ selector }, i) => (selector === undefined ? [] : [[lines[i] ?? "", selector] as const]));
   return {
     uid: request.uid,
     allowed: errors.length === 0,
     ...(errors.length > 0 && { status: { code: 403, message: format(errors, MAX_ERROR_LENGTH).join("\n") } }),
-    warnings: format(warnings, MAX_WARNING_LENGTH),
+    warnings: lines,
+    ...(unmatched.length > 0 && { unmatched: new Map(unmatched) }),
   };
 }
 
-function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewContext): readonly Problem[] {
+function findProblems({ object, oldObject }: AdmissionRequest, context: ReviewContext): readonly Finding[] {
   if (!object) return [];
   // Such a write changes only finalizers, owners or the status.
   if (oldObject && sameValue({ ...object, status: 0 }, { ...oldObject, status: 0 })) return [];
@@ -160,8 +169,8 @@ function isError({ severity }: Problem): boolean {
   return severity === "error";
 }
 
-function asWarning({ path = [], message }: Pick<Problem, "path" | "message">): Problem {
-  return { severity: "warning", path, message };
+function asWarning({ path = [], message, selector }: Pick<Finding, "path" | "message" | "selector">): Finding {
+  return { severity: "warning", path, message, selector };
 }
 
 function format(problems: readonly Problem[], maxLength: number): string[] {

@@ -61,10 +61,9 @@ export function serveWebhook({
     name: "bulrush_typha_admission_replays_skipped",
     help: "Admitted writes that could not be checked against the flow record in time",
   });
-  const skipReplay = (error: unknown): string[] => {
+  const skipReplay = (error: unknown): undefined => {
     skippedReplays.inc();
     logger.debug("Skipped the check for broken connections", { error: messageOf(error) });
-    return [];
   };
   let bufferedBytes = 0;
   if (!existsSync(config.WebhookTokenFile))
@@ -109,10 +108,13 @@ export function serveWebhook({
         const cluster = ledger && request.getDecorator("isAuthenticated") ? { index, ledger } : undefined;
         const decision = review(parsed.output.request, { nowMs: clock.nowMs(), budget, cluster });
         count(decision.allowed ? "allowed" : "denied");
-        const context = { index, flows, queue, clock, startMs };
-        const broken =
-          cluster && decision.allowed ? await replayWarnings(parsed.output.request, context).catch(skipReplay) : [];
-        const response = { ...decision, warnings: [...broken, ...decision.warnings] };
+        const context = { index, flows, queue, clock, startMs, decision };
+        const replayed =
+          cluster && decision.allowed
+            ? await replayWarnings(parsed.output.request, context).catch(skipReplay)
+            : undefined;
+        const { uid, allowed, status, warnings } = decision;
+        const response = { uid, allowed, status, warnings: replayed ?? warnings };
         void reply.send({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response });
       } catch (error) {
         void reply.send(error);

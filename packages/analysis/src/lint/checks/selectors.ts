@@ -70,7 +70,7 @@ function* emptyMatchWarnings(
   // A policy in "default" that would match elsewhere probably lacks its namespace.
   if (!inventory.hasEndpointsInScope(selector) && (key.namespace !== "default" || hint === "")) return;
   const message = `The selector matches nothing in ${inventory.place}, so ${effect}${hint}`;
-  yield { code: "selector-matches-nothing", entry, path, message };
+  yield { code: "selector-matches-nothing", entry, path, message, selector };
 }
 
 /** Returns a hint that lists the other namespaces in which a selector would match, or "" if there are none. */
