@@ -12,6 +12,8 @@ export interface Workload {
   readonly selector: StringMap;
   /** Its controller as `Kind/name`, such as the Deployment of a ReplicaSet. */
   readonly owner?: string;
+  /** The TCP ports that the kubelet probes, if any. */
+  readonly probePorts?: readonly number[];
 }
 
 /** A resource that is in a repository, or that a cluster running the repository would have. */

@@ -83,6 +83,17 @@ export function asWorkloadProblem(problem: Problem, { kind, name }: Workload): P
   return { ...problem, kind, name, ...(problem.path && { path: workloadPath(kind, problem.path) }) };
 }
 
+function probePortsOf({ containers, initContainers }: JsonObject): number[] {
+  return [containers, initContainers].flat().flatMap((container) => {
+    const named = [objectAt(container)["ports"]].flat().filter(isObject);
+    return ["startupProbe", "readinessProbe", "livenessProbe"]
+      .flatMap((probe) => Object.values(objectAt(container, probe)))
+      .map((handler) => objectAt(handler)["port"])
+      .map((port) => (typeof port === "string" ? named.find(({ name }) => name === port)?.["containerPort"] : port))
+      .filter((port) => typeof port === "number");
+  });
+}
+
 /** Reads an object that passes {@link isWorkload} as a Pod of the same name, without a node or an address. */
 export function readWorkload(
   { value, position, lineOf }: ManifestObject,
@@ -99,6 +110,8 @@ export function readWorkload(
   const owner = controllerOf(metadata);
   // A Deployment keeps its old ReplicaSets, scaled to zero, for rollbacks.
   if (owner !== undefined && spec["replicas"] === 0) return { resources: [], problems: [] };
+  const template = objectAt(value, ...templatePath(kind));
+  const probePorts = probePortsOf(objectAt(template, "spec"));
   const workload: Workload = {
     kind,
     name: typeof name === "string" ? name : "",
@@ -108,8 +121,8 @@ export function readWorkload(
       ...(["ReplicationController", "DeploymentConfig"].includes(kind) ? [] : ["matchLabels"]),
     ) as StringMap,
     ...(owner !== undefined && { owner }),
+    ...(probePorts.length > 0 && { probePorts }),
   };
-  const template = objectAt(value, ...templatePath(kind));
   if (Object.keys(template).length === 0) {
     const problem: Problem = { severity: "error", message: "Expected a pod template", source: position };
     return { resources: [], problems: [{ ...problem, kind, name: workload.name, path: templatePath(kind) }] };

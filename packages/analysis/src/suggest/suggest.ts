@@ -3,7 +3,7 @@ import { isStaged } from "@bulrush/calc";
 import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
 import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
-import { localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { type BrokenConnection, replayChange } from "../replay/change-replay.ts";
 import { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
@@ -42,7 +42,7 @@ const OMISSIONS = {
   unknown: "No rule for addresses that may have been a pod's",
   untrusted: "No rule for flows that are incomplete, or whose node is not known to have run the workload",
   local:
-    "No rule is needed from a pod itself, or from its own node, as for probes. Add one if the client can be another replica or run on another node",
+    "No rule for connections from a pod itself or from its own node, which need none. Add one if the client can be another replica or run on another node",
 };
 
 /** Drafts the policies of a namespace, and replays the flows against them. See docs/design/flows.md. */
@@ -67,9 +67,15 @@ export function suggestPolicies(input: SuggestInput): Draft {
   );
   const answered = flows.filter((flow) => flow.answered > 0);
   const { broken, unknown } = replayChange(state, { updates: [...kept, ...added] }, answered);
-  const drafted = new Set(usable.map(flowText));
+  // A rule for one node lists all of them.
+  const textOf = (flow: RecordedFlow): string => flowText(flow).replace(/^node:\S+/, "a node");
+  const isProbe = ({ source, destination, node, protocol, port = 0 }: RecordedFlow): boolean =>
+    peerName(source) === `node:${node}` &&
+    protocol === "tcp" &&
+    around.workloads.of(destination)?.probePorts?.includes(port) === true;
+  const drafted = new Set(usable.map(textOf));
   const omitted = (reason: keyof typeof OMISSIONS): string[] => {
-    const texts = (byOmission.get(reason) ?? []).map(flowText);
+    const texts = (byOmission.get(reason) ?? []).filter((flow) => !isProbe(flow)).map(textOf);
     return listed(OMISSIONS[reason], new Set(texts).difference(drafted));
   };
   return {
@@ -79,9 +85,9 @@ export function suggestPolicies(input: SuggestInput): Draft {
       .filter(({ severity }) => severity === "error")
       .map(formatProblem),
     broken: broken.map(brokenText),
-    notes: (["denied", "local"] as const).flatMap(omitted),
+    notes: omitted("denied"),
     warnings: [
-      ...(["unanswered", "unknown", "untrusted"] as const).flatMap(omitted),
+      ...(["unanswered", "unknown", "untrusted", "local"] as const).flatMap(omitted),
       ...listed(
         "The replay cannot tell whether the draft allows",
         unknown.map(({ flow }) => flowText(flow)),

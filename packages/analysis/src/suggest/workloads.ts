@@ -24,6 +24,8 @@ export interface Workload {
   readonly pods: Map<string, StringMap>;
   /** False if only the record has it. */
   readonly exists: boolean;
+  /** The TCP ports of the probes in its template. */
+  readonly probePorts?: readonly number[];
 }
 
 /** Every pod of a Job has these labels, with a value that changes with each run. */
@@ -59,10 +61,10 @@ export class Workloads {
     for (const { resource, workload } of pods) {
       if (workload === undefined || /^(?:CronJob|Deployment)\//.test(workload.owner ?? "")) continue;
       const { namespace = "default", labels = {} } = resource.metadata;
-      const { kind, name, selector } = workload;
+      const { kind, name, selector, probePorts = [] } = workload;
       // A Job's selector is the UID of one run.
       const own = kind === "Job" ? [] : termsOf(Object.entries(selector));
-      this.#add({ namespace, name, kind, exists: true }, labels, own);
+      this.#add({ namespace, name, kind, exists: true, probePorts }, labels, own);
     }
     for (const { resource, workload } of pods) {
       if (workload !== undefined || isFinishedPod(resource as PodResource)) continue;

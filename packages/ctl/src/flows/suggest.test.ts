@@ -32,7 +32,7 @@ const FLOWS: readonly RecordedFlow[] = [
   testFlow(WEB, external("198.51.100.9"), { protocol: "udp", port: 8125, answered: 0 }),
   ...Array.from({ length: 20 }, (_, i) => ingress(external(`203.0.${i}.1`), WEB, { port: 8080, ...via("shop/web") })),
   ingress(node("b", "10.244.2.0"), DB, { port: 9187 }),
-  ingress(node("a", "10.244.1.1"), DB, { port: 8081 }),
+  ...[8081, 8082, 9187].map((port) => ingress(node("a", "10.244.1.1"), DB, { port })),
   ingress({ kind: "hidden", namespace: "audit", name: "", address: "" }, DB, { port: 9000 }),
   ingress({ ...external("10.244.2.77"), kind: "unknown" }, DB, { port: 5432 }),
 ];
@@ -86,6 +86,7 @@ test("suggest says what the record could not show", async () => {
     /without answered traffic.*CronJob backup \(it may not have run\), Deployment canary/,
     /no reply.*shop\/web -> 198.51.100.9 UDP 8125/,
     /may have been a pod's: 10.244.2.77/,
+    /^warning: .*run on another node: a node -> shop\/db TCP 8082$/m,
     /no lasting label.*: report/,
     /DNS is denied.*: report/,
     /widened \d+ addresses to all public IPv4 addresses/,

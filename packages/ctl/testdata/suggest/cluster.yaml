@@ -17,7 +17,10 @@ kind: StatefulSet
 metadata: {name: db, namespace: shop}
 spec:
   selector: {matchLabels: {store: db}}
-  template: {metadata: {labels: {store: db}}, spec: {containers: [{name: c, image: i}]}}
+  template:
+    metadata: {labels: {store: db}}
+    spec:
+      containers: [{name: c, image: i, ports: [{name: health, containerPort: 8081}], livenessProbe: {httpGet: {port: health}}}]
 ---
 apiVersion: batch/v1
 kind: CronJob
