@@ -20,7 +20,7 @@ test("the console stays bounded with many agents and namespaces", { skip: skipWi
   // Namespaces with denied flows are never grouped.
   await open("map?unused=1");
   await page.waitForSelector(".drawing:has(.edge.unused) [data-id='namespace:lab namespace:shop denied']");
-  assert.ok((await page.$$(".box")).length < 20);
+  assert.ok((await page.$$(".box:not(.bundle)")).length < 20);
 
   // The five pods of each Deployment are one workload.
   await open("map?unused=1&namespace=team-297&search=team-298");

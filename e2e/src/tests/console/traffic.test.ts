@@ -137,6 +137,17 @@ test("a port scan and an address scan each add one edge", { skip }, async () => 
   await assertReadable();
 });
 
+test("denials between all pairs of workloads give one edge per destination", { skip }, async () => {
+  const names = ["a", "b", "c", "d", "e", "f"].map((name) => `mesh/${name}`);
+  const denialsTo = (to: string) =>
+    names.filter((from) => from !== to).flatMap((from) => connection(from, to, 80, { decision: isolation(to) }));
+  await open("map", names.flatMap(denialsTo));
+  await click(shape("denied:mesh/a"));
+  await waitForText(page, /mesh\/b → mesh\/a[\s\S]*mesh\/f → mesh\/a/);
+  assert.equal(await count(".edge"), names.length);
+  await assertReadable();
+});
+
 test("the rule that is offered for a denied flow allows it", { skip }, async (t) => {
   await open("flows", shopTraffic());
   await waitForText(page, /203\.0\.113\.9/);

@@ -9,7 +9,7 @@ export type Scope = Readonly<Record<"namespace" | "app" | "workload", string>>;
 
 export interface Box {
   readonly id: string;
-  readonly kind: "workload" | "group" | "outside";
+  readonly kind: "workload" | "group" | "outside" | "bundle";
   readonly name: string;
   /** The second line of text. */
   readonly note: string;
@@ -40,7 +40,9 @@ const MAX_DENSE_EDGES = 80;
 /** A map that must leave out boxes anyway keeps fewer, because each has edges to the merged box. */
 const MAX_KEPT_BOXES = 12;
 const MAX_KEPT_EDGES = 22;
-const MAX_UNUSED_SOURCES = 2;
+/** With more edges, those of a box with many denied or unused sources are bundled. */
+const MAX_UNBUNDLED_EDGES = 20;
+const MIN_BUNDLE = 3;
 const MAX_LISTED_PORTS = 3;
 
 type Detail = "workload" | "app" | "namespace" | "cluster";
@@ -54,7 +56,6 @@ const LEVELS: readonly (readonly [Detail, Detail, Detail])[] = [
 ];
 
 const OUTSIDE = { node: "Nodes", client: "External clients", server: "External servers", unknown: "Unknown addresses" };
-const MANY: Box = { id: "many", kind: "outside", name: "Many sources", note: "" };
 
 /** Returns the most detailed map of the scope that fits. */
 export function buildMap(all: readonly Link[], scope: Scope): TrafficMap {
@@ -74,8 +75,9 @@ export function buildMap(all: readonly Link[], scope: Scope): TrafficMap {
       })),
     );
     const map = toMap(edges, []);
-    const maxEdges = map.boxes.length <= FEW_BOXES ? MAX_DENSE_EDGES : MAX_EDGES;
-    if (map.boxes.length <= MAX_BOXES && map.edges.length <= maxEdges) return map;
+    const boxes = map.boxes.filter(({ kind }) => kind !== "bundle");
+    const maxEdges = boxes.length <= FEW_BOXES ? MAX_DENSE_EDGES : MAX_EDGES;
+    if (boxes.length <= MAX_BOXES && map.edges.length <= maxEdges) return map;
   }
   return keepImportant(edges);
 }
@@ -128,15 +130,22 @@ function toMap(all: readonly Edge[], others: readonly Box[]): TrafficMap {
     ({ source, target, status }) =>
       source.id !== target.id || (status === "allowed" ? source.kind === "workload" : status !== "unused"),
   );
-  // A port that is open to everyone would otherwise have an edge from every box.
-  const unused = Map.groupBy(
-    drawn.filter(({ status }) => status === "unused"),
-    ({ target }) => target.id,
-  );
-  const isCrowded = ({ status, target }: Edge): boolean =>
-    status === "unused" && (unused.get(target.id)?.length ?? 0) > MAX_UNUSED_SOURCES;
-  const edges = mergeEdges(drawn.map((edge) => (isCrowded(edge) ? { ...edge, source: MANY } : edge)));
+  const edges = drawn.length > MAX_UNBUNDLED_EDGES ? bundle(drawn) : drawn;
   return { boxes: boxesOf([...all.filter(({ status }) => status !== "unused"), ...edges]), edges, others };
+}
+
+/** A connectivity test, or a port that is open to everyone, would otherwise join every pair of boxes. */
+function bundle(edges: readonly Edge[]): Edge[] {
+  const groups = Map.groupBy(edges, ({ status, target }) => `${status}:${target.id}`);
+  return mergeEdges(
+    [...groups].flatMap(([id, members]) => {
+      const isExact = members.every(({ source }) => source.kind === "workload");
+      const source: Box = { id, kind: "bundle", name: `${members.length}${isExact ? "" : "+"} sources`, note: "" };
+      return members.map((edge) =>
+        edge.status === "allowed" || members.length < MIN_BUNDLE ? edge : { ...edge, source },
+      );
+    }),
+  );
 }
 
 function mergeEdges(edges: readonly Edge[]): Edge[] {

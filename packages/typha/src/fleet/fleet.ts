@@ -85,7 +85,10 @@ export class Fleet {
   /** Returns the other known replicas, which include this one until it has recognized itself. */
   async otherReplicas(): Promise<{ replicas: readonly TyphaReplica[]; discoveryError: string | undefined }> {
     const discoveryError = await this.#discover();
-    return { replicas: this.#replicas.filter(({ id }) => id !== this.#self?.id), discoveryError };
+    const replicas = this.#replicas
+      .filter(({ id }) => id !== this.#self?.id)
+      .map((replica) => ({ ...replica, name: replica.name ?? this.#past.nameAt(replica.addresses[0] ?? "") }));
+    return { replicas, discoveryError };
   }
 
   /** Copies the other replicas' histories until `signal` aborts, because users open the console after one has failed. */
@@ -159,7 +162,7 @@ export class Fleet {
     }
     const [address = id] = addresses;
     return {
-      name: name ?? this.#past.nameAt(address) ?? address,
+      name: name ?? address,
       address,
       error: errors.join("; "),
       isTerminating: state === "terminating",

@@ -13,7 +13,7 @@ export class PastReplicas {
   readonly #seen = new Map<string, PastReplica & { readonly ownName: string }>();
 
   /** Returns the name of the process that last responded at an address. */
-  nameAt(address: string | null): string | undefined {
+  nameAt(address: string): string | undefined {
     return [...this.#seen.values()].findLast((each) => each.address === address)?.ownName;
   }
 
