@@ -6,13 +6,14 @@ import { podDeletionsBench, revocationBench } from "./conntrack.ts";
 import { datastoreBench } from "./datastore.ts";
 import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
+import { flowsBench, processesBench, scaleBench, webhookBench } from "./processes/bench.ts";
 import { type Bench, FILTERS } from "./row.ts";
 
 const BENCHES: readonly Bench[] = [
   processesBench,
   scaleBench,
   webhookBench,
+  flowsBench,
   calcBench,
   datastoreBench,
   dataplaneBench,

@@ -75,3 +75,10 @@ export const webhookBench: Bench = onTestbed(
   ["uniform"],
   "response time of the shipped Typha's validating webhook with 15,000 pods, under pod churn",
 );
+
+export const flowsBench: Bench = onTestbed(
+  "flows",
+  ["small"],
+  ["uniform"],
+  "accuracy, CPU time and memory of the shipped agent's flow record at 10,000 new connections per second",
+);

@@ -46,22 +46,22 @@ interface TestPod {
 
 /** The workload leaves the last addresses of the measured node unused. */
 let nextLocalOffset = NODE_ADDRESSES - 1;
-const localPod = (namespace: string, name: string): TestPod => ({
+export const localPod = (namespace: string, name: string): TestPod => ({
   namespace,
   name,
   address: podAddress(nextLocalOffset--),
 });
-const addressOf = ({ address }: TestPod): Address => must(parseAddress(address), "a pod address");
+export const addressOf = ({ address }: TestPod): Address => must(parseAddress(address), "a pod address");
 const select = ({ name }: TestPod) => ({ matchLabels: { pod: name } });
 
-function podWrite({ namespace, name, address }: TestPod, node = 0): Write {
+export function podWrite({ namespace, name, address }: TestPod, node = 0): Write {
   const metadata = { namespace, name, labels: { pod: name } };
   const { spec, status } = runningPod({ ...metadata, node: nodeName(node), ips: [address] });
   return stored("pods", "v1", "Pod", metadata, { spec, status });
 }
 
 /** Returns the time in milliseconds from the start of a change until the probe's first datagram arrives. */
-async function timeToArrival(probe: FirstArrival, change: () => Promise<unknown>): Promise<number> {
+export async function timeToArrival(probe: FirstArrival, change: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now();
   const [arrivalMs] = await Promise.all([probe.waitForDatagram(), change()]);
   return arrivalMs - startMs;

@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { comparisonSummary, comparisonTable, highlightsTable } from "./comparison.ts";
-import { fillBlocks } from "./markdown.ts";
+import { fillBlocks, table } from "./markdown.ts";
 import { ratioPlot, scalePlot } from "./plots.ts";
-import { readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
+import { formatQuantity, readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
 import { sizingGuide, withRequests } from "./sizing.ts";
 import { nodesTable, scaleTable } from "./scale-tables.ts";
 
@@ -20,9 +20,22 @@ function describeRun({ machine: { case: run, value: cores } }: Results): string 
   ].join("\n");
 }
 
+/** Compares an agent that records flows with one that does not. The rows with a limit only repeat the differences. */
+function flowsTable({ sizes }: Results): string {
+  const rows = sizes.flatMap((size) => size.rows).filter(({ limit }) => limit === undefined);
+  return table(
+    ["Measurement", "Recording", "Not recording"],
+    rows.map(({ metric, value, floor, unit }) => [
+      metric.replace(/^./, (first) => first.toUpperCase()),
+      formatQuantity(value, unit),
+      floor === undefined ? "" : formatQuantity(floor, unit),
+    ]),
+  );
+}
+
 /** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
 export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
-  const [processes, scale] = [readResults("processes"), readResults("scale")];
+  const [processes, scale, flows] = [readResults("processes"), readResults("scale"), readResults("flows")];
   const edit = (path: string, change: (text: string) => string): [string, string] => [
     path,
     change(readFileSync(join(REPOSITORY, path), "utf8")),
@@ -40,6 +53,7 @@ export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
       "scale-run": describeRun(scale),
       scale: scaleTable(scale),
       nodes: nodesTable(scale),
+      flows: `${flowsTable(flows)}\n\n${describeRun(flows)}`,
     }),
     fill("README.md", { highlights: highlightsTable(processes) }),
     fill("docs/how-to/scale-typha.md", { requests: sizingGuide(scale) }),
