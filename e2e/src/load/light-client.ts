@@ -211,6 +211,8 @@ export class LightClient {
         this.#cursor = { epoch: message.epoch, sequence: message.sequence };
         return;
       case "snapshot":
+      case "flow-request":
+      case "name-reply":
         return;
       case "snapshot-end":
         stream.phase = "streaming";

@@ -57,4 +57,4 @@ export type {
   Rollout,
   RolloutRequest,
 } from "./fleet-schemas.ts";
-export { flowPeer, flowQuery, flowRecord, recordedFlow } from "../flows/schemas.ts";
+export { flowQuery, flowRecord, recordedFlow } from "../flows/schemas.ts";

@@ -6,7 +6,7 @@ const optionalText = (description: string) => v.exactOptional(doc(v.string(), de
 const unixMs = v.pipe(count, v.maxValue(8.64e15), v.description("Unix milliseconds."));
 const labels = v.record(v.string(), v.string());
 
-export const flowPeer = v.object({
+const flowPeer = v.object({
   kind: doc(
     v.picklist(["workload", "node", "external", "unknown", "hidden"]),
     "A node is also a host-network pod or a host endpoint. An unknown address may have been a pod's. A hidden peer is a workload in a namespace that the caller may not read.",
@@ -71,7 +71,10 @@ export const recordedFlow = v.object({
 export type RecordedFlow = Infer<typeof recordedFlow>;
 
 const gap = v.object({
-  kind: v.picklist(["not-recording", "lost-events", "over-limit", "storage", "no-answer", "truncated"]),
+  kind: doc(
+    v.picklist(["not-recording", "partial", "lost-events", "over-limit", "storage", "no-answer", "truncated"]),
+    "Partial means that a node cannot see one kind of traffic, such as denied packets.",
+  ),
   node: doc(v.string(), "Empty if the gap is not of one node."),
   namespace: optionalText("Set if only this namespace is affected."),
   fromMs: unixMs,

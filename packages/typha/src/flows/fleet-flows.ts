@@ -113,8 +113,9 @@ export class FleetFlows {
   }
 
   async #readReplicas(run: Run): Promise<void> {
-    const fail = (operation: string, error: unknown): undefined =>
-      void run.merger.addGap({ kind: "no-answer", message: `Cannot ${operation}: ${messageOf(error)}` });
+    const fail = (operation: string, error: unknown): undefined => {
+      run.merger.addGap({ kind: "no-answer", message: `Cannot ${operation}: ${messageOf(error)}` });
+    };
     const { replicas, discoveryError } = await abortable(this.#options.fleet.otherReplicas(), run.signal).catch(
       (error: unknown) => ({ replicas: [], discoveryError: messageOf(error) }),
     );
