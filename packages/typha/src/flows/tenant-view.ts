@@ -1,4 +1,5 @@
 import {
+  DEFAULT_FLOW_LIMIT,
   type FlowGap,
   type FlowPeer,
   type FlowQuery,
@@ -10,7 +11,7 @@ import {
 import type { UserInfo } from "../auth/access-reviewer.ts";
 import { httpError } from "../server/http-app.ts";
 import type { FlowAccess } from "./flow-access.ts";
-import { DEFAULT_LIMIT, FlowMerger } from "./flow-merger.ts";
+import { FlowMerger } from "./flow-merger.ts";
 import { inTurns, type NextTurn } from "./turns.ts";
 
 /** The number of namespaces for which one query asks the API server. Any others count as forbidden. */
@@ -20,6 +21,7 @@ const PUBLIC_SERVICES: ReadonlySet<string | undefined> = new Set(["default/kuber
 /** The message of a gap can name nodes, replicas and the traffic of other namespaces. */
 const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
   "not-recording": "A node was not recording",
+  partial: "A node cannot see denied packets, domain names or untracked traffic",
   "lost-events": "A node lost events",
   "over-limit": "A node had more flows than it keeps",
   storage: "A node could not store flows",
@@ -30,7 +32,8 @@ const GAP_MESSAGES: Readonly<Record<FlowGap["kind"], string>> = {
 /**
  * Answers a query with what `user` may read.
  *
- * @throws An error with HTTP status 403 if the query names a namespace that the user may not read.
+ * @throws An error with HTTP status 403 if the query names a namespace that the user may not read. A
+ *   ServiceAccount that names none must be able to read its own.
  */
 export async function queryAs(
   user: UserInfo,
@@ -40,7 +43,9 @@ export async function queryAs(
 ): Promise<FlowRecord> {
   const caller = user.username ?? "";
   if (await access.canRead(user, undefined)) return access.query(query, { caller });
-  for (const namespace of query.namespaces ?? [])
+  // Any pod can get a token, which alone must not put every node to work.
+  const home = /^system:serviceaccount:([^:]*)/.exec(caller)?.slice(1) ?? [];
+  for (const namespace of query.namespaces?.length ? query.namespaces : home)
     if (!(await access.canRead(user, namespace)))
       throw httpError(
         403,
@@ -48,7 +53,7 @@ export async function queryAs(
       );
 
   // With a small limit, truncation would show whether a filter matches a hidden name.
-  const record = await access.query({ ...query, limit: Math.max(query.limit ?? 0, DEFAULT_LIMIT) }, { caller });
+  const record = await access.query({ ...query, limit: Math.max(query.limit ?? 0, DEFAULT_FLOW_LIMIT) }, { caller });
   const merger = new FlowMerger(query, record.toMs);
   const ends = record.flows.flatMap(({ source, destination }) => [source, destination]);
   const mentioned = new Set([...ends, ...record.gaps].flatMap(({ namespace }) => namespace ?? []));
@@ -58,15 +63,22 @@ export async function queryAs(
   for (const namespace of mentioned.values().take(MAX_REVIEWS))
     if (await access.canRead(user, namespace)) readable.add(namespace);
 
-  const own = record.flows.filter((flow) => readable.has(localEnd(flow).namespace));
-  for await (const flows of inTurns(own, nextTurn))
-    for (const flow of flows.map((each) => redact(each, readable))) if (matchesQuery(flow, query)) merger.addFlow(flow);
+  for await (const flows of inTurns(record.flows, nextTurn))
+    for (const flow of visibleFlows(flows, readable)) if (matchesQuery(flow, query)) merger.addFlow(flow);
   const gaps = record.gaps
     .filter(({ namespace }) => namespace === undefined || readable.has(namespace))
     .map((gap) => ({ ...gap, node: "", message: GAP_MESSAGES[gap.kind] }));
   for (const gap of new Map(gaps.map((each) => [JSON.stringify(each), each])).values()) merger.addGap(gap);
   merger.addEnd(record);
   return merger.finish();
+}
+
+/** Returns the flows as a user sees them who may read only these namespaces. */
+export function visibleFlows(
+  flows: readonly RecordedFlow[],
+  readable: ReadonlySet<string | undefined>,
+): RecordedFlow[] {
+  return flows.filter((flow) => readable.has(localEnd(flow).namespace)).map((flow) => redact(flow, readable));
 }
 
 /** Removes the names in other namespaces. A decision names only policies of the flow's own namespace or the cluster. */

@@ -96,16 +96,29 @@ test("drops the warning that a selector matches nothing if it matches a recorded
   const unmatched = new Map(Object.entries({ idle: "app == 'db'", typo: "app == 'bd'" }));
   const decision = { warnings: ["idle", "typo", "other"], unmatched };
   assert.deepEqual(await warn(null, allow({}), { decision }), ["typo", "other"]);
+  assert.deepEqual(await warn(allow({}), allow({}), { decision, username: "shop" }), ["typo", "other"]);
   assert.deepEqual(await warn(null, allow({}), { decision, username: "bank" }), decision.warnings);
 });
 
 test("names only what the requester may read", async () => {
-  assert.deepEqual(await warn(null, DENY, { username: "shop" }), [
-    breaks("shop/web"),
-    breaks("a workload in another namespace"),
-  ]);
+  assert.deepEqual(await warn(null, DENY, { username: "shop" }), [breaks("shop/web"), breaks("bank/*")]);
   assert.deepEqual(await warn(null, DENY, { username: "bank" }), []);
   assert.deepEqual(await warn(null, object("GlobalNetworkPolicy", "g", {}), { username: "shop" }), []);
+});
+
+test("answers a right and a wrong guess at a hidden peer's labels or address alike", async () => {
+  const query = async () => testRecord(RECORD.flows.slice(1));
+  const labeled = (app: string) => ({ namespaceSelector: "all()", selector: `app == '${app}'` });
+  const guesses = [labeled("secret"), labeled("other"), { nets: ["10.0.0.9/32"] }, { nets: ["10.0.0.8/32"] }];
+  for (const [i, guess] of guesses.entries()) {
+    const ofTenant = await warn(null, allow(guess), { query, username: "shop" });
+    assert.deepEqual(ofTenant, [breaks("bank/*").replace("breaks", "may break")]);
+    assert.deepEqual(await warn(null, allow(guess), { query }), i % 2 === 0 ? [] : [breaks("bank/secret")]);
+  }
+  const withLog = object("NetworkPolicy", "shop/allow", {
+    ingress: [{ action: "Log" }, { action: "Allow", source: labeled("secret") }],
+  });
+  assert.deepEqual(await warn(allow(labeled("secret")), withLog, { query, username: "shop" }), []);
 });
 
 test("says that the record is incomplete, but not for an old gap alone", async () => {

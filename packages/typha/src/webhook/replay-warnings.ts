@@ -2,17 +2,21 @@
 import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { abortable, type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
 import { formatDeadline } from "@bulrush/model";
-import { type FlowPeer, localEnd } from "@bulrush/proto/flows";
+import { localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import type { UserInfo } from "../auth/access-reviewer.ts";
 import type { FlowAccess } from "../flows/flow-access.ts";
+import { visibleFlows } from "../flows/tenant-view.ts";
 import { prepareReplay, writeOf } from "./replay-state.ts";
 import type { ReviewQueue } from "./review-queue.ts";
 import { type AdmissionRequest, type AdmissionResponse, MAX_WARNING_LENGTH, resourceOf } from "./review.ts";
 import type { StoredIndex } from "./stored-index.ts";
 
 /** The ends of the phases, in milliseconds from the request's arrival. The response is due at 500. */
-const DEADLINES = { query: 250, replay: 400, names: 440, all: 470 };
+const DEADLINES = { query: 250, access: 320, replay: 440, all: 470 };
 const SLICE_MS = 4;
 const MAX_LISTED = 5;
+/** The number of namespaces for which one request asks the API server. Any others count as forbidden. */
+const MAX_REVIEWS = 16;
 
 export interface ReplayContext {
   readonly index: StoredIndex;
@@ -41,7 +45,15 @@ async function findWarnings(
   const { index, flows, clock, decision } = context;
   if (user === undefined) return decision.warnings;
   if (remainingMs("query", context) === 0) throw new Error("No time is left to query the flow record");
-  const write = writeOf(resourceOf(oldObject), resourceOf(object), index, clock.nowMs());
+  const next = resourceOf(object);
+  // A write that changes no verdict, such as a confirmation, still has warnings to refute.
+  const unchanged = decision.unmatched && {
+    namespace: next?.metadata.namespace,
+    isStaged: false,
+    before: [],
+    after: [],
+  };
+  const write = writeOf(resourceOf(oldObject), next, index, clock.nowMs()) ?? unchanged;
   if (write === undefined || !(await flows.canRead(user, write.namespace))) return decision.warnings;
   signal.throwIfAborted();
   const { namespace } = write;
@@ -50,7 +62,8 @@ async function findWarnings(
     { caller: user.username ?? "", timeoutMs: remainingMs("query", context), signal },
   );
   if (record.nodes === 0) return decision.warnings;
-  const prepared = await inSlices(prepareReplay(write, record.flows, index, clock.nowMs()), namespace, context);
+  const visible = namespace === undefined ? record.flows : await flowsFor(user, namespace, record.flows, context);
+  const prepared = await inSlices(prepareReplay(write, visible, index, clock.nowMs()), namespace, context);
   if (!prepared.done) throw new Error("No time is left to replay the flow record");
   const { replay, flows: affected, isPartial, after } = prepared.value;
   const { done } = await inSlices(replay.run(affected), namespace, context);
@@ -58,9 +71,8 @@ async function findWarnings(
   // A CronJob between its runs has no pods, but a selector for it is no mistake.
   function* dropRefuted(): Generator<void> {
     for (const [text, selector] of decision.unmatched ?? [])
-      for (const peer of record.flows.map(localEnd)) {
-        const isReadable = namespace === undefined || peer.namespace === namespace;
-        if (isReadable && peer.labels !== undefined && after.maySelect(selector, peer)) lint.delete(text);
+      for (const peer of visible.map(localEnd)) {
+        if (peer.labels !== undefined && after.maySelect(selector, peer)) lint.delete(text);
         if (!lint.has(text)) break;
         yield;
       }
@@ -69,21 +81,14 @@ async function findWarnings(
   const { broken, unknown } = replay.result();
   const found = [...broken, ...unknown].sort((a, b) => Math.sign(b.answered) - Math.sign(a.answered));
 
-  const nameOf = async (peer: FlowPeer, name: string): Promise<string> => {
-    // Whoever may read all flows may read those of each namespace.
-    if (namespace === undefined || (peer.namespace ?? namespace) === namespace) return name;
-    const isReadable = await within("names", context, () => flows.canRead(user, peer.namespace)).catch(() => false);
-    return isReadable ? name : "a workload in another namespace";
-  };
   const subject = write.isStaged ? "Enforcing the staged policies" : "This change";
-  const describe = async (connection: BrokenConnection): Promise<string> => {
-    const { from, to, flow, traffic, count, answered, lastMs } = connection;
-    const ends = await Promise.all([nameOf(flow.source, from), nameOf(flow.destination, to)]);
+  const describe = (connection: BrokenConnection): string => {
+    const { from, to, traffic, count, answered, lastMs } = connection;
     const verb = unknown.includes(connection) ? "may break" : "breaks";
     const seen = `${pluralize(count, "time")}${answered > 0 ? "" : ", never answered"}`;
-    return `${subject} ${verb} ${ends.join(" -> ")} ${traffic} (${seen}, last seen ${formatDeadline(lastMs)})`;
+    return `${subject} ${verb} ${from} -> ${to} ${traffic} (${seen}, last seen ${formatDeadline(lastMs)})`;
   };
-  const warnings = await Promise.all(found.slice(0, MAX_LISTED).map(describe));
+  const warnings = found.slice(0, MAX_LISTED).map(describe);
   if (found.length > MAX_LISTED)
     warnings.push(
       `${subject} affects ${pluralize(found.length - MAX_LISTED, "more recorded connection")}; bulrushctl diff --live lists them`,
@@ -98,6 +103,25 @@ async function findWarnings(
   else if (gaps.length > 0 && found.length > 0)
     warnings.push("The flow record is incomplete, so more connections may break; bulrushctl flows lists its gaps");
   return [...warnings.map((text) => truncate(printable(text), MAX_WARNING_LENGTH - 3)), ...lint];
+}
+
+/**
+ * Hides what a reader of `namespace` may not read. This must precede the replay, or else the verdicts of repeated dry
+ * runs would spell out a hidden peer's labels and address.
+ */
+async function flowsFor(
+  user: UserInfo,
+  namespace: string,
+  flows: readonly RecordedFlow[],
+  context: ReplayContext,
+): Promise<readonly RecordedFlow[]> {
+  const canRead = (scope: string | undefined): Promise<boolean> =>
+    within("access", context, () => context.flows.canRead(user, scope)).catch(() => false);
+  if (await canRead(undefined)) return flows;
+  const ends = flows.flatMap(({ source, destination }) => [source, destination]);
+  const mentioned = [...new Set(ends.flatMap((end) => end.namespace ?? []))].slice(0, MAX_REVIEWS);
+  const isReadable = await Promise.all(mentioned.map(canRead));
+  return visibleFlows(flows, new Set([namespace, ...mentioned.filter((_, i) => isReadable[i])]));
 }
 
 /** Runs steps in the namespace's turns of the review queue, until they end or the time is up. */
