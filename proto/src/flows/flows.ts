@@ -1,6 +1,9 @@
 /** Identity, selection and sums of recorded flows. Agents, Typha, bulrushctl and the console share these. */
 import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
+/** The number of flows in an answer, unless the query has a limit. */
+export const DEFAULT_FLOW_LIMIT = 10_000;
+
 /** Labels that a controller changes with every revision or run. */
 const PER_REVISION =
   /^(?:(?:rollouts-)?pod-template-hash|pod-template-generation|controller-revision-hash|(?:batch\.kubernetes\.io\/)?(?:controller-uid|job-name|job-completion-index))$/;
@@ -49,6 +52,15 @@ export function localEnd(flow: RecordedFlow): FlowPeer {
   return flow.direction === "egress" ? flow.source : flow.destination;
 }
 
+/** Removes the signatures of a flow's ends, which are only for Typha and the recording node. */
+export function withoutSignatures(flow: RecordedFlow): RecordedFlow {
+  return { ...flow, source: unsigned(flow.source), destination: unsigned(flow.destination) };
+}
+
+function unsigned({ signature: _signature, ...peer }: FlowPeer): FlowPeer {
+  return peer;
+}
+
 /** Returns true if a flow meets every condition of a query. */
 export function matchesQuery(flow: RecordedFlow, query: FlowQuery): boolean {
   const { sinceMs = 0, untilMs = Infinity, namespaces, workload, node, verdict, policy } = query;
@@ -73,6 +85,8 @@ export interface Connection {
   readonly latest: RecordedFlow;
   /** Latest first. */
   readonly flows: readonly RecordedFlow[];
+  /** The latest flow at each end that recorded one, the source first. */
+  readonly sides: readonly RecordedFlow[];
   /** Connections that were allowed. One that both ends recorded counts once. */
   readonly allowed: number;
   readonly answered: number;
@@ -87,15 +101,15 @@ export function connectionsOf(all: readonly RecordedFlow[]): Connection[] {
     ({ source, destination, protocol, port }) => [peerName(source), peerName(destination), protocol, port].join(" "),
   );
   return [...groups.values()].flatMap((flows) => {
-    const sides = [...Map.groupBy(flows, ({ direction }) => direction).values()];
-    const [one = [], other = []] = sides;
+    const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
+    const [one = [], other = []] = Map.groupBy(flows, ({ direction }) => direction).values();
     const latest = [one[0], other[0]].find((flow) => flow?.decision.verdict === "deny") ?? one[0];
     if (latest === undefined) return [];
     const answered = Math.max(sum(one, "allow", "answered"), sum(other, "allow", "answered"));
     const denied = sum(flows, "deny", "count");
     // The source's node allows the attempts that the destination's node denies.
     const allowed = denied > 0 ? answered : Math.max(sum(one, "allow", "count"), sum(other, "allow", "count"));
-    return { latest, flows, allowed, answered, denied };
+    return { latest, flows, sides, allowed, answered, denied };
   });
 }
 

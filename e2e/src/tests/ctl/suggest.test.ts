@@ -20,9 +20,17 @@ metadata: {name: tenant, namespace: shop}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:aggregate-to-view"}
 subjects: [{kind: ServiceAccount, name: tenant, namespace: shop}]
 `;
+const POD = `
+apiVersion: v1
+kind: Pod
+metadata: {name: db-0, generateName: db-, namespace: shop, labels: {store: db}}
+spec: {serviceAccountName: tenant, containers: [{name: c, image: i}]}
+`;
 const DB = { ...testPeer("shop/db"), labels: { store: "db", app: "sql" } };
 const NODE = { kind: "node", name: "b", address: "10.244.2.0" } as const;
-const RECORD = JSON.stringify(testRecord([testFlow(NODE, DB, { direction: "ingress" })]));
+/** Later than the creation of the pod. */
+const PERIOD = { fromMs: Date.UTC(2200), toMs: Date.UTC(2201) };
+const RECORD = JSON.stringify({ ...testRecord([testFlow(NODE, DB, { direction: "ingress" })]), ...PERIOD });
 
 function objectsOf(yaml: string): KubeObject[] {
   return parseAllDocuments(yaml).map((document) => document.toJS() as KubeObject);
@@ -35,7 +43,7 @@ test("suggest and rules --unused work for an administrator and for a namespace's
   t.after(() => server.stop());
   await server.admin.createNamespace("shop");
   const cluster = readFileSync(join(REPOSITORY, "packages/ctl/testdata/suggest/cluster.yaml"), "utf8");
-  for (const object of objectsOf(`${cluster}---${TENANT}`))
+  for (const object of objectsOf(`${cluster}---${TENANT}---${POD}`))
     if (object.metadata.namespace !== "default") await server.admin.create(object);
   const tenant = server.kubeconfigFor("tenant", await server.admin.createToken("shop", "tenant"));
   for (const kubeconfig of [server.kubeconfig, tenant]) {
@@ -51,6 +59,7 @@ test("suggest and rules --unused work for an administrator and for a namespace's
     assert.match(err, kubeconfig === tenant ? /--dry-run=server/ : /diff --live/);
     assert.match(out, /podSelector: \{matchLabels: \{store: db\}\}/);
     assert.match(err, /CronJob backup/);
+    assert.match(err, /older than the record.*: db$/m);
     assert.equal(out.includes("10.244.1.0/32"), kubeconfig !== tenant, out);
     assert.equal(err.includes("the Nodes could not be read"), kubeconfig === tenant, err);
     for (const policy of objectsOf(out)) await server.admin.create(policy, { dryRun: true });

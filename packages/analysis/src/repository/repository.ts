@@ -10,6 +10,8 @@ export interface Workload {
   readonly name: string;
   /** The `matchLabels` of its selector. */
   readonly selector: StringMap;
+  /** The `matchExpressions` of its selector, if any. They are not validated. */
+  readonly expressions?: readonly unknown[];
   /** Its controller as `Kind/name`, such as the Deployment of a ReplicaSet. */
   readonly owner?: string;
   /** The TCP ports that the kubelet probes, if any. */

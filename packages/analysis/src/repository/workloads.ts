@@ -112,6 +112,7 @@ export function readWorkload(
   if (owner !== undefined && spec["replicas"] === 0) return { resources: [], problems: [] };
   const template = objectAt(value, ...templatePath(kind));
   const probePorts = probePortsOf(objectAt(template, "spec"));
+  const { matchExpressions: expressions } = objectAt(spec, "selector");
   const workload: Workload = {
     kind,
     name: typeof name === "string" ? name : "",
@@ -120,6 +121,7 @@ export function readWorkload(
       "selector",
       ...(["ReplicationController", "DeploymentConfig"].includes(kind) ? [] : ["matchLabels"]),
     ) as StringMap,
+    ...(Array.isArray(expressions) && { expressions }),
     ...(owner !== undefined && { owner }),
     ...(probePorts.length > 0 && { probePorts }),
   };

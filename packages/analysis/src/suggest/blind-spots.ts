@@ -2,7 +2,7 @@
 import { formatList } from "@bulrush/base";
 import { peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import type { DraftPolicy } from "./policy-yaml.ts";
-import { remoteEnd } from "./rules.ts";
+import { isLookup, remoteEnd, type Rule } from "./rules.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { Term, Workload } from "./workloads.ts";
 
@@ -14,6 +14,8 @@ export interface Subject {
   readonly members: readonly Workload[];
   /** Their flows that need a rule. */
   readonly flows: readonly RecordedFlow[];
+  /** The rule for their lookups, if the record cannot show them. */
+  readonly dns?: Rule | undefined;
 }
 
 export function flowText({ source, destination, domain, protocol, port }: RecordedFlow): string {
@@ -27,12 +29,12 @@ export function listed(title: string, names: Iterable<string>): string[] {
 }
 
 export function blindSpots(
-  namespace: string,
+  { namespace, fromMs }: { readonly namespace: string; readonly fromMs: number },
   subjects: readonly Subject[],
   policies: readonly DraftPolicy[],
   around: Surroundings,
 ): string[] {
-  const { workloads, dnsCache } = around;
+  const { workloads } = around;
   const where = (title: string, test: (subject: Subject) => boolean): string[] => {
     const names = subjects.filter(test).map(({ members }) => members.map(({ name }) => name).join(" and "));
     return listed(title, names);
@@ -42,24 +44,29 @@ export function blindSpots(
     .in(namespace)
     .filter((each) => !covered.has(each) && !workloads.isGone(each))
     .map(({ kind, name }) => `${kind} ${name}${kind === "CronJob" ? " (it may not have run)" : ""}`);
-  const gone = subjects
-    .flatMap(({ flows }) => flows.flatMap((flow) => workloads.of(remoteEnd(flow)) ?? []))
-    .concat(workloads.in(namespace))
-    .flatMap((peer) => (workloads.isGone(peer) ? `${peer.namespace}/${peer.name}` : []));
+  const peers = subjects.flatMap(({ flows }) => flows.flatMap((flow) => workloads.of(remoteEnd(flow)) ?? []));
+  const idOf = (each: Workload): string => `${each.namespace}/${each.name}`;
+  const gone = [...peers, ...workloads.in(namespace)].filter((each) => workloads.isGone(each)).map(idOf);
   const ofRules = policies.flatMap(({ name, directions }) =>
     directions.flatMap(({ rules }) => rules.flatMap(({ warnings }) => warnings.map((text) => ({ name, text })))),
   );
-  const lacksDns = ({ flows }: Subject): boolean => {
-    const ports = flows
-      .filter(({ direction }) => direction === "egress")
-      .map(({ port, service }) => service?.port ?? port);
-    return ports.length > 0 && !ports.includes(53) && dnsCache.length === 0;
+  const lacksDns = ({ flows, dns }: Subject): boolean => {
+    const egress = flows.filter(({ direction }) => direction === "egress");
+    return egress.length > 0 && !egress.some(isLookup) && dns === undefined;
   };
   return [
     ...listed("No policy for workloads without answered traffic, and no rule lets them reach the others", idle),
     ...listed(
       "No policy for workloads that no longer exist. Unless they will run again, delete the rules that allow them",
       gone,
+    ),
+    ...where(
+      "Connections at startup, such as a migration, are missing for pods older than the record. Restart them and draft again",
+      ({ workload: { startedMs = Infinity } }) => startedMs < fromMs,
+    ),
+    ...listed(
+      "Selectors were guessed from the pods' labels. Delete the labels that change with a run or a failover",
+      [...peers, ...covered].filter(({ isGuessed }) => isGuessed).map(idOf),
     ),
     ...where(
       "Workloads share a policy, because no lasting label tells them apart",
@@ -74,7 +81,7 @@ export function blindSpots(
       ({ workload: { identity }, selector }) => identity.length > 0 && selector.length > identity.length,
     ),
     ...where(
-      "DNS is denied where no lookup was recorded. Add a rule if they resolve names only at startup, or use a node-local cache",
+      "DNS is denied where no lookup was recorded. If they resolve names only at startup, they will fail at their next restart unless you add a rule",
       lacksDns,
     ),
     ...listed(

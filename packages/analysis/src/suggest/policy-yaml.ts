@@ -73,13 +73,13 @@ function kubernetesPeers(peers: Peers, own: string): object[] {
 }
 
 function labelSelector(terms: readonly Term[]): object {
-  const { labels, expressions } = Object.groupBy(terms, ({ value, isNegated }) =>
-    value === undefined || isNegated ? "expressions" : "labels",
+  const { labels, expressions } = Object.groupBy(terms, ({ values, isNegated }) =>
+    values?.length === 1 && !isNegated ? "labels" : "expressions",
   );
   return {
-    matchLabels: labels && Object.fromEntries(labels.map(({ key, value }) => [key, value])),
-    matchExpressions: expressions?.map(({ key, value, isNegated }) => {
-      if (value !== undefined) return { key, operator: "NotIn", values: [value] };
+    matchLabels: labels && Object.fromEntries(labels.map(({ key, values }) => [key, values?.[0]])),
+    matchExpressions: expressions?.map(({ key, values, isNegated }) => {
+      if (values !== undefined) return { key, operator: isNegated ? "NotIn" : "In", values };
       return { key, operator: isNegated ? "DoesNotExist" : "Exists" };
     }),
   };
@@ -111,15 +111,17 @@ function calicoPeers(peers: Peers, own: string): object[] {
       nets: blocks.map(({ cidr }) => formatCidr(cidr)),
       ...(except && { notNets: except.map(formatCidr) }),
     }));
-  const namespaceSelector = calicoSelector([{ key: NAMESPACE_NAME, value: peers.namespace }]);
+  const namespaceSelector = calicoSelector([{ key: NAMESPACE_NAME, values: [peers.namespace] }]);
   const selector = peers.selectors.map(calicoSelector).join(" || ");
   return [{ ...(peers.namespace !== own && { namespaceSelector }), selector }];
 }
 
 function calicoSelector(terms: readonly Term[]): string {
-  const texts = terms.map(({ key, value, isNegated }) => {
-    if (value === undefined) return `${isNegated ? "!" : ""}has(${key})`;
-    return `${key} ${isNegated ? "!=" : "=="} '${value}'`;
+  const texts = terms.map(({ key, values, isNegated }) => {
+    if (values === undefined) return `${isNegated ? "!" : ""}has(${key})`;
+    const list = values.map((value) => `'${value}'`).join(", ");
+    if (values.length > 1) return `${key} ${isNegated ? "not in" : "in"} {${list}}`;
+    return `${key} ${isNegated ? "!=" : "=="} ${list}`;
   });
   return texts.join(" && ") || "all()";
 }

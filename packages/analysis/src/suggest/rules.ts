@@ -7,9 +7,9 @@ import { type Block, blockContains, blockText, MAX_LISTED, parseNetworks } from 
 import { isLinkLocal, type Surroundings } from "./surroundings.ts";
 import { selects, type Term } from "./workloads.ts";
 
-const API_SERVER = "default/kubernetes";
+export const API_SERVER = "default/kubernetes";
 const FIRST_EPHEMERAL_PORT = 32_768;
-const DNS: readonly Traffic[] = [
+export const DNS: readonly Traffic[] = [
   { protocol: "udp", port: 53 },
   { protocol: "tcp", port: 53 },
 ];
@@ -79,11 +79,8 @@ export function rulesFor(flows: readonly RecordedFlow[], around: Surroundings, h
   return [...kept].sort((a, b) => compareStrings(a.comment, b.comment));
 }
 
-/** Returns the rule for NodeLocal DNSCache, which bypasses connection tracking and therefore the record. */
-export function dnsCacheRules({ dnsCache }: Surroundings): Rule[] {
-  const blocks = parseNetworks(dnsCache).map((cidr) => ({ cidr }));
-  const warnings = ["lookups at NodeLocal DNSCache are not recorded; check that the rule has the cache's addresses"];
-  return blocks.length === 0 ? [] : [{ peers: { blocks }, traffic: DNS, comment: "NodeLocal DNSCache", warnings }];
+export function isLookup({ port, service }: RecordedFlow): boolean {
+  return (service?.port ?? port) === 53;
 }
 
 function trafficOf({ protocol, port, icmp }: RecordedFlow): readonly Traffic[] {

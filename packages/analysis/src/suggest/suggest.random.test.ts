@@ -110,7 +110,7 @@ function* randomFlows(choose: Choices): Generator<RecordedFlow> {
 test("after a rollout, a draft allows exactly the answered flows, and needs each of its rules", () => {
   const choose = new Choices(testRandom);
   const state = { resources: [], updates: convertResources([]).updates };
-  const input = { namespace: "shop", kind: "kubernetes", state } as const;
+  const input = { namespace: "shop", kind: "kubernetes", fromMs: 0, state } as const;
   const works = ({ answered, decision }: RecordedFlow): boolean => answered > 0 && decision.verdict === "allow";
   for (let round = 0; round < (process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20); round++) {
     const flows = [...randomFlows(choose)].filter((flow) => endsOf(flow)[0].namespace === "shop");

@@ -2,13 +2,16 @@ import { compareStrings, formatList } from "@bulrush/base";
 import { isStaged } from "@bulrush/calc";
 import { convertResources, formatProblem } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
+import { parseAddress } from "@bulrush/ip";
 import { hasPorts, objectName, type Policy, type Update } from "@bulrush/model";
-import { localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { type FlowPeer, localEnd, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { protocolText } from "@bulrush/verdict";
 import { type BrokenConnection, replayChange } from "../replay/change-replay.ts";
 import { Replayer } from "../replay/replayer.ts";
 import { blindSpots, flowText, listed, type Subject } from "./blind-spots.ts";
+import { flowsToOtherBackends, unrecordedDnsRule } from "./expected.ts";
 import { type DraftPolicy, policyYaml } from "./policy-yaml.ts";
-import { dnsCacheRules, remoteEnd, rulesFor } from "./rules.ts";
+import { remoteEnd, rulesFor } from "./rules.ts";
 import { type KnownState, type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { selectsAnyPod } from "./workloads.ts";
 
@@ -17,6 +20,8 @@ export interface SuggestInput {
   readonly kind: DraftPolicy["kind"];
   /** The flows with either end in the namespace, in any order. */
   readonly flows: readonly RecordedFlow[];
+  /** The start of the observed period, in Unix milliseconds. */
+  readonly fromMs: number;
   readonly state: KnownState;
 }
 
@@ -34,6 +39,8 @@ export interface Draft {
   /** The flows that have no rule on purpose. */
   readonly notes: readonly string[];
 }
+
+const PROTOCOLS: ReadonlySet<string> = new Set(Array.from({ length: 255 }, (_, i) => protocolText(i + 1)));
 
 /** Why a flow has no rule. */
 const OMISSIONS = {
@@ -54,7 +61,11 @@ export function suggestPolicies(input: SuggestInput): Draft {
   const own = flows.filter((flow) => localEnd(flow).kind === "workload" && localEnd(flow).namespace === namespace);
   const byOmission = Map.groupBy(own, (flow) => omissionOf(flow, current));
   const usable = byOmission.get(undefined) ?? [];
-  const subjects = subjectsOf(namespace, usable, around);
+  const expected = flowsToOtherBackends(usable, flows, around, current);
+  const subjects = subjectsOf(namespace, [...usable, ...expected], around).map((subject) => ({
+    ...subject,
+    dns: unrecordedDnsRule(subject, input.fromMs, around, current),
+  }));
   const policies = withUniqueNames(subjects.flatMap((subject) => policiesOf(subject, input, around)));
   const yaml = policies.map(policyYaml).join("---\n");
 
@@ -92,7 +103,11 @@ export function suggestPolicies(input: SuggestInput): Draft {
         "The replay cannot tell whether the draft allows",
         unknown.map(({ flow }) => flowText(flow)),
       ),
-      ...blindSpots(namespace, subjects, policies, around),
+      ...listed(
+        "Rules also allow clients that have so far reached only other backends of a Service",
+        expected.map(textOf),
+      ),
+      ...blindSpots(input, subjects, policies, around),
       ...listed(
         "Applying the draft replaces",
         replaced.flatMap(({ key }) => (key.type === "Policy" ? objectName(key) : [])),
@@ -102,14 +117,17 @@ export function suggestPolicies(input: SuggestInput): Draft {
   };
 }
 
-/** A quote in a label would end a Calico selector's string, and a rule without its port would allow all ports. */
-function isTrusted({ unverified, source, destination, protocol, port }: RecordedFlow): boolean {
-  const words = [source, destination].flatMap(({ namespace = "", labels = {} }) => [
-    namespace,
-    ...Object.entries(labels).flat(),
-  ]);
-  const lacksLabels = [source, destination].some(({ kind, labels }) => kind === "workload" && labels === undefined);
-  return !unverified && !lacksLabels && /^[\w./-]*$/.test(words.join("")) && hasPorts(protocol) === Boolean(port);
+/**
+ * Returns false for a flow that could widen its rule: a quote in a label would end a Calico selector's string, and a
+ * rule without a valid protocol or port would allow all.
+ */
+function isTrusted({ unverified, source, destination, protocol, port = 0 }: RecordedFlow): boolean {
+  const isWellFormed = ({ kind, address, namespace = "", labels }: FlowPeer): boolean =>
+    (kind === "hidden" || parseAddress(address) !== undefined) &&
+    (kind !== "workload" || labels !== undefined) &&
+    /^[\w./-]*$/.test([namespace, ...Object.entries(labels ?? {}).flat()].join(""));
+  const isValidPort = hasPorts(protocol) ? port > 0 && port <= 65_535 : port === 0;
+  return !unverified && PROTOCOLS.has(protocol) && isValidPort && [source, destination].every(isWellFormed);
 }
 
 function omissionOf(flow: RecordedFlow, current: Replayer): keyof typeof OMISSIONS | undefined {
@@ -141,7 +159,7 @@ function subjectsOf(namespace: string, flows: readonly RecordedFlow[], { workloa
 }
 
 function policiesOf(subject: Subject, { kind, namespace }: SuggestInput, around: Surroundings): DraftPolicy[] {
-  const { workload, members, selector, flows } = subject;
+  const { workload, members, selector, flows, dns } = subject;
   const directionsOf = (some: readonly RecordedFlow[]) =>
     (["ingress", "egress"] as const).map((direction) => {
       const own = some.filter((flow) => flow.direction === direction);
@@ -152,7 +170,7 @@ function policiesOf(subject: Subject, { kind, namespace }: SuggestInput, around:
   );
   const directions = directionsOf(main).map(({ direction, rules }) => ({
     direction,
-    rules: direction === "egress" && rules.length > 0 ? [...rules, ...dnsCacheRules(around)] : rules,
+    rules: direction === "egress" && dns ? [...rules, dns] : rules,
   }));
   const comments = [formatList(members.map((each) => `${each.kind} ${each.name}`))];
   // A dot in the name of a Calico policy would name a tier.

@@ -28,6 +28,8 @@ export interface KnownState {
 
 interface Service {
   readonly backends: readonly Workload[];
+  /** The protocols in lowercase, and the target ports as numbers or names. */
+  readonly targets: readonly { readonly protocol: string; readonly port: unknown }[];
   /** The addresses in its EndpointSlices. */
   readonly endpoints: readonly string[];
   /** Whether it has a node port or a load balancer. */
@@ -68,6 +70,12 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
     const { type, externalTrafficPolicy } = objectAt(spec);
     const service = {
       backends: workloads.in(namespace).filter((each) => terms.length > 0 && each.exists && selectsAnyPod(terms, each)),
+      targets: listOf(objectAt(spec), "ports")
+        .filter(isObject)
+        .map(({ protocol = "TCP", port, targetPort }) => ({
+          protocol: String(protocol).toLowerCase(),
+          port: targetPort || port,
+        })),
       endpoints: endpoints.filter(isObject).flatMap((endpoint) => listOf(endpoint, "addresses").map(String)),
       isExposed: type === "NodePort" || type === "LoadBalancer",
       isLocal: externalTrafficPolicy === "Local",

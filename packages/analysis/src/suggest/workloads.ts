@@ -4,12 +4,15 @@ import { isFinishedPod } from "@bulrush/convert";
 import type { PodResource, StringMap } from "@bulrush/model";
 import type { FlowPeer } from "@bulrush/proto/flows";
 import { labelChoices, podOwner } from "@bulrush/verdict";
+import { listOf } from "../lint/policy-view.ts";
+import { objectAt } from "../repository/object-at.ts";
 import type { RepositoryResource } from "../repository/repository.ts";
+import { conventionalLabels, findSeries, type NamedPod } from "./series.ts";
 
-/** A term of a label selector. Without a value, it tests whether the label exists. */
+/** A term of a label selector. Without values, it tests whether the label exists. */
 export interface Term {
   readonly key: string;
-  readonly value?: string;
+  readonly values?: readonly string[];
   readonly isNegated?: true;
 }
 
@@ -26,14 +29,25 @@ export interface Workload {
   readonly exists: boolean;
   /** The TCP ports of the probes in its template. */
   readonly probePorts?: readonly number[];
+  /** Set if the identity is neither a controller's nor conventional, so that it may be that of one pod or run. */
+  readonly isGuessed?: boolean;
+  /** When its newest pod was created, in Unix milliseconds, if that is known. */
+  startedMs?: number;
+}
+
+/** A Job's template, a running pod, or with `peer`, a recorded one. */
+interface Sighting extends NamedPod {
+  readonly kind?: string;
+  readonly peer?: FlowPeer;
+  readonly createdMs?: number;
 }
 
 /** Every pod of a Job has these labels, with a value that changes with each run. */
 const JOB_LABELS = ["job-name", "batch.kubernetes.io/job-name"];
 
 export function selects(terms: readonly Term[], labels: StringMap): boolean {
-  return terms.every(({ key, value, isNegated = false }) => {
-    const isPresent = Object.hasOwn(labels, key) && (value === undefined || labels[key] === value);
+  return terms.every(({ key, values, isNegated = false }) => {
+    const isPresent = Object.hasOwn(labels, key) && (values?.includes(labels[key] ?? "") ?? true);
     return isPresent !== isNegated;
   });
 }
@@ -43,7 +57,7 @@ export function selectsAnyPod(terms: readonly Term[], { pods }: Workload): boole
 }
 
 export function termsOf(labels: readonly (readonly [string, string])[] = []): Term[] {
-  return labels.map(([key, value]) => ({ key, value })).sort((a, b) => compareStrings(a.key, b.key));
+  return labels.map(([key, value]) => ({ key, values: [value] })).sort((a, b) => compareStrings(a.key, b.key));
 }
 
 export class Workloads {
@@ -58,25 +72,28 @@ export class Workloads {
     const pods = resources.filter(
       ({ resource }) => resource.kind === "Pod" && (resource as PodResource).spec?.hostNetwork !== true,
     );
+    const sightings: Sighting[] = [];
     for (const { resource, workload } of pods) {
-      if (workload === undefined || /^(?:CronJob|Deployment)\//.test(workload.owner ?? "")) continue;
-      const { namespace = "default", labels = {} } = resource.metadata;
-      const { kind, name, selector, probePorts = [] } = workload;
+      const { namespace = "default", labels = {}, generateName, creationTimestamp } = resource.metadata;
+      if (isFinishedPod(resource as PodResource) || /^(?:CronJob|Deployment)\//.test(workload?.owner ?? "")) continue;
+      if (workload === undefined) {
+        const name = podOwner(resource.metadata.name, generateName, new Map(Object.entries(labels)));
+        sightings.push({ namespace, name, labels, createdMs: Date.parse(creationTimestamp ?? "") });
+        continue;
+      }
+      const { kind, name, selector, expressions = [], probePorts = [] } = workload;
+      const own = [...termsOf(Object.entries(selector)), ...expressions.map(expressionTerm)];
+      const identity = own.length > 0 ? own : identityOf(labels);
       // A Job's selector is the UID of one run.
-      const own = kind === "Job" ? [] : termsOf(Object.entries(selector));
-      this.#add({ namespace, name, kind, exists: true, probePorts }, labels, own);
-    }
-    for (const { resource, workload } of pods) {
-      if (workload !== undefined || isFinishedPod(resource as PodResource)) continue;
-      const { namespace = "default", name, generateName, labels = {} } = resource.metadata;
-      const owner = podOwner(name, generateName, new Map(Object.entries(labels)));
-      this.#add({ namespace, name: owner, kind: "Workload", exists: true }, labels);
+      if (kind === "Job") sightings.unshift({ namespace, name, labels, kind });
+      else this.#create({ namespace, name, kind, identity, exists: true, probePorts }, labels);
     }
     for (const peer of peers) {
       const { kind, namespace, name, labels = {} } = peer;
-      if (kind === "workload" && namespace !== undefined)
-        this.#ofPeer.set(peer, this.#add({ namespace, name, kind: "Workload", exists: false }, labels));
+      if (kind === "workload" && namespace !== undefined) sightings.push({ namespace, name, labels, peer });
     }
+    const series = findSeries(sightings.filter((pod) => this.#find(pod, pod) === undefined));
+    for (const pod of sightings) this.#add(pod, series.get(pod) ?? pod);
     const order = ({ name, exists, identity }: Workload): string => JSON.stringify([!exists, name, identity]);
     const all = [...this.#byName.values()].flat().sort((a, b) => compareStrings(order(a), order(b)));
     this.#byNamespace = Map.groupBy(all, ({ namespace }) => namespace);
@@ -105,7 +122,9 @@ export class Workloads {
     const terms = [...(workload.identity.length > 0 ? workload.identity : traits)];
     for (const other of this.in(workload.namespace)) {
       if (other === workload || !selectsAnyPod(terms, other)) continue;
-      const exclusions = traitsOf(other).flatMap((trait): Term[] => [{ key: trait.key }, trait]);
+      const exclusions = traitsOf(other)
+        .filter(({ isNegated }) => !isNegated)
+        .flatMap((trait): Term[] => [{ key: trait.key }, trait]);
       const added = traits.find((trait) => !selectsAnyPod([trait], other));
       const excluded = exclusions.find((trait) => !selectsAnyPod([trait], workload));
       if (added !== undefined) terms.push(added);
@@ -115,24 +134,48 @@ export class Workloads {
     return terms;
   }
 
-  /** @param own Set for a controller: its selector, if it has a lasting one. */
-  #add(fields: Omit<Workload, "identity" | "pods">, labels: StringMap, own?: readonly Term[]): Workload {
-    const key = `${fields.namespace}/${fields.name}`;
-    const namesakes = this.#byName.get(key) ?? [];
-    const identity = own?.length ? own : termsOf(labelChoices(Object.entries(labels))[0]);
-    const isJob = JOB_LABELS.some((name) => name in labels);
-    const owns = (other: Workload): boolean =>
-      other.exists
-        ? selects(other.identity, labels) && (other.kind === "Workload" || other.kind.endsWith("Job") === isJob)
-        : JSON.stringify(other.identity) === JSON.stringify(identity);
-    let workload = own === undefined ? namesakes.find(owns) : undefined;
+  /** @param shared The name and the labels of the pod's series, or else the pod itself. */
+  #add(pod: Sighting, shared: NamedPod): void {
+    const { namespace, labels, kind = "Workload", peer, createdMs } = pod;
+    let workload = this.#find(pod, shared);
     if (workload === undefined) {
-      workload = { ...fields, identity, pods: new Map() };
-      this.#byName.set(key, [...namesakes, workload]);
+      const identity = identityOf(shared.labels);
+      const isGuessed = identity.length > 0 && conventionalLabels(labels).length === 0;
+      workload = this.#create({ namespace, name: shared.name, kind, identity, isGuessed, exists: !peer }, labels);
     }
     workload.pods.set(JSON.stringify(labels), labels);
+    if (createdMs) workload.startedMs = Math.max(workload.startedMs ?? 0, createdMs);
+    if (peer !== undefined) this.#ofPeer.set(peer, workload);
+  }
+
+  #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
+    const isJob = JOB_LABELS.some((name) => name in labels);
+    return this.#byName.get(`${namespace}/${shared.name}`)?.find(({ exists, identity, kind }) => {
+      if (!exists) return JSON.stringify(identity) === JSON.stringify(identityOf(shared.labels));
+      return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob);
+    });
+  }
+
+  #create(fields: Omit<Workload, "pods">, labels: StringMap): Workload {
+    const key = `${fields.namespace}/${fields.name}`;
+    const workload = { ...fields, pods: new Map([[JSON.stringify(labels), labels]]) };
+    this.#byName.set(key, [...(this.#byName.get(key) ?? []), workload]);
     return workload;
   }
+}
+
+function identityOf(labels: StringMap): Term[] {
+  return termsOf(labelChoices(Object.entries(labels))[0]);
+}
+
+function expressionTerm(expression: unknown): Term {
+  const { key, operator } = objectAt(expression);
+  const values = listOf(objectAt(expression), "values").map(String);
+  return {
+    key: String(key),
+    ...(values.length > 0 && { values }),
+    ...((operator === "NotIn" || operator === "DoesNotExist") && { isNegated: true }),
+  };
 }
 
 /** Returns the terms that hold for every pod of a workload, also after a rollout. The most telling come first. */

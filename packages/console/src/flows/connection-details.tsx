@@ -16,7 +16,7 @@ import { formatQuantity, formatTime } from "../data/format.ts";
 import { routeHash } from "../data/use-route.ts";
 import type { FlowInput } from "../graph/flow-input.ts";
 import { useGraph } from "../graph/use-graph.ts";
-import { portText, sidesOf, type Status, STATUSES, statusOf } from "./status.ts";
+import { portText, type Status, STATUSES, statusOf } from "./status.ts";
 
 const BASELINE_TIER = "kube-baseline";
 /** The order of every Kubernetes NetworkPolicy within the default tier. */
@@ -50,7 +50,7 @@ export function ConnectionDetails({ connection }: { readonly connection: Connect
       <p class="dim">{facts.filter(Boolean).join(", ")}</p>
       {status === "unanswered" && <p>No denial was recorded, but the destination never replied.</p>}
       {latest.unverified && <p class="text-warn">Typha cannot confirm that this node ran the workload.</p>}
-      {(isStoppedAtSource ? [latest] : sidesOf(connection)).map((flow) => (
+      {(isStoppedAtSource ? [latest] : connection.sides).map((flow) => (
         <Side key={flow.direction} flow={flow} />
       ))}
       {isStoppedAtSource && latest.destination.kind === "workload" && <UnreachedSide flow={latest} />}

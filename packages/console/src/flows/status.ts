@@ -18,13 +18,8 @@ export function byUrgency(a: { readonly status: Status }, b: { readonly status: 
 
 export function statusOf(connection: Connection): Status {
   if (connection.latest.decision.verdict === "deny") return "denied";
-  if (sidesOf(connection).some(({ staged }) => staged?.verdict === "deny")) return "staged";
+  if (connection.sides.some(({ staged }) => staged?.verdict === "deny")) return "staged";
   return connection.answered === 0 ? "unanswered" : "allowed";
-}
-
-/** Returns the latest flow at each end that recorded one, the source first. */
-export function sidesOf({ flows }: Connection): RecordedFlow[] {
-  return ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
 }
 
 /** Returns true for successful DNS queries and connections from a pod's own node, which nearly every pod has. */

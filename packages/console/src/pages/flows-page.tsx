@@ -7,7 +7,7 @@ import { formatQuantity, formatTime } from "../data/format.ts";
 import { changedHash } from "../data/use-route.ts";
 import { ConnectionDetails, StatusTag } from "../flows/connection-details.tsx";
 import { FlowFilters } from "../flows/flow-filters.tsx";
-import { connectionId, portText, sidesOf, statusOf } from "../flows/status.ts";
+import { connectionId, portText, statusOf } from "../flows/status.ts";
 import { useFlows } from "../flows/use-flows.ts";
 
 const COLUMNS = ["From", "To", "Port", "Verdict", "Count", "Last seen", "Node", "Details"];
@@ -62,7 +62,7 @@ function Row({ connection, onOpen }: { readonly connection: Connection; readonly
   const { latest, allowed, denied } = connection;
   const status = statusOf(connection);
   // The two ends take turns at having the latest flow.
-  const { node } = status === "denied" ? latest : (sidesOf(connection)[0] ?? latest);
+  const { node } = status === "denied" ? latest : (connection.sides[0] ?? latest);
   return (
     <tr>
       <td>

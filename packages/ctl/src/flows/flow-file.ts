@@ -1,6 +1,6 @@
 import { messageOf, pluralize, printable, pushAll } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
-import { flowRecord, recordedFlow } from "@bulrush/proto/admin";
+import { flowQuery, flowRecord, recordedFlow } from "@bulrush/proto/admin";
 import {
   addFlows,
   type FlowGap,
@@ -16,24 +16,30 @@ import { inputError } from "../errors.ts";
 import { readLines } from "../input/lines.ts";
 
 const MAX_DOCUMENT_CHARS = 400_000_000;
+const savedRecord = v.object({ ...flowRecord.entries, namespaces: flowQuery.entries.namespaces });
+
+/** A record that may come from a file. With `namespaces`, it has only the flows from and to these. */
+export type SavedRecord = FlowRecord & Pick<FlowQuery, "namespaces">;
 
 /**
  * Answers a query from files that hold a saved record or exported JSON lines. A line that was cut off becomes a gap.
  *
  * @throws CtlError CTL_INPUT if a file is unreadable or has other content, or if all files are empty.
  */
-export async function readFlowFiles(paths: readonly string[], query: FlowQuery, io: CommandIo): Promise<FlowRecord> {
+export async function readFlowFiles(paths: readonly string[], query: FlowQuery, io: CommandIo): Promise<SavedRecord> {
   const { sinceMs = 0, untilMs = Infinity, limit = Infinity } = query;
   const flows = new Map<string, RecordedFlow>();
   const gaps: FlowGap[] = [];
   const losses = new Map<string, FlowGap["kind"]>();
   const nodeNames = new Set<string>();
+  let namespaces: readonly string[] | undefined = [];
   let [fromMs, toMs, nodes] = [Infinity, 0, 0];
   for (const path of paths)
     for await (const part of readParts(path, io, (message) => losses.set(message, "storage"))) {
       fromMs = Math.min(fromMs, part.fromMs);
       toMs = Math.max(toMs, part.toMs);
       nodes = Math.max(nodes, part.nodes);
+      namespaces &&= part.namespaces && [...new Set([...namespaces, ...part.namespaces])];
       pushAll(gaps, part.gaps);
       for (const flow of part.flows) {
         nodeNames.add(flow.node);
@@ -43,13 +49,14 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
         else losses.set(`only the first ${limit} flows were read`, "truncated");
       }
     }
-  if (fromMs === Infinity) throw inputError(`No flows found in ${paths.join(", ")}`);
+  if (fromMs === Infinity) throw inputError([`No flows found in ${paths.join(", ")}`, ...losses.keys()].join(": "));
   toMs = Math.min(toMs, untilMs);
   fromMs = Math.min(Math.max(fromMs, sinceMs), toMs);
   return {
     fromMs,
     toMs,
     nodes: Math.max(nodes, nodeNames.size),
+    ...(namespaces && { namespaces }),
     flows: [...flows.values()].sort((a, b) => b.lastMs - a.lastMs),
     gaps: [
       ...Array.from(losses, ([message, kind]) => ({ kind, node: "", fromMs, toMs, message })),
@@ -59,10 +66,11 @@ export async function readFlowFiles(paths: readonly string[], query: FlowQuery, 
 }
 
 /** Yields each JSON value of a file as a record. A value is one line, or is indented between the lines `{` and `}`. */
-async function* readParts(path: string, io: CommandIo, onLoss: (message: string) => void): AsyncGenerator<FlowRecord> {
+async function* readParts(path: string, io: CommandIo, onLoss: (message: string) => void): AsyncGenerator<SavedRecord> {
   let document = "";
   let cutLines = 0;
-  for await (const { number, text } of readLines(path, io)) {
+  for await (const { number, text: line } of readLines(path, io)) {
+    const text = line.replace(/^\uFEFF/, "").trimEnd();
     // The export can be cut off after its first character.
     if (document === "{" && text.startsWith("{")) [document, cutLines] = ["", cutLines + 1];
     const isIndented = document !== "" || text === "{";
@@ -83,8 +91,8 @@ async function* readParts(path: string, io: CommandIo, onLoss: (message: string)
   if (cutLines > 0) onLoss(`${path} has ${pluralize(cutLines, "incomplete line")}`);
 }
 
-function asRecord(value: unknown): FlowRecord {
-  if (isObject(value) && "flows" in value) return v.parse(flowRecord, value);
+function asRecord(value: unknown): SavedRecord {
+  if (isObject(value) && "flows" in value) return v.parse(savedRecord, value);
   if (isObject(value) && "gap" in value) {
     const gaps = v.parse(flowRecord.entries.gaps, [value["gap"]]);
     // A gap does not extend the observed period.

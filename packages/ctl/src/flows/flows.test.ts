@@ -81,3 +81,10 @@ test("flows escapes the control characters that a node sends", async () => {
   const { out, err } = await run("", JSON.stringify(record));
   for (const printed of [out, err]) assert.ok(printed.includes("\\u001b[2J") && !printed.includes(text), printed);
 });
+
+test("flows reads a record with a byte order mark, and says when a record was cut off", async () => {
+  const record = testRecord([testFlow(testPeer("shop/web"), testPeer("shop/db"))]);
+  const read = (text: string) => runCli(["flows", "--flows", "-"], text);
+  assert.match((await read(`\uFEFF${JSON.stringify(record, null, 2).replaceAll("\n", " \r\n")}`)).out, /shop\/db/);
+  assert.match((await read(JSON.stringify(record).slice(0, 99))).err, /^error: .*1 incomplete line/);
+});

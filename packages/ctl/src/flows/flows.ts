@@ -68,7 +68,8 @@ export const flows: Command = withOutputFormat({
       await io.err.write(`${isFollowing ? "Waiting for flows" : "No flows found"}${scope}.\n`);
     }
     if (isFollowing) return follow(record, read, format === "text", io);
-    if (format === "json") await printValue(io.out, format, record);
+    if (format === "json")
+      await printValue(io.out, format, { ...(query.namespaces && { namespaces: query.namespaces }), ...record });
     else if (format === "ndjson")
       await printItems(io.out, format, [...record.flows, ...record.gaps.map((gap) => ({ gap }))]);
     else if (record.flows.length > 0) {

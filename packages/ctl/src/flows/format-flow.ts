@@ -15,9 +15,8 @@ export const TITLES: readonly string[] = [
 
 /** Returns the cells of a connection under {@link TITLES}. They contain text from nodes, which the caller must escape. */
 export function connectionCells(connection: Connection, formatTime: (ms: number) => string): string[] {
-  const { latest, flows, allowed, answered, denied } = connection;
+  const { latest, flows, sides, allowed, answered, denied } = connection;
   const { verdict } = latest.decision;
-  const sides = ["egress", "ingress"].flatMap((side) => flows.find(({ direction }) => direction === side) ?? []);
   const stagedVerdict = sides.some(({ decision, staged = decision }) => staged.verdict === "deny") ? "deny" : "allow";
   const remarks = [
     verdict === "allow" && answered === 0 && "no reply",
@@ -31,7 +30,7 @@ export function connectionCells(connection: Connection, formatTime: (ms: number)
     remarks.length === 0 ? verdict : `${verdict} (${remarks.join(", ")})`,
     earlier === 0 ? String(count) : `${count} (+${earlier} ${verdict === "allow" ? "denied" : "allowed"})`,
     formatTime((flows[0] ?? latest).lastMs),
-    causes(connection, sides).join("; "),
+    causes(connection).join("; "),
   ];
 }
 
@@ -42,8 +41,7 @@ function viaText({ service, domain, destination }: RecordedFlow): string | [] {
   return service.port === undefined ? host : joinHostPort(host, service.port);
 }
 
-/** @param sides The latest flow of each end. */
-function causes({ latest, flows }: Connection, sides: readonly RecordedFlow[]): string[] {
+function causes({ latest, flows, sides }: Connection): string[] {
   const cause = ({ by }: FlowDecision): string => by || "unknown";
   // An end that no policy selects says little if the other end has a rule.
   const byRule = sides.filter(({ decision }) => decision.verdict === latest.decision.verdict && decision.tier !== "");

@@ -1,7 +1,7 @@
 /** Reads the flow record from a cluster, from the agent on this host, or from files. */
 import { existsSync } from "node:fs";
 import { formatList, parseDurationNs, pluralize, printable, systemClock } from "@bulrush/base";
-import type { FlowGap, FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import type { FlowGap, FlowQuery } from "@bulrush/proto/flows";
 import { DEFAULT_SOCKET, queryAgent, SOCKET_OPTION } from "../agent/agent-client.ts";
 import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
@@ -11,7 +11,7 @@ import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { flowReader } from "../fleet/flow-reader.ts";
 import { addressesLocalHost, needsDirectory } from "../standalone/find-host.ts";
-import { readFlowFiles } from "./flow-file.ts";
+import { readFlowFiles, type SavedRecord } from "./flow-file.ts";
 
 /** The largest limit that a query may have. */
 const MAX_FLOWS = 100_000;
@@ -37,7 +37,7 @@ export const RECORD_OPTIONS: readonly OptionSpec[] = [
 export interface RecordSource {
   readonly kind: "cluster" | "host" | "file";
   /** Returns the latest 100,000 matching flows of the selected period. Throws CTL_INPUT if the source fails. */
-  read(query: FlowQuery): Promise<FlowRecord>;
+  read(query: FlowQuery): Promise<SavedRecord>;
 }
 
 /** Returns the source that {@link RECORD_OPTIONS} select. Throws CTL_USAGE if they are invalid. */
@@ -66,7 +66,7 @@ export async function openRecord(args: Arguments, io: CommandIo): Promise<Record
 }
 
 /** Reads the record once. See {@link openRecord}. */
-export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<FlowRecord> {
+export async function readRecord(args: Arguments, io: CommandIo, query: FlowQuery = {}): Promise<SavedRecord> {
   return (await openRecord(args, io)).read(query);
 }
 
@@ -93,8 +93,9 @@ export function ageText(ms: number): string {
 }
 
 /** Returns "FROM to TO (7d) on 3 nodes". */
-export function periodText({ fromMs, toMs, nodes }: Pick<FlowRecord, "fromMs" | "toMs" | "nodes">): string {
-  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}`;
+export function periodText({ fromMs, toMs, nodes, namespaces }: Omit<SavedRecord, "flows">): string {
+  const scope = namespaces ? printable(`, only from and to namespace ${formatList(namespaces)}`) : "";
+  return `${timeText(fromMs)} to ${timeText(toMs)} (${ageText(toMs - fromMs)}) on ${pluralize(nodes, "node")}${scope}`;
 }
 
 /** Describes gaps in a few lines, one for each cause, that are safe to print to a terminal. */
@@ -123,7 +124,7 @@ export async function reportWarnings(warnings: readonly string[], { err }: Comma
 }
 
 /** Prints the observed period and the gaps to standard error. */
-export async function reportCoverage(record: FlowRecord, io: CommandIo): Promise<void> {
+export async function reportCoverage(record: SavedRecord, io: CommandIo): Promise<void> {
   await io.out.flush();
   await io.err.write(`Observed ${periodText(record)}.\n`);
   await reportWarnings(gapTexts(record.gaps), io);

@@ -59,6 +59,8 @@ for (const kind of ["kubernetes", "calico"])
       "shop/web shop/db 5433": "deny",
       "shop/canary shop/db 5432": "deny",
       "shop/report shop/canary 8080": "allow",
+      "shop/report kube-system/coredns 53": "allow",
+      "shop/db kube-system/coredns 53": "deny",
       "shop/backup shop/web 8080": "deny",
       "shop/web kube-system/coredns 53": "allow",
       "shop/web 192.168.0.3 6443": "allow",
@@ -88,7 +90,7 @@ test("suggest says what the record could not show", async () => {
     /may have been a pod's: 10.244.2.77/,
     /^warning: .*run on another node: a node -> shop\/db TCP 8082$/m,
     /no lasting label.*: report/,
-    /DNS is denied.*: report/,
+    /In report: no lookup was recorded/,
     /widened \d+ addresses to all public IPv4 addresses/,
     /may allow more: .*shop\/debug/,
     /apply -f policies.yaml --confirm-within/,
@@ -107,8 +109,120 @@ test("another node's claim opens no ingress, and suggest fails on the connection
   }
 });
 
+test("a malformed flow adds no rule", async () => {
+  const { port: _port, ...portless } = testFlow(WEB, external("192.0.2.1"));
+  const malformed = [
+    ...["tcp", "6", "bogus", "0"].map((protocol) => ({ ...portless, protocol })),
+    { ...portless, port: 70_000 },
+    testFlow(WEB, external("0.0.0.0/0")),
+  ];
+  assert.equal((await suggest([...FLOWS, ...malformed], "--force")).out, (await suggest(FLOWS)).out);
+});
+
 test("a draft allows NodeLocal DNSCache, whose traffic is not in the record", async () => {
   const metadata = { name: "cache", namespace: "kube-system", labels: { "k8s-app": "node-local-dns" } };
   writeFileSync(DRAFT, JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata, spec: { hostNetwork: true } }));
   assert.match((await suggest(FLOWS, "-f", DRAFT)).out, /169\.254\.20\.10\/32/);
+});
+
+test("suggest drafts from a saved record without a cluster, and says what it lacks", async () => {
+  const saved = JSON.stringify({ ...testRecord(both(WEB, DB)), namespaces: ["shop"] });
+  const run = (namespace: string) => runCli(["suggest", "-n", namespace, "--flows", "-"], saved);
+  const { out, err } = await run("shop");
+  assert.match(out, /podSelector: \{matchLabels: \{app: web\}\}/, err);
+  assert.match(err, /No cluster is configured/);
+  assert.match((await run("lab")).err, /not saved for namespace lab/);
+});
+
+/** Drafts from `flows` with some more objects, and returns the draft and the connections of `later` that it breaks. */
+async function tryDraft(
+  objects: readonly object[],
+  flows: readonly RecordedFlow[],
+  later: readonly RecordedFlow[],
+  kind = "kubernetes",
+) {
+  const extra = `${DRAFT}.json`;
+  const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } };
+  writeFileSync(extra, JSON.stringify({ apiVersion: "v1", kind: "List", items: [namespace, ...objects] }));
+  const { code, out, err } = await suggest(flows, "-f", extra, "--kind", kind);
+  assert.equal(code, 0, err);
+  writeFileSync(DRAFT, out);
+  const argv = ["diff", "--recorded-only", "--against", CLUSTER, "-f", DRAFT, "--flows", "-"];
+  const replay = await runCli(argv, JSON.stringify(testRecord(later)));
+  assert.notEqual(replay.code, 2, replay.out + replay.err);
+  return {
+    out,
+    err,
+    broken: Array.from(replay.out.matchAll(/^breaks +(.*?) {2}(\w+ \d+)/gm), ([, ends, port]) => `${ends} ${port}`),
+  };
+}
+
+const peer = (name: string, labels: Record<string, string>): FlowPeer => ({ ...testPeer(`shop/${name}`), labels });
+const podOf = ({ name, namespace, labels }: FlowPeer, metadata = {}) => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, namespace, labels, ...metadata },
+});
+const isolating = (type: string, matchLabels: object) => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "NetworkPolicy",
+  metadata: { name: "only-postgres", namespace: "shop" },
+  spec: { podSelector: { matchLabels }, policyTypes: [type], [type.toLowerCase()]: [{ ports: [{ port: 5432 }] }] },
+});
+
+test("a canary accepts the clients of its Service, on its port, unless a policy denies them now", async () => {
+  const canary = peer("canary", { app: "web", track: "canary" });
+  const gateway = { ...testPeer("edge/gateway"), address: "10.244.1.20" };
+  const clients = (to: FlowPeer) => [
+    ...both(REPORT, to, { port: 8080, ...via("shop/web") }),
+    ...[8080, 9999].flatMap((port) => both(gateway, to, { port })),
+  ];
+  const flows = [...clients(WEB), ...both(canary, DB)];
+  assert.deepEqual((await tryDraft([], flows, clients(canary))).broken, ["edge/gateway -> shop/canary TCP 9999"]);
+  assert.equal((await tryDraft([isolating("Ingress", { track: "canary" })], flows, clients(canary))).broken.length, 3);
+});
+
+test("a pod that is older than the record may use DNS, unless a policy denies that now", async () => {
+  const worker = peer("worker", { app: "worker" });
+  const run = (creationTimestamp: string, ...policies: object[]) =>
+    tryDraft([podOf(worker, { creationTimestamp }), ...policies], both(worker, DB, { port: 5432, ...via("shop/db") }), [
+      testFlow(worker, DNS, { protocol: "udp", port: 53 }),
+    ]);
+  const old = await run("1969-01-01T00:00:00Z");
+  assert.deepEqual(old.broken, []);
+  assert.match(old.err, /older than the record.*: worker/);
+  for (const { broken, err } of [
+    await run("1971-01-01T00:00:00Z"),
+    await run("1969-01-01T00:00:00Z", isolating("Egress", {})),
+  ]) {
+    assert.equal(broken.length, 1);
+    assert.match(err, /DNS is denied.*: worker/);
+  }
+});
+
+test("a draft covers an operator's next Job, and its pods after a failover", async () => {
+  const job = (id: string, app = "dump") => peer(`dump-${id}`, { app, run: id, "job-name": `dump-${id}` });
+  const member = (i: number, role: string) => peer(`pg-${i}`, { cluster: "pg", instance: `pg-${i}`, role });
+  const members = [member(1, "primary"), member(2, "replica")];
+  const { out, broken } = await tryDraft(
+    members.map((each) => podOf(each)),
+    [...both(job("x7k2p"), DB), ...both(job("b9q4z"), DB), ...both(WEB, member(1, "primary"))],
+    [...both(job("zz5zz"), DB), ...both(job("7", "other"), DB), ...both(WEB, member(3, "primary"))],
+  );
+  assert.deepEqual(broken, ["shop/dump-7 -> shop/db TCP 80"]);
+  assert.match(out, /^ {2}name: pg$/m);
+});
+
+test("a draft keeps a controller's matchExpressions", async () => {
+  const matchExpressions = [
+    { key: "tier", operator: "In", values: ["a", "b"] },
+    { key: "debug", operator: "DoesNotExist" },
+  ];
+  const spec = { selector: { matchExpressions }, template: { metadata: { labels: { tier: "a" } } } };
+  const api = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "api", namespace: "shop" }, spec };
+  const later = [peer("api", { tier: "b" }), peer("shell", { tier: "a", debug: "" })].flatMap((from) => both(from, DB));
+  for (const kind of ["kubernetes", "calico"]) {
+    const { broken } = await tryDraft([api], both(peer("api", { tier: "a" }), DB), later, kind);
+    assert.deepEqual(broken, ["shop/shell -> shop/db TCP 80"]);
+  }
 });

@@ -1,12 +1,15 @@
 import { suggestPolicies } from "@bulrush/analysis/suggest";
 import { pluralize, printable } from "@bulrush/base";
-import type { Command } from "../cli/command.ts";
+import { convertResources } from "@bulrush/convert";
+import type { Arguments, Command } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
 import { EXCLUDE_OPTION, reportNotes } from "../input/repository.ts";
+import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
 import { readRecord, RECORD_OPTIONS, reportCoverage, reportWarnings } from "./read-record.ts";
-import { readVisibleState } from "./visible-state.ts";
+import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
 const MAX_LISTED = 20;
@@ -43,8 +46,12 @@ export const suggest: Command = {
     const namespace = await selectedNamespace(args, io);
     const record = await readRecord(args, io, { namespaces: [namespace] });
     await reportCoverage(record, io);
-    const state = await readVisibleState(args, io, namespace);
-    const draft = suggestPolicies({ namespace, kind, flows: record.flows, state });
+    if (record.namespaces?.includes(namespace) === false)
+      throw inputError(
+        `The record was not saved for namespace ${namespace}. Use -n ${printable(record.namespaces.join(" or -n "))}`,
+      );
+    const state = await readState(args, io, namespace);
+    const draft = suggestPolicies({ namespace, kind, flows: record.flows, fromMs: record.fromMs, state });
     await reportNotes(draft.notes, io);
     await reportWarnings([...draft.warnings, ...draft.broken.slice(0, MAX_LISTED).map((text) => `Breaks ${text}`)], io);
     if (draft.problems.length > 0) throw inputError(`The draft is not valid: ${printable(draft.problems.join("; "))}`);
@@ -74,3 +81,14 @@ export const suggest: Command = {
     return 0;
   },
 };
+
+/** Without a cluster or manifests, a record is enough, because it has the labels of its workloads. */
+async function readState(args: Arguments, io: CommandIo, namespace: string): Promise<VisibleState> {
+  const hasState = args.has("file") || !needsDirectory(io.env) || (await findDatastore(io)).type === "file";
+  if (hasState) return readVisibleState(args, io, namespace);
+  await reportWarnings(
+    ["No cluster is configured, so the draft ignores controllers, Services and existing policies. Pass them with -f"],
+    io,
+  );
+  return { resources: [], updates: convertResources([]).updates, isPartial: false };
+}

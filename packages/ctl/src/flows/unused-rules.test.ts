@@ -11,9 +11,9 @@ import type { RuleUsage } from "./unused-rules.ts";
 const directory = tempDirectory();
 const CLIENT = { ...testPeer("shop/client"), address: "10.0.0.1" };
 
-async function listed(items: readonly object[], flows: readonly RecordedFlow[], gaps: readonly FlowGap[] = []) {
+async function listed(items: readonly object[], flows: readonly RecordedFlow[], fields: object = {}) {
   writeFileSync(join(directory, "all.yaml"), items.map((item) => JSON.stringify(item)).join("\n---\n"));
-  const record = JSON.stringify({ ...testRecord(flows), gaps });
+  const record = JSON.stringify({ ...testRecord(flows), ...fields });
   const argv = ["rules", "--unused", "--flows", "-", "-o", "json"];
   const { code, out, err } = await runCli(argv, record, { BULRUSH_DATASTORE_DIR: directory });
   assert.equal(code, 0, err);
@@ -62,11 +62,15 @@ test("reports a rule that the record cannot judge as unknown", async () => {
   const policies = [
     policy("main", { ingress: rules, egress: [rule(53)] }),
     policy("raw", { doNotTrack: true, applyOnForward: true, selector: "has(host)", ingress: [rule(9)] }),
+    policy("forward", { applyOnForward: true, selector: "has(host)", ingress: [rule(9)] }),
+    policy("early", { preDNAT: true, applyOnForward: true, selector: "has(host)", ingress: [rule(9)] }),
     policy("trial", { ingress: [rule(9)] }, "StagedGlobalNetworkPolicy"),
   ];
   const unknown: FlowPeer = { kind: "unknown", name: "10.0.0.7", address: "10.0.0.7" };
   const flows = [ingress(CLIENT, "db", 1), ingress(CLIENT, "db", 2), ingress(unknown, "db", 3)];
   assert.deepEqual(await listed(policies, flows), [
+    "early spec.ingress[0] unknown",
+    "forward spec.ingress[0] unknown",
     "main spec.egress[0] unknown",
     "main spec.ingress[2] unused",
     "main spec.ingress[3] unknown",
@@ -75,5 +79,8 @@ test("reports a rule that the record cannot judge as unknown", async () => {
     "trial spec.ingress[0] unknown",
   ]);
   const truncated: FlowGap = { kind: "truncated", node: "", fromMs: 1000, toMs: 2000, message: "too many flows" };
-  assert.equal((await listed(policies, flows, [truncated]))[1], "main spec.ingress[2] unknown");
+  assert.equal((await listed(policies, flows, { gaps: [truncated] }))[3], "main spec.ingress[2] unknown");
+  const saved = await runCli(["flows", "-n", "shop", "--flows", "-", "-o", "json"], JSON.stringify(testRecord(flows)));
+  assert.equal((await listed(policies, [], JSON.parse(saved.out) as object))[3], "main spec.ingress[2] unknown");
+  assert.doesNotMatch((await listed(policies, [])).join(), /unused/);
 });

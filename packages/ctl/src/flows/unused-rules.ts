@@ -2,8 +2,9 @@
 import { Replayer } from "@bulrush/analysis/replay";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { type FlowRecord, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
+import type { SavedRecord } from "./flow-file.ts";
 
 /** A rule as it is written in a manifest. */
 export interface RuleUsage extends RuleSource {
@@ -21,7 +22,7 @@ const LASTING_GAPS: readonly string[] = ["truncated", "no-answer", "over-limit"]
 export function ruleUsage(
   policies: readonly (readonly [string, PolicyManifest])[],
   updates: readonly Update[],
-  record: FlowRecord,
+  record: SavedRecord,
 ): RuleUsage[] {
   const replayer = new Replayer({ updates });
   const [certain, possible] = [new Set<string>(), new Set<string>()];
@@ -31,6 +32,7 @@ export function ruleUsage(
     if (verdict === "unknown" && matches.length === 0) unevaluated.push(flow);
     for (const match of matches) (match.isCertain ? certain : possible).add(ruleKey(match.policy, match));
   }
+  const partial = record.gaps.find(({ kind }) => kind === "partial");
   const recordDoubt = doubtsOf(record);
   return policies.flatMap(([policy, manifest]) => {
     const { namespace } = manifest.resource.metadata;
@@ -39,14 +41,18 @@ export function ruleUsage(
       const rule = enforced?.[each.direction === "ingress" ? "inbound_rules" : "outbound_rules"][each.rule];
       if (rule === undefined) return "the policy is not enforced";
       if (enforced?.untracked) return "untracked traffic is not recorded";
-      if (each.direction === "egress" && mayBeForDnsCache(rule))
-        return "lookups at a node-local DNS cache are not recorded";
+      if ((manifest.resource.spec as { applyOnForward?: boolean } | undefined)?.applyOnForward)
+        return "the record does not show at which host endpoints a flow was forwarded";
+      if (each.direction === "egress" && mayBeForDns(rule))
+        return "pods may resolve names only when they start, or at a node-local cache, which is not recorded";
       const mayMatch = (flow: RecordedFlow): boolean =>
         flow.direction === each.direction &&
         (namespace === undefined || (localEnd(flow).namespace ?? namespace) === namespace) &&
         hasPort(rule, flow.port) !== false;
       if (possible.has(ruleKey(policy, each)) || unevaluated.some(mayMatch))
         return "a flow may match, but the record lacks its peer, source port or domain name";
+      // The node may be blind to denied packets, which are all that such a rule may have matched.
+      if (rule.action !== "allow" && partial !== undefined) return `the record is incomplete: ${partial.message}`;
       return recordDoubt(namespace);
     };
     // The rules of an invalid policy's fallback have no source.
@@ -66,13 +72,15 @@ function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "directi
 }
 
 /** Returns a function that says why the record cannot prove the rules of a namespace, or global ones, unused. */
-function doubtsOf({ flows, gaps }: FlowRecord): (namespace: string | undefined) => string | undefined {
+function doubtsOf({ flows, gaps, namespaces }: SavedRecord): (namespace: string | undefined) => string | undefined {
   const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
   const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
   const lasting = gaps.filter(({ kind }) => LASTING_GAPS.includes(kind));
   return (namespace) => {
     const gap = lasting.find((each) => namespace === undefined || (each.namespace ?? namespace) === namespace);
     if (gap !== undefined) return `the record is incomplete: ${gap.message}`;
+    if (namespaces?.includes(namespace ?? "") === false) return "the record was saved for other namespaces";
+    if (flows.length === 0) return "the record has no flows";
     if (namespace === undefined) return isPartial ? "you may not read the flows of all namespaces" : undefined;
     return observed.has(namespace) ? undefined : "the namespace has no flows that you may read";
   };
@@ -84,9 +92,6 @@ function hasPort({ dst_ports, dst_named_port_ip_set_ids }: DataplaneRule, port =
   return dst_ports.some(({ first, last }) => first <= port && port <= last);
 }
 
-function mayBeForDnsCache(rule: DataplaneRule): boolean {
-  return (
-    !rule.dst_ip_set_ids?.length &&
-    (hasPort(rule, 53) ?? rule.dst_net?.some((net) => net.startsWith("169.254.")) === true)
-  );
+function mayBeForDns(rule: DataplaneRule): boolean {
+  return hasPort(rule, 53) ?? rule.dst_net?.some((net) => net.startsWith("169.254.")) === true;
 }

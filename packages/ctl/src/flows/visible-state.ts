@@ -23,7 +23,7 @@ const CONTROLLERS = { Deployment: "apps", StatefulSet: "apps", DaemonSet: "apps"
 const NO_FILE = { file: "", document: 0, line: 0 };
 const EMPTY = { alternatives: [], problems: [], notes: [], skippedPolicies: [], skipped: [], deployers: [] };
 
-interface VisibleState extends KnownState {
+export interface VisibleState extends KnownState {
   /** Whether the user may not list some kinds. */
   readonly isPartial: boolean;
 }

@@ -1,0 +1,39 @@
+/** Recognizes the pods and Jobs that an operator creates one by one, such as db-1 and db-2, or backup-x7k2p. */
+import type { StringMap } from "@bulrush/model";
+import { labelChoices } from "@bulrush/verdict";
+
+/** A part of a name that is a number, a suffix from `generateName`, or a hash. */
+const SERIAL = /-(?:\d+|[b-df-hj-np-tv-xz24-9]{5,}|(?=[a-f]*\d)[\da-f]{4,})(?=-|$)/g;
+/** The pods that have such a label are named after their controller, whose name a person chose. */
+const REVISION = /(?:pod-template|controller-revision)-hash$/;
+
+export interface NamedPod {
+  readonly namespace: string;
+  /** The name of its Job or other owner, or else its own. */
+  readonly name: string;
+  readonly labels: StringMap;
+}
+
+/** Returns the common name and the common labels of each pod that is one of a series. The next one will have them too. */
+export function findSeries(pods: readonly NamedPod[]): ReadonlyMap<NamedPod, NamedPod> {
+  const candidates = pods.filter(({ labels }) => !Object.keys(labels).some((key) => REVISION.test(key)));
+  const groups = Map.groupBy(candidates, ({ namespace, name, labels }) =>
+    JSON.stringify([namespace, name.replace(SERIAL, ""), conventionalLabels(labels)]),
+  );
+  const series = new Map<NamedPod, NamedPod>();
+  for (const group of groups.values()) {
+    const { namespace, name, labels } = group[0] as NamedPod;
+    const common = Object.entries(labels).filter(([key, value]) => group.every((pod) => pod.labels[key] === value));
+    if (labelChoices(common).length === 0) continue;
+    const isRenamed = group.some((pod) => pod.name !== name);
+    const shared = { namespace, name: isRenamed ? name.replace(SERIAL, "") : name, labels: Object.fromEntries(common) };
+    for (const pod of group) series.set(pod, shared);
+  }
+  return series;
+}
+
+/** Returns the labels that identify an application by convention, such as "app=web". */
+export function conventionalLabels(labels: StringMap): string[] {
+  const conventional = labelChoices(Object.entries(labels)).at(-2) ?? [];
+  return conventional.map((label) => label.join("=")).sort();
+}
