@@ -64,6 +64,8 @@ export class Workloads {
   /** By `namespace/name`. A Deployment and a CronJob can have the same name. */
   readonly #byName = new Map<string, Workload[]>();
   readonly #byNamespace: ReadonlyMap<string, readonly Workload[]>;
+  /** Those whose pods have identifying labels. */
+  readonly #cronJobs: Workload[] = [];
   readonly #ofPeer = new Map<FlowPeer, Workload>();
   readonly #selectors = new Map<Workload, readonly Term[]>();
 
@@ -150,16 +152,21 @@ export class Workloads {
 
   #find({ namespace, labels }: NamedPod, shared: NamedPod): Workload | undefined {
     const isJob = JOB_LABELS.some((name) => name in labels);
-    return this.#byName.get(`${namespace}/${shared.name}`)?.find(({ exists, identity, kind }) => {
+    const namesake = this.#byName.get(`${namespace}/${shared.name}`)?.find(({ exists, identity, kind }) => {
       if (!exists) return JSON.stringify(identity) === JSON.stringify(identityOf(shared.labels));
       return selects(identity, labels) && (kind === "Workload" || kind.endsWith("Job") === isJob);
     });
+    if (namesake !== undefined || !isJob) return namesake;
+    // A Job from "kubectl create job --from=cronjob/NAME" has a name of its own.
+    const own = JSON.stringify(identityOf(labels));
+    return this.#cronJobs.find((each) => each.namespace === namespace && JSON.stringify(each.identity) === own);
   }
 
   #create(fields: Omit<Workload, "pods">, labels: StringMap): Workload {
     const key = `${fields.namespace}/${fields.name}`;
     const workload = { ...fields, pods: new Map([[JSON.stringify(labels), labels]]) };
     this.#byName.set(key, [...(this.#byName.get(key) ?? []), workload]);
+    if (fields.kind === "CronJob" && fields.identity.length > 0) this.#cronJobs.push(workload);
     return workload;
   }
 }

@@ -119,6 +119,13 @@ test("a malformed flow adds no rule", async () => {
   assert.equal((await suggest([...FLOWS, ...malformed], "--force")).out, (await suggest(FLOWS)).out);
 });
 
+test("a manual run of a CronJob counts as that CronJob's traffic", async () => {
+  const run = { ...testPeer("shop/by-hand"), labels: { app: "backup", "job-name": "by-hand" } };
+  const { out, err } = await suggest(both(run, DB));
+  assert.match(out, /^# CronJob backup$/m);
+  assert.doesNotMatch(out + err, /by-hand/);
+});
+
 test("a draft allows NodeLocal DNSCache, whose traffic is not in the record", async () => {
   const metadata = { name: "cache", namespace: "kube-system", labels: { "k8s-app": "node-local-dns" } };
   writeFileSync(DRAFT, JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata, spec: { hostNetwork: true } }));

@@ -47,7 +47,9 @@ export async function readVisibleState(args: Arguments, io: CommandIo, namespace
   );
   const { resources, updates, problems, notes } = convertRepository({ ...repository, resources: others }, io);
   await reportNotes(notes, io);
-  await (isLive ? reportProblems(problems.filter(affectsEnforcement), io) : failUnlessUsable(problems, io));
+  // A Namespace that the user may not list is not missing.
+  const real = problems.filter(({ path }) => !forbidden.has("Namespace") || path?.join(".") !== "metadata.namespace");
+  await (isLive ? reportProblems(real.filter(affectsEnforcement), io) : failUnlessUsable(problems, io));
   return { resources: [...resources, ...standIns], updates, isPartial: forbidden.size > 0 };
 }
 
