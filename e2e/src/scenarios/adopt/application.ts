@@ -30,8 +30,8 @@ interface Pod {
 }
 
 /** The outcomes of the echo program. */
-const OUTCOMES = { open: /^open$/, dropped: /^timeout$/, refused: /connection refused$/ };
-type Outcome = keyof typeof OUTCOMES;
+type Outcome = "open" | "dropped" | "refused";
+const OUTCOMES: Record<Outcome, RegExp> = { open: /^open$/, dropped: /^timeout$/, refused: /connection refused$/ };
 
 /** Runs the workloads and the external hosts, and makes calls from inside their containers. */
 export class Application {
@@ -144,10 +144,10 @@ export class Application {
   async #runJob(args: readonly string[]): Promise<string> {
     const cluster = this.#cluster;
     const kubectl = (...words: string[]): Promise<string> => cluster.kubectl("--namespace=shop", ...words);
-    // The observed run is a scheduled one. Later runs do not wait for the next minute.
+    // The observed run is a scheduled one. Later runs are named like one, but do not wait for the next minute.
     const isScheduled = this.#revision === 1;
     await cluster.apply(cronJob(this.#revision, args, !isScheduled));
-    if (!isScheduled) await kubectl("create", "job", "report-manual", "--from=cronjob/report");
+    if (!isScheduled) await kubectl("create", "job", "report-00000001", "--from=cronjob/report");
     const findJob = async (): Promise<string | false> =>
       (await kubectl("get", "jobs", "--output=name")).split("\n")[0] || false;
     const job = await waitFor("the CronJob to start a Job", findJob, CLUSTER_WAIT);

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { runCli } from "@bulrush/ctl/testing";
+import { waitFor } from "@bulrush/testkit";
 import { parseAllDocuments } from "yaml";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
@@ -108,22 +109,42 @@ function expectNamed({ name, calls }: Removal, reporter: string, output: string)
 }
 
 /**
- * Asserts that the webhook and `diff --flows` name the connections that each removal breaks. `diff --live`, which takes
- * longer, gets the first `liveCount` removals. The draft must be in effect.
+ * Runs a check of the webhook's warnings. The webhook gives up its replay after 500 ms. The full form requires it to be
+ * in time, but the short form also runs on busy machines, so it asks again.
  */
-export async function expectBreakage(cluster: Cluster, removals: readonly Removal[], liveCount: number): Promise<void> {
+async function checkWebhook(quick: boolean, check: () => Promise<void>): Promise<void> {
+  const onRetry = (): void => progress("The webhook's answer was late or wrong; asking again");
+  await (quick ? waitFor("the webhook's warnings", check, { timeoutMs: 30_000, intervalMs: 2000, onRetry }) : check());
+}
+
+/** Asserts that neither `validate` nor the webhook warns about the draft. */
+export async function expectNoWarnings(cluster: Cluster, quick: boolean): Promise<void> {
+  await bulrushctl(cluster, `validate --warnings-as-errors -f ${DRAFT_FILE}`);
+  await checkWebhook(quick, async () =>
+    assert.equal((await kubectl(cluster, `apply --dry-run=server -f ${DRAFT_FILE}`)).stderr, ""),
+  );
+}
+
+/**
+ * Asserts that the webhook and `diff --flows` name the connections that each removal breaks. `diff --live`, which takes
+ * longer, gets only the first removal if `quick`. The draft must be in effect.
+ */
+export async function expectBreakage(cluster: Cluster, removals: readonly Removal[], quick: boolean): Promise<void> {
   progress(`Removing each of ${removals.length} rules`);
   const path = (file: string): string => join(cluster.controlPlane.directory, file);
   const offline = ["diff", "--recorded-only", "--against", path(DRAFT_FILE), "--flows", path(RECORD_FILE), "-f", "-"];
   for (const [index, removal] of removals.entries()) {
     const { out, err } = await runCli(offline, JSON.stringify(removal.policy));
     expectNamed(removal, "diff --flows", out + err);
-    const { stderr } = await kubectl(cluster, "replace --dry-run=server -f -", removal.policy);
-    expectNamed(removal, "the webhook", stderr);
-    if (index >= liveCount) continue;
+    await checkWebhook(quick, async () => {
+      const { stderr } = await kubectl(cluster, "replace --dry-run=server -f -", removal.policy);
+      expectNamed(removal, "the webhook", stderr);
+      if (index === 0) progress(`kubectl, without ${removal.name}:\n${stderr}`);
+    });
+    if (quick && index > 0) continue;
     const { stdout } = await bulrushctl(cluster, "diff --live --recorded-only -f -", removal.policy, 1);
     expectNamed(removal, "diff --live", stdout);
-    if (index === 0) progress(`Without ${removal.name}:\n${stdout}\n${stderr}`);
+    if (index === 0) progress(`diff --live, without ${removal.name}:\n${stdout}`);
   }
 }
 
@@ -134,5 +155,5 @@ export async function expectUnusedRule(cluster: Cluster): Promise<void> {
   await kubectl(cluster, `patch -n shop networkpolicies.networking.k8s.io/cache --type=json --patch=${patch}`);
   const { stdout, stderr } = await bulrushctl(cluster, "rules --unused -n shop");
   progress(`${stdout}\n${stderr}`);
-  assert.match(stdout, /^POLICY.*\nNetworkPolicy shop\/cache +unused +spec\.ingress\[0\].*$/);
+  assert.match(stdout, /^POLICY.*\nNetworkPolicy shop\/cache +spec\.ingress\[0\].* +unused +-$/);
 }

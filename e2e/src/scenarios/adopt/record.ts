@@ -56,6 +56,9 @@ export async function expectTenantView(cluster: Cluster): Promise<void> {
   assert.deepEqual(new Set(flows.map((flow) => localEnd(flow).namespace)), new Set(["monitoring"]));
   assert.ok(flows.map(describeFlow).includes("egress: monitoring/prometheus -> hidden shop tcp/9102"));
   assert.doesNotMatch(JSON.stringify(flows), /statsd|shop\/web/);
+  const { stdout, stderr } = await bulrushctl(cluster, "suggest --kubeconfig alice.conf");
+  assert.match(stdout, /# From any pod in shop/);
+  assert.doesNotMatch(stdout + stderr, /statsd|shop\/web|No Namespace/);
   const refused = await bulrushctl(cluster, "flows -n shop --kubeconfig alice.conf", undefined, 1);
   assert.match(refused.stderr, /403|forbidden/i);
 }

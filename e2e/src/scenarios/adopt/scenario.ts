@@ -16,7 +16,15 @@ import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import { bulrushctl, kubectl } from "../mistakes/clients.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 import { Application } from "./application.ts";
-import { DRAFT_FILE, expectBreakage, expectUnusedRule, RECORD_FILE, readDraft, removalsOf } from "./draft.ts";
+import {
+  DRAFT_FILE,
+  expectBreakage,
+  expectNoWarnings,
+  expectUnusedRule,
+  RECORD_FILE,
+  readDraft,
+  removalsOf,
+} from "./draft.ts";
 import { BASE_OBJECTS } from "./manifests.ts";
 import { expectObserved, expectTenantView, readRecord } from "./record.ts";
 import { type Call, CALLS, LONG_LIVED, UNANSWERED, unobservedCalls } from "./shop.ts";
@@ -74,13 +82,11 @@ async function observe(cluster: Cluster, application: Application, network: Netw
 
 /** Applies the draft with a deadline, tests it and confirms it. */
 async function enforce(cluster: Cluster, application: Application, unobserved: readonly Call[]): Promise<void> {
-  assert.doesNotMatch((await bulrushctl(cluster, `validate -f ${DRAFT_FILE}`)).stderr, /warning/i);
-  assert.equal((await kubectl(cluster, `apply --dry-run=server -f ${DRAFT_FILE}`)).stderr, "");
   await showGuide(cluster, "check-draft");
   await application.whileConnected(() => showGuide(cluster, "apply-draft"));
   progress(`Making the ${CALLS.length} observed calls and ${unobserved.length} others`);
   await application.expect("open", CALLS, CALL_TIMEOUT);
-  await showGuide(cluster, "review-denials");
+  assert.match(await showGuide(cluster, "review-denials"), /^No flows found/);
   await showGuide(cluster, "confirm-draft");
   await application.expect("dropped", unobserved, DROP_TIMEOUT);
 }
@@ -95,8 +101,12 @@ async function adoptOn(cluster: Cluster, network: Network, { quick, seed }: Scen
   const policies = readDraft(cluster);
   const removals = removalsOf(policies);
   await Promise.all([application.deploy(), expectTenantView(cluster)]);
+  await expectNoWarnings(cluster, quick);
   await enforce(cluster, application, unobserved);
-  await expectBreakage(cluster, removals, quick ? 1 : removals.length);
+  await expectBreakage(cluster, removals, quick);
+  // Neither the new pods nor the denied calls may change the draft.
+  await followGuide(cluster, "suggest-policies", { directory: cluster.controlPlane.directory });
+  assert.deepEqual(readDraft(cluster), policies);
   await expectUnusedRule(cluster);
 
   // The control comes last, because its calls enter the record.
