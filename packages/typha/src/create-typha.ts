@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
@@ -270,13 +271,14 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });
 
   const auth = createAuth(config, deps);
+  const signingKey = config.FlowSigningKeyFile === "" ? undefined : readFileSync(config.FlowSigningKeyFile);
   const flows = createFlows({
     clock,
     felix,
     fleet: fleet.fleet,
     reviewer: auth.reviewer,
     tls: syncTlsSettings(config),
-    tlsFiles,
+    signingKey: () => signingKey ?? tlsFiles()?.key,
     sessions: () => server.sessions(),
     nodes: () => nodes.agentNodes(),
   });

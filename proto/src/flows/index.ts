@@ -3,12 +3,14 @@ export {
   addFlows,
   type Connection,
   connectionsOf,
+  DEFAULT_FLOW_LIMIT,
   flowKey,
   lastingLabels,
   localEnd,
   matchesQuery,
   peerKey,
   peerName,
+  withoutSignatures,
 } from "./flows.ts";
 export type { FlowDecision, FlowGap, FlowPeer, FlowQuery, FlowRecord, RecordedFlow } from "./schemas.ts";
 export type { FlowName, NameLookup } from "./names.ts";

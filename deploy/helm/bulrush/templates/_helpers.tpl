@@ -161,6 +161,12 @@ readinessProbe:
             - {key: tls.key, path: tls.key}
       {{- if eq (first .).Values.certs.from "cert-manager" }}
             - {key: ca.crt, path: ca.crt}
+      {{- if eq (last .) "typha-certs" }}
+      - secret:
+          name: typha-flow-key
+          items:
+            - {key: tls.key, path: flows.key}
+      {{- end }}
       {{- else }}
       - configMap:
           name: typha-ca

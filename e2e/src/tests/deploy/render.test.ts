@@ -320,6 +320,8 @@ test("renders resources for cert-manager and the Prometheus operator", async () 
   const monitoring = "monitoring.enabled=true,monitoring.operator=true,monitoring.labels.release=prometheus";
   const objects = await render([`--set=certs.from=cert-manager,${monitoring}`]);
   assert.ok(!objects.some(({ kind }) => kind === "Secret"));
+  const keyHolders = objects.filter((object) => /FLOWSIGNINGKEYFILE|typha-flow-key/.test(JSON.stringify(object)));
+  assert.deepEqual(keyHolders.map(({ kind }) => kind).sort(), ["Certificate", "Deployment"]);
   assert.partialDeepStrictEqual(find(objects, "Certificate", "typha-certs")["spec"], {
     secretName: "typha-certs",
     usages: ["client auth", "server auth"],

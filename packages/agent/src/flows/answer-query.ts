@@ -1,9 +1,14 @@
-import { type FlowQuery, type FlowRecord, matchesQuery, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  DEFAULT_FLOW_LIMIT,
+  type FlowQuery,
+  type FlowRecord,
+  matchesQuery,
+  type RecordedFlow,
+} from "@bulrush/proto/flows";
 import { type Gap, GapList } from "./gaps.ts";
 import { inFairOrder } from "./quota.ts";
 import { addTotals, flowDuring, RETENTION_MS, type Totals } from "./totals.ts";
 
-const DEFAULT_LIMIT = 10_000;
 /** Bounds the memory that one answer takes in the agent. */
 const MAX_LIMIT = 20_000;
 
@@ -32,7 +37,7 @@ export function answerQuery(query: FlowQuery, unsaved: Unsaved, saved?: Saved): 
   const sinceMs = Math.max(query.sinceMs ?? 0, nowMs - RETENTION_MS);
   const toMs = Math.min(query.untilMs ?? nowMs, nowMs);
   const fromMs = Math.min(Math.max(sinceMs, unsaved.fromMs), toMs);
-  const limit = Math.min(query.limit ?? DEFAULT_LIMIT, MAX_LIMIT);
+  const limit = Math.min(query.limit ?? DEFAULT_FLOW_LIMIT, MAX_LIMIT);
 
   const recent = Map.groupBy(unsaved.totals, ({ key }) => key);
   const candidates = new Map([...(saved?.candidates ?? []), ...unsaved.totals].map((each) => [each.key, each]));

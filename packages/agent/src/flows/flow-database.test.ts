@@ -111,3 +111,46 @@ test("a list of gaps stays small and still covers every gap", () => {
       kept.some((gap) => (gap.namespace ?? namespace) === namespace && gap.fromMs <= fromMs && gap.toMs >= fromMs),
     );
 });
+
+const outbound = (from: string, to: string) =>
+  ({ direction: "egress", source: testPeer(from), destination: testPeer(to) }) as const;
+
+test("a namespace that crawls and scans the internet keeps recording its other flows, also on a crowded node", () => {
+  const db = createDatabase();
+  for (const namespace of ["shop", "a", "b", "c"]) {
+    const crawl = (i: number) => ({ ...outbound(`${namespace}/crawler`, `2001:db8::${i}`), answered: i % 2 });
+    db.save(START, times(CAPACITY, crawl));
+  }
+  const others = () => db.query(START + DAY, { namespaces: ["a", "b", "c"] }).flows;
+  const before = others();
+  db.save(START + HOUR, [outbound("shop/crawler", "shop/db"), outbound("shop/pay", "192.0.2.1")]);
+  assert.equal(db.query(START + DAY, { sinceMs: START + HOUR }).flows.length, 2);
+  assert.deepEqual(others(), before);
+});
+
+test("in a full share, a new flow replaces an answered one only after that has been idle for over a week", () => {
+  const db = createDatabase();
+  db.save(
+    START,
+    times(CAPACITY, (i) => outbound(`ci/build-${i}`, "ci/cache")),
+  );
+  const found = [7, 9].map((days) => {
+    const nowMs = START + days * DAY;
+    db.save(nowMs, [outbound("ci/new", "ci/cache")]);
+    return db.query(nowMs, { sinceMs: nowMs }).flows.length;
+  });
+  assert.deepEqual(found, [0, 1]);
+});
+
+test("daily restarts are not reported as one long outage, and each lasting cause keeps its message", () => {
+  const restarts = times(30, (i) => ({
+    kind: "not-recording" as const,
+    fromMs: i * DAY,
+    toMs: i * DAY,
+    message: "Down",
+  }));
+  for (const { fromMs, toMs, message } of new GapList(restarts).list())
+    assert.equal(message, fromMs === toMs ? "Down" : "Down (at times)");
+  const lasting = ["a", "b"].map((message) => ({ kind: "partial" as const, fromMs: 0, toMs: DAY, message }));
+  assert.deepEqual(new GapList(lasting).list(), lasting);
+});

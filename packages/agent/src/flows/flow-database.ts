@@ -8,7 +8,7 @@ import { answerQuery, type Summary, type Unsaved } from "./answer-query.ts";
 import { fromCheckedJson, toCheckedJson } from "./checked-json.ts";
 import { type Gap, GapList, overLimit } from "./gaps.ts";
 import { type Account, inFairOrder, Quota } from "./quota.ts";
-import { addTotals, digest, HOUR_MS, RETENTION_MS, type Totals, weightOf } from "./totals.ts";
+import { addTotals, DAY_MS, digest, HOUR_MS, RETENTION_MS, type Totals, UNANSWERED, weightOf } from "./totals.ts";
 
 const FILE = "flows-v1.db";
 /** The total weight of the flows. See {@link Quota}. */
@@ -16,6 +16,8 @@ const CAPACITY = 40_000;
 const MAX_FILE_BYTES = 256 * 1024 * 1024;
 /** The space that is left for the agent's saved state: this much, or half of a small file system. */
 const RESERVED_BYTES = 128 * 1024 * 1024;
+/** An answered flow that has been idle for longer can make way for a like one. Those of a weekly job stay. */
+const STALE_MS = 8 * DAY_MS;
 const PAGE_BYTES = 4096;
 /** SQLITE_ERROR (an unknown schema), SQLITE_CORRUPT, SQLITE_CONSTRAINT and SQLITE_NOTADB. */
 const DAMAGE_CODES = [1, 11, 19, 26];
@@ -24,11 +26,11 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS coverage (id INTEGER PRIMARY KEY, json TEXT);
   CREATE TABLE IF NOT EXISTS peers (key TEXT PRIMARY KEY, json TEXT);
   CREATE TABLE IF NOT EXISTS flows (
-    key TEXT PRIMARY KEY, origin TEXT, namespace TEXT, wasAnswered INTEGER, isAnswered INTEGER, lastMs INTEGER,
+    key TEXT PRIMARY KEY, origin TEXT, namespace TEXT, category TEXT, isAnswered INTEGER, lastMs INTEGER,
     weight INTEGER, destinationNamespace TEXT, source TEXT, destination TEXT, json TEXT);
   -- Covers every scan, so that none reads the JSON.
   CREATE INDEX IF NOT EXISTS summaries ON flows (
-    origin, namespace, wasAnswered, isAnswered, lastMs, weight, destinationNamespace, source, destination, key);`;
+    origin, namespace, category, isAnswered, lastMs, weight, destinationNamespace, source, destination, key);`;
 
 /** The period that the file covers. */
 interface Coverage {
@@ -99,6 +101,10 @@ function withDatabase<T>(path: string, use: (db: DatabaseSync) => T): T {
   }
 }
 
+function pairOf({ origin, namespace }: Account): string {
+  return `${origin} ${namespace}`;
+}
+
 /** The tables, for the duration of one transaction. */
 class Tables {
   readonly #db: DatabaseSync;
@@ -112,7 +118,7 @@ class Tables {
   query(query: FlowQuery, unsaved: Unsaved): FlowRecord {
     const candidates = this.#sql(`
       WITH selected AS (SELECT value FROM json_each(:namespaces))
-      SELECT key, origin, namespace, wasAnswered, lastMs FROM flows
+      SELECT key, origin, namespace, category, lastMs FROM flows
       WHERE lastMs >= :sinceMs AND (:namespaces = 'null' OR origin IN selected OR destinationNamespace IN selected)
     `).all({ sinceMs: query.sinceMs ?? 0, namespaces: JSON.stringify(query.namespaces ?? null) });
     const { fromMs, gaps } = this.#coverageWith(unsaved).coverage;
@@ -127,8 +133,11 @@ class Tables {
     this.#sql(`
       DELETE FROM flows WHERE rowid IN (SELECT rowid FROM flows WHERE min(abs(lastMs - ?), abs(lastMs - ?)) > ?)
     `).run(...clocks, RETENTION_MS);
-    const usage = this.#sql("SELECT origin, namespace, wasAnswered, sum(weight) AS weight FROM flows GROUP BY 1, 2, 3");
-    for (const row of usage.all()) quota.charge(row as unknown as Account, Number(row["weight"]));
+    const usage = this.#sql(`
+      SELECT origin, namespace, category, sum(weight) AS weight FROM flows GROUP BY 1, 2, 3 ORDER BY 4
+    `).all() as unknown as (Account & { readonly weight: number })[];
+    for (const account of usage) quota.charge(account, account.weight);
+    const largest = new Map(usage.map((account) => [pairOf(account), account]));
 
     const gaps = new GapList(coverage.gaps.filter(({ toMs }) => isKept(toMs)));
     let dropped = 0;
@@ -144,7 +153,7 @@ class Tables {
       const growth = weightOf(totals) - (old === undefined ? 0 : weightOf(old));
       if (growth > 0 && !quota.admit(totals, growth)) {
         if (old === undefined) {
-          const evicted = this.#evictUnanswered(added, growth);
+          const evicted = this.#evictFor(added, largest.get(pairOf(added)) ?? added, quota);
           drop(evicted ?? added);
           if (evicted === undefined) continue;
         } else totals = { ...totals, flow: old.flow };
@@ -167,14 +176,29 @@ class Tables {
     return { coverage: { ...own, fromMs: old.fromMs, steadyMs, gaps: [...old.gaps, ...downtime, ...gaps] }, downtime };
   }
 
-  /** Removes the account's oldest unanswered flow of a weight, so that an old scan does not hide new denials. */
-  #evictUnanswered({ origin, namespace, wasAnswered }: Account, weight: number): Totals | undefined {
-    const row = this.#sql(`
-      SELECT key FROM flows WHERE origin = ? AND namespace = ? AND wasAnswered = ? AND isAnswered = 0 AND weight >= ?
-      ORDER BY lastMs LIMIT 1
-    `).get(origin, namespace, wasAnswered, weight);
+  /**
+   * Gives a new flow the space of another with the same origin and namespace, and returns that one, if there is any.
+   *
+   * @param largest The largest account of that origin and namespace.
+   */
+  #evictFor(added: Totals, largest: Account, quota: Quota): Totals | undefined {
+    const weight = weightOf(added);
+    const oldest = (category: string, isAnswered: 0 | 1, beforeMs = Infinity) =>
+      this.#sql(`
+        SELECT key FROM flows
+        WHERE origin = ? AND namespace = ? AND category = ? AND isAnswered = ? AND lastMs < ? AND weight >= ?
+        ORDER BY lastMs LIMIT 1
+      `).get(added.origin, added.namespace, category, isAnswered, beforeMs, weight);
+    // An old scan must not hide new denials, and a new scan must not evict an answered flow.
+    const isScan = added.category === UNANSWERED;
+    const isSmaller = 2 * (quota.usedBy(added) + weight) <= quota.usedBy(largest);
+    let row = isScan ? oldest(UNANSWERED, 0) : oldest(added.category, 1, added.lastMs - STALE_MS);
+    if (isSmaller && !isScan) row ??= oldest(largest.category, largest.category === UNANSWERED ? 0 : 1);
     const evicted = row && this.#load(String(row["key"]));
-    if (evicted !== undefined) this.#sql("DELETE FROM flows WHERE key = ?").run(evicted.key);
+    if (evicted === undefined) return undefined;
+    this.#sql("DELETE FROM flows WHERE key = ?").run(evicted.key);
+    quota.charge(evicted, -weightOf(evicted));
+    quota.charge(added, weight);
     return evicted;
   }
 
@@ -194,7 +218,7 @@ class Tables {
       totals.key,
       totals.origin,
       totals.namespace,
-      totals.wasAnswered,
+      totals.category,
       Number(isAnswered),
       totals.lastMs,
       weightOf(totals),

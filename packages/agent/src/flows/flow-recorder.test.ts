@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { must } from "@bulrush/base";
 import type { ObservedFlow } from "@bulrush/dataplane";
+import { formatKey, type Update } from "@bulrush/model";
 import { type FlowName, type FlowRecord, type NameLookup, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
@@ -11,6 +12,11 @@ import { FlowRecorder } from "./flow-recorder.ts";
 
 const START = Date.UTC(2030, 0, 1);
 const CLIENT = "10.65.9.1";
+const SETTINGS = {
+  FlowLogsLocalReporter: "Enabled",
+  ShadowMode: false,
+  DNSTrustedServers: ["k8s-service:kube-system/kube-dns"],
+} as const;
 const root = tempDirectory();
 
 /** Starts a recorder for the pod shop/db. `typha.ownerOf` answers the lookups of remote addresses. */
@@ -32,7 +38,8 @@ function startRecorder(t: TestContext, directory = "", startMs = START) {
     typha.lookups++;
     if (lookup.pod !== undefined) return { peer: { ...testPeer(lookup.pod), signature: "signed" } };
     const owner = typha.ownerOf(lookup);
-    return owner === undefined ? undefined : { peer: testPeer(owner) };
+    if (owner === undefined) return undefined;
+    return lookup.service === undefined ? { peer: testPeer(owner) } : { service: owner };
   };
   let callbacks: SourceCallbacks | undefined;
   recorder.attach((given) => {
@@ -139,11 +146,57 @@ test("exports a long connection once, without the signature", async (t) => {
 
 test("refuses queries while recording is disabled, and reports that time as a gap", async (t) => {
   const { recorder, clock } = startRecorder(t);
-  recorder.onSettings({ FlowLogsLocalReporter: "Disabled", ShadowMode: false });
+  recorder.onSettings({ ...SETTINGS, FlowLogsLocalReporter: "Disabled" });
   await assert.rejects(recorder.query({}), /FlowLogsLocalReporter=Enabled/);
   await clock.advance(5000);
-  recorder.onSettings({ FlowLogsLocalReporter: "Enabled", ShadowMode: false });
+  recorder.onSettings(SETTINGS);
   assert.partialDeepStrictEqual((await recorder.query({})).gaps, [
     { kind: "not-recording", fromMs: START, toMs: START + 5000 },
   ]);
+});
+
+test("keeps a domain name only if the Service that resolved it is trusted", async (t) => {
+  const { recorder, clock, typha, observe, exported } = startRecorder(t);
+  recorder.onSettings(SETTINGS);
+  const services: Record<string, string> = { "10.96.0.10": "kube-system/kube-dns", "10.96.0.66": "shop/kube-dns" };
+  typha.ownerOf = ({ address }) => services[address] ?? address;
+  for (const resolver of Object.keys(services))
+    observe({ direction: "egress", destination: "192.0.2.1", domain: "bank.test", resolver });
+  await clock.advance(5000);
+  assert.deepEqual(
+    exported.map(({ domain }) => domain),
+    ["bank.test", undefined],
+  );
+});
+
+test("in shadow mode, a local address that is reused before the datastore says so gets the new name", async (t) => {
+  const { recorder, clock, typha, observe, counts, callbacks } = startRecorder(t);
+  const pod = (workload: string, ipv4_nets?: string[]): Update => {
+    const key = { type: "WorkloadEndpoint", hostname: "n1", orchestrator: "k8s", workload, endpoint: "eth0" } as const;
+    const value = (ipv4_nets && { ipv4_nets, ipv6_nets: [] }) as Update["value"];
+    return { key, path: formatKey(key), value, revision: "", type: "unknown" };
+  };
+  const connect = () => {
+    observe({ direction: "egress", source: CLIENT, workload: "shop/old" });
+    return clock.advance(5000);
+  };
+  recorder.onSettings({ ...SETTINGS, ShadowMode: true });
+  recorder.onUpdates([pod("shop/old", [`${CLIENT}/32`])]);
+  await callbacks.onStatusUpdated("in-sync");
+  await connect();
+  recorder.onUpdates([pod("bank/new", [])]);
+  typha.ownerOf = () => "bank/new";
+  await connect();
+  recorder.onUpdates([pod("shop/old"), pod("bank/new", [`${CLIENT}/32`])]);
+  await clock.advance(10_000);
+  assert.deepEqual(await counts(), { "shop/old": 1, "bank/new": 1 });
+});
+
+test("while Typha is down, a crawler leaves room for its namespace's flows to Services", async (t) => {
+  const { recorder, typha, observe } = startRecorder(t);
+  typha.connected = false;
+  const direction = "egress" as const;
+  observe(...Array.from({ length: 4100 }, (_, i) => ({ direction, destination: `2001:db8::${i}` })));
+  observe({ direction, destination: "10.65.3.3", service: { address: "10.96.0.3", port: 80 } });
+  assert.equal((await recorder.query({ workload: "10.65.3.3" }, true)).flows.length, 1);
 });

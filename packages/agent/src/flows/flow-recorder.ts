@@ -6,7 +6,7 @@ import type { FelixConfig } from "@bulrush/config";
 import type { FlowBatch, FromDataplane } from "@bulrush/dataplane";
 import type { Update } from "@bulrush/model";
 import { ANY_ADDRESS } from "@bulrush/proto";
-import type { FlowPeer, FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import { type FlowQuery, type FlowRecord, withoutSignatures } from "@bulrush/proto/flows";
 import type { Logger, Metrics } from "@bulrush/service";
 import type { AgentListener } from "../agent.ts";
 import type { SourceFactory } from "../source/source.ts";
@@ -114,7 +114,9 @@ export class FlowRecorder implements AgentListener {
     this.#resolver.onUpdates(updates);
   }
 
-  onSettings({ FlowLogsLocalReporter, ShadowMode }: Pick<FelixConfig, "FlowLogsLocalReporter" | "ShadowMode">): void {
+  onSettings(settings: Pick<FelixConfig, "DNSTrustedServers" | "FlowLogsLocalReporter" | "ShadowMode">): void {
+    const { FlowLogsLocalReporter, ShadowMode } = settings;
+    this.#resolver.settings = settings;
     const [fromMs, toMs] = [this.#disabledMs, this.#nowMs()];
     this.#disabledMs = FlowLogsLocalReporter === "Enabled" ? undefined : (fromMs ?? toMs);
     // The shadow dataplane starts with the first settings, and never reports that it is in sync.
@@ -214,10 +216,7 @@ export class FlowRecorder implements AgentListener {
     const [, , count = 0, answered = 0] = buckets[0] ?? [];
     const counts = this.#exportedKeys.has(key) && { count, answered };
     putRecent(this.#exportedKeys, key, true, MAX_EXPORTED_KEYS);
-    flowExport.add(
-      [{ ...flow, ...counts, source: unsigned(flow.source), destination: unsigned(flow.destination) }],
-      [],
-    );
+    flowExport.add([withoutSignatures({ ...flow, ...counts })], []);
   }
 
   #addGaps(gaps: readonly Gap[]): void {
@@ -262,10 +261,6 @@ export class FlowRecorder implements AgentListener {
   #nowMs(): number {
     return Math.floor(this.#options.clock.nowMs());
   }
-}
-
-function unsigned({ signature: _signature, ...peer }: FlowPeer): FlowPeer {
-  return peer;
 }
 
 function hostAddresses(): string[] {

@@ -8,6 +8,8 @@ const JOIN_MS = 10_000;
 const MAX_PER_GROUP = 10;
 /** Beyond this number of gaps, those of further namespaces count for the whole node. */
 const MAX_GAPS = 200;
+/** Ends the message of a gap that includes times without a loss. */
+const WIDENED = " (at times)";
 
 /** A bounded list of gaps. To stay within its bounds it widens gaps, and never forgets one. */
 export class GapList {
@@ -21,7 +23,8 @@ export class GapList {
 
   /** An empty namespace stands for the whole node. */
   add({ namespace = "", ...gap }: Gap): void {
-    const key = `${gap.kind} ${namespace}`;
+    // Partial gaps last, so one would hide the cause of another.
+    const key = `${gap.kind} ${gap.kind === "partial" ? gap.message : namespace}`;
     const group = this.#groups.get(key) ?? [];
     const isFull = this.#size >= MAX_GAPS && namespace !== "";
     if (isFull && group.length === 0) return this.add(gap);
@@ -51,9 +54,15 @@ function join(sorted: readonly Gap[], withinMs: number): Gap[] {
   for (const gap of sorted) {
     const last = joined.at(-1);
     if (last === undefined || gap.fromMs - last.toMs > withinMs) joined.push(gap);
-    else joined[joined.length - 1] = { ...gap, fromMs: last.fromMs, toMs: Math.max(last.toMs, gap.toMs) };
+    else joined[joined.length - 1] = span(last, gap);
   }
   return joined;
+}
+
+function span(first: Gap, next: Gap): Gap {
+  const isWidened = next.fromMs - first.toMs > JOIN_MS || first.message.endsWith(WIDENED);
+  const message = isWidened && !next.message.endsWith(WIDENED) ? next.message + WIDENED : next.message;
+  return { ...next, message, fromMs: first.fromMs, toMs: Math.max(first.toMs, next.toMs) };
 }
 
 /** Returns the gap for a flow that a limit excludes. */

@@ -1,4 +1,5 @@
 import { type Clock, putRecent } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
 import type { SyncStatus, Update } from "@bulrush/model";
 import { ANY_ADDRESS } from "@bulrush/proto";
 import { type FlowName, type FlowPeer, type NameLookup, peerKey } from "@bulrush/proto/flows";
@@ -20,6 +21,7 @@ export interface NameResolverOptions {
 /** Names addresses as of a time: through Typha if the source is Typha, and otherwise from the agent's own updates. */
 export class NameResolver {
   source: Pick<Source, "lookUpNames" | "report"> | undefined;
+  settings: Pick<FelixConfig, "DNSTrustedServers" | "ShadowMode"> | undefined;
   readonly cache: NameCache;
   readonly #options: NameResolverOptions;
   /** With Typha, this has only the local pods and their namespaces. */
@@ -66,6 +68,18 @@ export class NameResolver {
     return service === undefined && this.#host.addresses.has(address)
       ? { kind: "node", name: node, address }
       : undefined;
+  }
+
+  /** Returns whether a Service, as `NAMESPACE/NAME`, is a trusted DNS resolver. */
+  isTrusted(service = ""): boolean {
+    return this.settings?.DNSTrustedServers.includes(`k8s-service:${service}`) === true;
+  }
+
+  /** Returns whether another local pod than the lookup's may have had its address, or undefined until that is known. */
+  hasRival({ pod, ...lookup }: NameLookup): boolean | undefined {
+    if (pod === undefined) return false;
+    const peer = this.#history.lookUp(lookup, this.#options.node)?.peer;
+    return peer && (peer.kind === "workload" ? `${peer.namespace}/${peer.pod}` !== pod : peer.kind === "unknown");
   }
 
   /** Returns the final answers that are available now. Calls must not overlap. */

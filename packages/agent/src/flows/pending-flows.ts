@@ -4,7 +4,7 @@ import type { FlowName, FlowPeer, NameLookup, RecordedFlow } from "@bulrush/prot
 import { keyOf } from "./name-cache.ts";
 import type { NameResolver } from "./name-resolver.ts";
 import { type Account, inFairOrder, Quota } from "./quota.ts";
-import { MINUTE_MS, type Totals, totalsOf } from "./totals.ts";
+import { MINUTE_MS, type Totals, totalsOf, UNANSWERED } from "./totals.ts";
 
 /** The number of waiting flows. See {@link Quota}. */
 const CAPACITY = 16_000;
@@ -15,7 +15,8 @@ const MAX_WAIT_MS = 10 * MINUTE_MS;
 /** The number of flows that are named in one turn of the event loop. */
 const SLICE = 200;
 
-const PARTS = ["source", "destination", "service"] as const;
+const ENDS = ["source", "destination"] as const;
+const PARTS = ["source", "destination", "service", "resolver"] as const;
 type Part = (typeof PARTS)[number];
 
 /** A flow and what is known of its names. Survives JSON encoding. */
@@ -61,10 +62,17 @@ export class PendingFlows {
       entry.tail = sum(entry.tail, flow);
       return true;
     }
-    // A remote source has no name yet. Those that Typha has named repeatedly are kept apart from a flood of new ones.
-    const remote = this.#resolver.cache.has(flow.source) ? "(known)" : "(new)";
+    // A remote end has no name yet. Those that Typha has named repeatedly are kept apart from a flood of new ones.
+    const { cache } = this.#resolver;
+    const isKnown =
+      flow.direction === "ingress" ? cache.has(flow.source) : flow.service !== undefined || cache.has(flow.destination);
+    const remote = isKnown || flow.peerWorkload !== undefined ? "(known)" : "(new)";
     const origin = namespaceOf(podAt(flow, "source")) || remote;
-    const account = { origin, namespace: namespaceOf(flow.workload), wasAnswered: Math.sign(flow.answered) };
+    const account = {
+      origin,
+      namespace: namespaceOf(flow.workload),
+      category: flow.answered > 0 ? remote : UNANSWERED,
+    };
     if (!this.#quota.admit(account, 1)) return false;
     this.#entries.set(key, { ...account, key, head: unnamed, tail: undefined, retryAtMs: 0 });
     return true;
@@ -78,7 +86,7 @@ export class PendingFlows {
     );
     for (let start = 0; start < due.length; start += SLICE) {
       const entries = due.slice(start, start + SLICE);
-      await this.#lookUp(entries.filter((entry) => ageOf(entry) < MAX_WAIT_MS));
+      await this.#lookUp(entries.filter((entry) => ageOf(entry) < MAX_WAIT_MS && this.#settleLocalPods(entry)));
       for (const entry of entries) {
         if (this.#entries.get(entry.key) !== entry) continue;
         if (missingParts(entry.head).length > 0 && ageOf(entry) < MAX_WAIT_MS)
@@ -106,22 +114,37 @@ export class PendingFlows {
 
   /** Names a flow without waiting. A remote address that has no answer is unknown. */
   nameNow(unnamed: UnnamedFlow): Totals {
-    const { workload: _, peerWorkload: __, isOngoing, service, domain, domainReason, ...rest } = unnamed.flow;
+    const { workload: _, peerWorkload: __, isOngoing, service, resolver, domain, domainReason, ...rest } = unnamed.flow;
     const destination = this.#peer(unnamed, "destination");
     const name = unnamed.names?.service?.service;
     const hasDomain = destination.kind === "external" || destination.kind === "unknown" || domainReason !== undefined;
+    const isTrusted = resolver === undefined || this.#resolver.isTrusted(unnamed.names?.resolver?.service);
     const flow: RecordedFlow = {
       ...rest,
       source: this.#peer(unnamed, "source"),
       destination,
       ...(service && { service: name === undefined ? service : { ...service, name } }),
-      ...(hasDomain && domain !== undefined && { domain }),
+      ...(hasDomain && isTrusted && domain !== undefined && { domain }),
       ...(domainReason !== undefined && { domainReason }),
       firstMs: Math.floor(rest.firstMs),
       lastMs: Math.floor(rest.lastMs),
       node: this.#node,
     };
     return totalsOf(flow, isOngoing);
+  }
+
+  /**
+   * In shadow mode, the dataplane learns late that an address has a new pod. If that may have happened, the flow loses
+   * its pods and their verdict, and is named by address. Returns false until it is known.
+   */
+  #settleLocalPods(entry: Entry): boolean {
+    const { flow, names } = entry.head;
+    if (this.#resolver.settings?.ShadowMode !== true || names !== undefined) return true;
+    const rivals = new Set(ENDS.map((end) => this.#resolver.hasRival(lookupOf(flow, end))));
+    if (!rivals.has(true)) return !rivals.has(undefined);
+    const { workload: _workload, peerWorkload: _peerWorkload, staged: _staged, ...byAddress } = flow;
+    entry.head = { flow: byAddress };
+    return true;
   }
 
   async #lookUp(entries: readonly Entry[]): Promise<void> {
@@ -179,6 +202,8 @@ function missingParts({ flow, names }: UnnamedFlow): Part[] {
 
 function lookupOf(flow: ObservedFlow, part: Part): NameLookup {
   const { firstMs: fromMs, lastMs: toMs, protocol } = flow;
+  if (part === "resolver")
+    return { address: flow.resolver ?? "", fromMs, toMs, service: { protocol: "udp", port: 53 } };
   if (part === "service") {
     const { address = "", port = 0 } = flow.service ?? {};
     return { address, fromMs, toMs, service: { protocol, port } };

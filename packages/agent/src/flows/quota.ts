@@ -6,8 +6,8 @@ export interface Account {
   readonly origin: string;
   /** The namespace of the local end. Empty for the host. */
   readonly namespace: string;
-  /** 1 if the first connections were answered. A port scan so leaves room for real traffic between the same parties. */
-  readonly wasAnswered: number;
+  /** Keeps apart the flows that can be many, such as those of a scan, so that they leave room for the others. */
+  readonly category: string;
 }
 
 /**
@@ -31,6 +31,10 @@ export class Quota {
     return true;
   }
 
+  usedBy(account: Account): number {
+    return this.#used.get(accountKey(account)) ?? 0;
+  }
+
   /** Charges regardless of the limits. A negative weight releases space. */
   charge(account: Account, weight: number): void {
     this.#free -= weight;
@@ -39,14 +43,18 @@ export class Quota {
   }
 }
 
-function countersOf({ origin, namespace, wasAnswered }: Account): string[] {
-  return [`from ${origin}`, `in ${namespace}`, `${wasAnswered} ${origin} ${namespace}`];
+function countersOf(account: Account): string[] {
+  return [`from ${account.origin}`, `in ${account.namespace}`, accountKey(account)];
+}
+
+function accountKey({ origin, namespace, category }: Account): string {
+  return `${origin} ${namespace} ${category}`;
 }
 
 /** Orders items so that origins take turns, as do the accounts of each origin. Keeps the order within an account. */
 export function inFairOrder<T extends Account>(items: Iterable<T>): T[] {
   const origins = [...Map.groupBy(items, ({ origin }) => origin).values()];
-  const accountsOf = (own: T[]): T[][] => [...Map.groupBy(own, (item) => item.wasAnswered + item.namespace).values()];
+  const accountsOf = (own: T[]): T[][] => [...Map.groupBy(own, accountKey).values()];
   return interleave(origins.map((own) => interleave(accountsOf(own))));
 }
 

@@ -5,8 +5,11 @@ import type { Account } from "./quota.ts";
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS: number = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
+export const DAY_MS: number = 24 * HOUR_MS;
 export const RETENTION_MS: number = 30 * DAY_MS;
+
+/** The category of the flows whose first connections had no answer. */
+export const UNANSWERED = "unanswered";
 
 /** The width of a bucket by its age. Older buckets cover a day. */
 const RESOLUTIONS = [
@@ -41,11 +44,17 @@ export function totalsOf(flow: RecordedFlow, isOngoing = false): Totals {
     key: digest(flowKey(flow)),
     origin: source.namespace ?? `(${source.kind})`,
     namespace: localEnd(flow).namespace ?? "",
-    wasAnswered: Math.sign(answered),
+    category: categoryOf(flow),
     flow,
     lastMs,
     buckets: [isOngoing ? [firstMs, lastMs, 0, 0, count, answered] : [firstMs, lastMs, count, answered, 0, 0]],
   };
+}
+
+function categoryOf(flow: RecordedFlow): string {
+  if (flow.answered === 0) return UNANSWERED;
+  const isByAddress = [flow.source, flow.destination].some(({ kind }) => kind === "external" || kind === "unknown");
+  return isByAddress ? `addresses of ${localEnd(flow).name}` : "named";
 }
 
 export function weightOf({ flow }: Totals): number {

@@ -80,6 +80,11 @@ test("reports a rule that the record cannot judge as unknown", async () => {
   ]);
   const truncated: FlowGap = { kind: "truncated", node: "", fromMs: 1000, toMs: 2000, message: "too many flows" };
   assert.equal((await listed(policies, flows, { gaps: [truncated] }))[3], "main spec.ingress[2] unknown");
+  const mixed = [policy("mixed", { ingress: [rule(8), { ...rule(9), action: "Deny" }] })];
+  assert.deepEqual(await listed(mixed, flows, { gaps: [{ ...truncated, kind: "partial" }] }), [
+    "mixed spec.ingress[0] unused",
+    "mixed spec.ingress[1] unknown",
+  ]);
   const saved = await runCli(["flows", "-n", "shop", "--flows", "-", "-o", "json"], JSON.stringify(testRecord(flows)));
   assert.equal((await listed(policies, [], JSON.parse(saved.out) as object))[3], "main spec.ingress[2] unknown");
   assert.doesNotMatch((await listed(policies, [])).join(), /unused/);

@@ -27,6 +27,8 @@ export interface ObservedFlow extends Omit<RecordedFlow, "source" | "destination
   readonly workload?: string;
   /** The workload at the other end, if that was also on this host. */
   readonly peerWorkload?: string;
+  /** The address of the Service that resolved `domain`, if the dataplane cannot tell whether it is trusted. */
+  readonly resolver?: string;
   /**
    * Set for connections that were found in the conntrack table, and may have been counted before. `count` and
    * `answered` are then lower bounds of the flow's totals, not increments.

@@ -99,6 +99,7 @@ export function createReconcilers(
       sockets,
       policy: recheck.policy,
       replyTable: policy.managers.replyTable,
+      copiesReplies: () => policy.programmer.isSupported(policy.managers.replyTable),
       domainNames,
       replacedByStaged,
       onFlows: (batch) => events.onFlows?.(batch),

@@ -1,8 +1,7 @@
 import { abortable, type Clock, messageOf, putRecent, sleep, Throttle, withTimeout } from "@bulrush/base";
 import { FLOW_LIMITS, isToolClient, type NameRequest, SHADOW_AGENT_INFO } from "@bulrush/proto";
-import type { FlowQuery } from "@bulrush/proto/flows";
+import { DEFAULT_FLOW_LIMIT, type FlowQuery } from "@bulrush/proto/flows";
 import type { ClientSession } from "../server/client-session.ts";
-import { DEFAULT_LIMIT } from "./flow-merger.ts";
 import type { FlowNames, Reporter } from "./flow-names.ts";
 import { readRecord, type RecordSink } from "./read-record.ts";
 import type { NextTurn } from "./turns.ts";
@@ -63,7 +62,7 @@ export class AgentFlows {
   /** Adds the records of `nodes` to `sink`. Never rejects: a node whose answer is not complete is a gap. */
   async read(nodes: readonly string[], query: FlowQuery, sink: RecordSink, signal: AbortSignal): Promise<void> {
     const agents = this.#agents();
-    const limit = Math.min(query.limit ?? DEFAULT_LIMIT, Math.ceil(FLOWS_PER_QUERY / nodes.length));
+    const limit = Math.min(query.limit ?? DEFAULT_FLOW_LIMIT, Math.ceil(FLOWS_PER_QUERY / nodes.length));
     const text = JSON.stringify({ ...query, limit });
     const queue = nodes.values();
     const work = async (): Promise<void> => {

@@ -9,7 +9,7 @@ import { type AccessReviewer, tenantOf, type UserInfo } from "../auth/access-rev
 import type { Fleet } from "../fleet/fleet.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { ClientSession } from "../server/client-session.ts";
-import type { SyncTlsSettings, TlsFiles } from "../server/tls-material.ts";
+import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { AgentFlows } from "./agent-flows.ts";
 import { FleetFlows } from "./fleet-flows.ts";
 import type { FlowAccess } from "./flow-access.ts";
@@ -35,7 +35,8 @@ interface Components {
   readonly fleet: Fleet;
   readonly reviewer: AccessReviewer;
   readonly tls: SyncTlsSettings | undefined;
-  readonly tlsFiles: () => TlsFiles | undefined;
+  /** Returns the secret with which all replicas sign the names of a node's pods. */
+  readonly signingKey: () => Buffer | undefined;
   readonly sessions: () => readonly ClientSession[];
   readonly nodes: () => readonly string[] | undefined;
 }
@@ -43,7 +44,7 @@ interface Components {
 /** Connects Typha's part of the flow record. See docs/design/flows.md. */
 export function createFlows(components: Components): { agents: AgentFlows; access: FlowAccess; routes: FlowRoutes } {
   const nextTurn = createTurns();
-  const names = new FlowNames(components.felix, () => components.tlsFiles()?.key);
+  const names = new FlowNames(components.felix, components.signingKey);
   const agents = new AgentFlows({ ...components, names, nextTurn });
   const fleet = new FleetFlows({ ...components, agents, nextTurn });
   const access: FlowAccess = {

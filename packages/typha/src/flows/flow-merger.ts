@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { pluralize, truncate } from "@bulrush/base";
 import {
   addFlows,
+  DEFAULT_FLOW_LIMIT,
   type FlowGap,
   flowKey,
   type FlowPeer,
@@ -11,7 +12,6 @@ import {
   type RecordedFlow,
 } from "@bulrush/proto/flows";
 
-export const DEFAULT_LIMIT = 10_000;
 /** A flow counts against the limit once for each such part of its JSON, so that the limit also bounds memory. */
 const BYTES_PER_WEIGHT = 4096;
 /** Further gaps of one kind and namespace are summarized. */
@@ -42,7 +42,7 @@ export class FlowMerger {
   #nodes = 0;
   #fromMs: number;
 
-  constructor({ sinceMs = 0, untilMs = Infinity, limit = DEFAULT_LIMIT }: FlowQuery, nowMs: number) {
+  constructor({ sinceMs = 0, untilMs = Infinity, limit = DEFAULT_FLOW_LIMIT }: FlowQuery, nowMs: number) {
     this.#limit = limit;
     const toMs = (this.#fromMs = Math.min(untilMs, Math.floor(nowMs)));
     this.#period = { fromMs: Math.min(sinceMs, toMs), toMs };
@@ -57,7 +57,8 @@ export class FlowMerger {
     this.#entries.set(key, { key, flow: addFlows(known?.flow, { ...added, ...ends }), weight, node });
     this.#addedWeight += weight;
     // Trimming visits every flow, so it waits for a fraction of the limit.
-    if (this.#addedWeight > Math.max(this.#limit, DEFAULT_LIMIT) / 4) this.#trim(Math.max(this.#limit, DEFAULT_LIMIT));
+    if (this.#addedWeight > Math.max(this.#limit, DEFAULT_FLOW_LIMIT) / 4)
+      this.#trim(Math.max(this.#limit, DEFAULT_FLOW_LIMIT));
   }
 
   /** Adds a gap, which by default lasts for the whole period. */

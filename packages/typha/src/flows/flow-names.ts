@@ -1,6 +1,13 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { type AgedLookup, FLOW_LIMITS } from "@bulrush/proto";
-import { type FlowName, type FlowPeer, localEnd, peerKey, type RecordedFlow } from "@bulrush/proto/flows";
+import {
+  type FlowName,
+  type FlowPeer,
+  localEnd,
+  peerKey,
+  type RecordedFlow,
+  withoutSignatures,
+} from "@bulrush/proto/flows";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 
 /** Keeps every sum finite, so that one node cannot invalidate its replica's answer. */
@@ -48,9 +55,7 @@ export class FlowNames {
   check(reported: RecordedFlow, { node, isAuthenticated }: Reporter, nowMs: number): RecordedFlow {
     const { unverified: _, ...flow } = reported;
     return {
-      ...flow,
-      source: unsigned(flow.source),
-      destination: unsigned(flow.destination),
+      ...withoutSignatures(flow),
       count: Math.min(flow.count, MAX_COUNT),
       answered: Math.min(flow.answered, MAX_COUNT),
       firstMs: Math.min(flow.firstMs, Math.floor(nowMs)),
@@ -82,9 +87,4 @@ export class FlowNames {
     const claim = JSON.stringify(["bulrush flow peer", node, peer.namespace, peerKey(peer)]);
     return secret && createHmac("sha256", secret).update(claim).digest("base64url").slice(0, 22);
   }
-}
-
-function unsigned(signed: FlowPeer): FlowPeer {
-  const { signature: _, ...peer } = signed;
-  return peer;
 }

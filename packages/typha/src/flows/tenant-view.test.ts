@@ -47,3 +47,13 @@ test("a filter does not reveal whether a hidden name exists", async () => {
 test("a forbidden namespace is an error that names it", async () => {
   await assert.rejects(read({ namespaces: ["shop", "bank"] }), { statusCode: 403, message: /alice .*"bank"/ });
 });
+
+test("a ServiceAccount without permissions, whose token any pod can get, causes no query of the nodes", async () => {
+  const access = { ...ACCESS, query: () => assert.fail("The nodes were queried") };
+  const user = { username: "system:serviceaccount:guest:default" };
+  for (const query of [{}, { namespaces: [] }])
+    await assert.rejects(
+      queryAs(user, query, access, async () => {}),
+      { statusCode: 403 },
+    );
+});

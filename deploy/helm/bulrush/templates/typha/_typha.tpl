@@ -92,6 +92,9 @@ The Deployment then has no count, so that applying it does not scale Typha down.
 - {name: TYPHA_CAFILE, value: /etc/bulrush/tls/ca.crt}
 - {name: TYPHA_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}
 - {name: TYPHA_SERVERKEYFILE, value: /etc/bulrush/tls/tls.key}
+{{- if eq .Values.certs.from "cert-manager" }}
+- {name: TYPHA_FLOWSIGNINGKEYFILE, value: /etc/bulrush/tls/flows.key}
+{{- end }}
 - {name: TYPHA_CLIENTCN, value: {{ .Values.certs.node.commonName | quote }}}
 {{- if eq .Values.certs.from "existing" }}
 - name: TYPHA_CLIENTURISAN

@@ -44,6 +44,8 @@ interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
   readonly kernel: Pick<Kernel, "routes" | "sysctls"> & Pick<FlowSockets, "dumpFlows" | "openFlowEvents">;
   /** Sources besides conntrack. They are read last, so that every connection finds the packets that preceded it. */
   readonly sources?: readonly Source[];
+  /** Says what the capture cannot see at present, if anything. */
+  readonly blindSpot: () => string | undefined;
   readonly onTally?: (tally: Tally) => void;
   /** Converts a tally to the flows to report. */
   readonly report?: (tally: Tally) => ObservedFlow[];
@@ -66,7 +68,8 @@ export class FlowCapture {
   readonly window: FlowWindow;
   readonly #options: CaptureOptions;
   readonly #sources: readonly Source[];
-  readonly #hostEndpoints = new Set<string>();
+  /** Whether each host endpoint has untracked policy. */
+  readonly #hostEndpoints = new Map<string, boolean>();
   readonly #gaps = new Map<string, FlowBatch["gaps"][number]>();
   #outbox: Tally[] = [];
   #waiting: Tally[] = [];
@@ -100,7 +103,8 @@ export class FlowCapture {
   onUpdate(message: ToDataplane): void {
     this.pods.onUpdate(message);
     this.judge.onUpdate(message);
-    if (message.msg === "HostEndpointUpdate") this.#hostEndpoints.add(message.id);
+    if (message.msg === "HostEndpointUpdate")
+      this.#hostEndpoints.set(message.id, message.endpoint.untracked_tiers.length > 0);
     else if (message.msg === "HostEndpointRemove") this.#hostEndpoints.delete(message.id);
   }
 
@@ -274,9 +278,11 @@ export class FlowCapture {
     });
   }
 
+  /** Opens the sources that are closed, and reports what could not be seen since the last call. */
   #openSources(): void {
-    const { clock, kernel, log } = this.#options;
-    const sinceMs = clock.nowMs() - (clock.monotonicMs() - this.#lastMs.open);
+    const { blindSpot, clock, kernel, log } = this.#options;
+    const elapsedMs = this.#lastMs.open === -Infinity ? 0 : clock.monotonicMs() - this.#lastMs.open;
+    const sinceMs = Math.round(clock.nowMs() - elapsedMs);
     this.#lastMs.open = clock.monotonicMs();
     const [events] = this.#sources;
     if (events?.reader && kernel.sysctls.read(EVENTS_SYSCTL) === "0") {
@@ -285,17 +291,21 @@ export class FlowCapture {
     }
     for (const source of this.#sources) {
       const { name, open, problem } = source;
-      if (problem !== undefined) this.#addGap("not-recording", problem, undefined, Math.round(sinceMs));
+      const kind = source === events ? "not-recording" : "partial";
+      if (problem !== undefined) this.#addGap(kind, problem, undefined, sinceMs);
       try {
         source.reader ??= open(() => this.#addGap("lost-events", `The buffer for ${name} overflowed`));
         source.problem = undefined;
       } catch (error) {
         source.problem = `Cannot read ${name}: ${messageOf(error)}`;
         if (problem !== undefined) continue;
-        this.#addGap("not-recording", source.problem);
+        this.#addGap(kind, source.problem);
         log("warn", `Failed to subscribe to ${name}; the flow record is incomplete`, { error: messageOf(error) });
       }
     }
+    const hasUntracked = this.#hostEndpoints.values().some(Boolean);
+    for (const message of [blindSpot(), hasUntracked && "Traffic that doNotTrack policy allows is not recorded"])
+      if (message) this.#addGap("partial", message, undefined, sinceMs);
   }
 
   #guard<T>(work: () => T): T | undefined {

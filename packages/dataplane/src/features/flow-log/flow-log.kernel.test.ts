@@ -248,11 +248,11 @@ kernelTests(import.meta.filename, () => {
       };
       const flows = await record(PODS, traffic, { DefaultEndpointToHostAction: "Accept" });
       assert.deepEqual(
-        totals(flows, (flow) => [flow.workload, flow.protocol, flow.domain]),
+        totals(flows, (flow) => [flow.workload, flow.protocol, flow.domain, flow.resolver]),
         {
           "default/a udp": "2/2",
-          "default/a tcp one.test": "1/1",
-          "default/a tcp two.test": "1/1",
+          [`default/a tcp one.test ${SERVICE}`]: "1/1",
+          [`default/a tcp two.test ${SERVICE}`]: "1/1",
           "default/b udp": "2/2",
           "default/b tcp": "2/2",
         },
@@ -285,7 +285,8 @@ kernelTests(import.meta.filename, () => {
     );
     await dataplane.send([OPEN, pod("a", 2), IN_SYNC]);
     await lab.connect("a", B, 81);
-    await waitFor("the first batch", () => batches.length > 0);
+    await waitFor("a flow, or a failure", () => batches.some(({ flows, gaps }) => flows.length > 0 || gaps.length > 1));
+    assert.partialDeepStrictEqual(batches[0]?.gaps, [{ kind: "partial" }]);
     for (const message of ISOLATED) state.apply(message);
     await dataplane.send(ISOLATED);
     await dataplane.stop();

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventReader, Flow } from "@bulrush/netlink";
+import { NFT_ERROR_CODES, NftError } from "@bulrush/nftables";
+import { describeOperation } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
@@ -153,9 +155,46 @@ test("NFLOG groups that another process holds are a gap until they can be bound"
   let isTaken = true;
   const { collect, host } = await start({ isLogTaken: () => isTaken });
   const { gaps } = await collect(25_000);
-  assert.partialDeepStrictEqual(gaps.at(-1), { kind: "not-recording", message: "Cannot read denied packets: EPERM" });
+  assert.partialDeepStrictEqual(gaps.at(-1), { kind: "partial", message: "Cannot read denied packets: EPERM" });
   assert.equal(host.logs.filter((line) => line.includes("denied packets")).length, 1);
   isTaken = false;
   await collect(10_000);
   assert.deepEqual((await collect(20_000)).gaps, []);
+});
+
+test("untracked policy is a gap for as long as a host endpoint has it", async () => {
+  const { collect, dataplane, host } = await start();
+  const raw = policyId("gnp/raw");
+  const untracked = hostEndpoint("uplink", { name: "eth0", untracked_tiers: [tier("default", [raw])] });
+  await host.send(dataplane, policy(raw, [rule("allow")], [], { untracked: true }), untracked);
+  assert.partialDeepStrictEqual((await collect(15_000)).gaps, [{ kind: "partial" }]);
+  await host.send(dataplane, hostEndpoint("uplink", { name: "eth0" }));
+  assert.deepEqual((await collect(15_000)).gaps, []);
+});
+
+for (const errnoName of ["ENOENT", "EINVAL"])
+  test(`if the kernel rejects the table of DNS replies with ${errnoName}, only that table is skipped`, async () => {
+    const { collect, dataplane, host } = await start();
+    const run = host.nft.run.bind(host.nft);
+    host.nft.run = (transaction, options): void => {
+      const failures = transaction.operations
+        .map((operation, index) => ({ index, operation: describeOperation(operation), errno: 1, errnoName }))
+        .filter(({ operation }) => operation.startsWith("add-rule inet calico-flows"));
+      if (failures.length === 0) return run(transaction, options);
+      throw new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction", failures });
+    };
+    await host.send(dataplane, workload("c", { ipv4_nets: ["10.65.0.9/32"] }));
+    await host.advance(2000);
+    const skipped = host.logs.filter((line) => line.includes("Skipping nftables table"));
+    assert.deepEqual([skipped.length, host.fatal, host.status?.ready], [1, [], true]);
+    assert.partialDeepStrictEqual((await collect(15_000)).gaps, [{ kind: "partial" }]);
+  });
+
+test("the key of a GRE tunnel is not a port", async () => {
+  const { collect, connect } = await start();
+  connect({ ...tcp(PEER, POD, 7), protocol: 47 });
+  assert.deepEqual(
+    (await collect()).flows.map(({ port }) => port),
+    [undefined],
+  );
 });

@@ -21,6 +21,8 @@ interface FlowLogOptions {
   readonly sockets: FlowSockets;
   readonly policy: EnforcedPolicy;
   readonly replyTable: DesiredTable;
+  /** Returns false if the kernel has rejected `replyTable`. */
+  readonly copiesReplies: () => boolean;
   readonly domainNames: DomainNames;
   readonly replacedByStaged: () => ReadonlySet<string>;
   readonly onFlows: (batch: FlowBatch) => void;
@@ -40,7 +42,8 @@ export class FlowLog implements Reconciler {
   #knowsResolvers = false;
   #havePodsChanged = false;
 
-  constructor(host: Host, { domainNames, onFlows, policy, replacedByStaged, replyTable, sockets }: FlowLogOptions) {
+  constructor(host: Host, options: FlowLogOptions) {
+    const { copiesReplies, domainNames, onFlows, policy, replacedByStaged, replyTable, sockets } = options;
     this.#host = host;
     this.#domainNames = domainNames;
     this.#table = new ReplyTable(replyTable);
@@ -63,6 +66,8 @@ export class FlowLog implements Reconciler {
       inputs: () => ({ ...policy.inputs(), isResolved: (flow, patterns) => this.#isResolved(flow, patterns) }),
       replacedByStaged,
       sources: [denials, this.#replies],
+      blindSpot: () =>
+        copiesReplies() ? undefined : "Flows lack domain names: the kernel rejected the table calico-flows",
       onTally: ({ direction, flow, pod }) => {
         if (pod !== undefined && direction === "egress") this.#names.onConnection(pod, flow);
       },
@@ -120,7 +125,10 @@ export class FlowLog implements Reconciler {
     return pod !== undefined && this.#names.matches(pod, flow.original.destination, patterns);
   }
 
-  /** A node learns the addresses of the trusted Services only once a rule has domain names. Until then, any Service counts. */
+  /**
+   * A node learns the addresses of the trusted Services only once a rule has domain names. Until then, any Service
+   * counts here, and the agent checks the flow's `resolver`.
+   */
   #isTrusted(resolver: string, isService: boolean): boolean {
     const { DNSTrustedServers: servers } = this.#host.config;
     this.#resolvers ??= new Set([...servers.map(canonicalAddress), ...this.#domainNames.trustedResolvers().addresses]);
@@ -135,10 +143,16 @@ export class FlowLog implements Reconciler {
     const denied = this.#deniedNames.describe(flow, pod.workload.endpoint);
     if (denied !== undefined) return [{ ...flow, ...denied }];
     const opened = origin === "dump" ? 0 : count;
-    const names = this.#names.take(pod, tally.flow.original.destination, opened, this.#host.clock.monotonicMs());
-    if (names.length === 0) return [flow];
+    const lookups = this.#names.take(pod, tally.flow.original.destination, opened, this.#host.clock.monotonicMs());
+    if (lookups.length === 0) return [flow];
     // Packets do not tell which connection was for which name, so the names share them evenly.
-    const share = (total: number, i: number): number => Math.floor((total + i) / names.length);
-    return names.map((domain, i) => ({ ...flow, domain, count: share(count, i), answered: share(flow.answered, i) }));
+    const share = (total: number, i: number): number => Math.floor((total + i) / lookups.length);
+    return lookups.map(({ names: [domain = ""], resolver }, i) => ({
+      ...flow,
+      domain,
+      ...(!this.#isTrusted(resolver, false) && { resolver }),
+      count: share(count, i),
+      answered: share(flow.answered, i),
+    }));
   }
 }

@@ -64,14 +64,14 @@ export class ObservedNames {
   }
 
   /**
-   * Returns the names behind `count` new connections. Many names can share an address, so each recent lookup accounts
+   * Returns the lookups behind `count` new connections. Many names can share an address, so each recent lookup accounts
    * for one connection, in order. Without one, the pod is taken to have cached its latest lookup.
    */
-  take(pod: Pod, address: string, count: number, nowMs: number): string[] {
+  take(pod: Pod, address: string, count: number, nowMs: number): Lookup[] {
     const lookups = this.#trusted(pod, address);
     const recent = lookups.filter(({ atMs }) => nowMs - atMs < CONNECT_WITHIN_MS).slice(0, count);
     for (const lookup of recent) lookup.atMs = -Infinity;
-    return (recent.length > 0 ? recent : lookups.slice(-1)).flatMap(({ names }) => names.slice(0, 1));
+    return recent.length > 0 ? recent : lookups.slice(-1);
   }
 
   #trusted(pod: Pod, address: string): Lookup[] {

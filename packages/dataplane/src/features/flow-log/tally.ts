@@ -31,6 +31,8 @@ export const ALLOWED = { verdict: "allow", tier: "", policy: "", rule: null, by:
 export const FIRST_UNPRIVILEGED_PORT = 1024;
 const FIRST_EPHEMERAL_PORT = 32_768;
 const UDP = 17;
+/** Conntrack reports the keys of this protocol as ports. */
+const GRE = 47;
 
 /** Returns the address that policy sees at one end of a flow. */
 export function addressAt({ original, reply }: Flow, direction: Tally["direction"]): string {
@@ -65,7 +67,7 @@ export function toObservedFlow(tally: Tally): ObservedFlow {
     firstMs,
     lastMs,
   };
-  if (flow.reply.sourcePort !== undefined) observed.port = flow.reply.sourcePort;
+  if (flow.reply.sourcePort !== undefined && flow.protocol !== GRE) observed.port = flow.reply.sourcePort;
   if (icmp) observed.icmp = icmp;
   if (isTranslated(flow)) observed.service = port === undefined ? { address } : { address, port };
   if (pod) observed.workload = pod.workload.id.workload;

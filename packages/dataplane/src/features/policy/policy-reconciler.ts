@@ -36,6 +36,7 @@ export class PolicyReconciler implements Reconciler {
       tables,
       watch: this.#watch,
       enforcesPolicy: ({ family }) => enforcesPolicy(family),
+      expendable: this.managers.replyTable,
       causesGap: (items) => items.some(isEnforcementGap),
       ...gaps,
     });

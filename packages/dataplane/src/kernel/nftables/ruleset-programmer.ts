@@ -70,6 +70,8 @@ export interface ProgrammerOptions {
    * or checked at startup.
    */
   readonly enforcesPolicy?: (table: DesiredTable) => boolean;
+  /** A table that only observes packets. It is skipped for whatever reason the kernel keeps rejecting it. */
+  readonly expendable?: DesiredTable;
   /** Returns true if another program's rules enforce the same policy. Then a table missing at startup is not a gap. */
   readonly hasOtherEnforcer?: () => boolean;
   /**
@@ -212,15 +214,14 @@ export class RulesetProgrammer {
 
   /** Stops programming unsupported tables that enforce no policy, so that they do not block the policy tables. */
   #skipUnsupported(error: CodedError): void {
-    if (!UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName))) return;
-    const rejected = rejectedFamilies(error);
-    const { enforcesPolicy } = this.#options;
+    const { enforcesPolicy, expendable } = this.#options;
+    const isUnsupported = UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName));
     const isSkippable = (table: DesiredTable): boolean =>
-      rejected.has(table.family) && enforcesPolicy?.(table) === false;
-    const skipped = this.#tables.filter(isSkippable);
-    if (skipped.length === 0 || skipped.length < rejected.size) return;
-    this.#tables = this.#tables.filter((table) => !isSkippable(table));
-    for (const { family, name } of skipped)
+      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false);
+    const rejected = this.#tables.filter((table) => failuresIn(table, error).length > 0);
+    if (!rejected.every(isSkippable)) return;
+    this.#tables = this.#tables.filter((table) => !rejected.includes(table));
+    for (const { family, name } of rejected)
       this.#options.log("warn", "Skipping nftables table that the kernel does not support", {
         table: `${family} ${name}`,
       });
@@ -231,10 +232,9 @@ export class RulesetProgrammer {
    * that policy is still enforced for their IP family.
    */
   #programRemaining(error: CodedError): void {
-    const rejected = rejectedFamilies(error);
     const all = this.#tables;
-    const others = all.filter(({ family }) => !rejected.has(family));
-    if (rejected.size === 0 || others.length + rejected.size !== all.length) return;
+    const others = all.filter((table) => failuresIn(table, error).length === 0);
+    if (others.length === all.length) return;
     this.#tables = others;
     try {
       this.#run(this.#planFromKernel());
@@ -510,13 +510,13 @@ function isTooLarge(error: unknown): error is NftError {
 /** Returns the table's chains and sets whose contents the kernel rejected, each with the reason. */
 function rejectedObjects(error: CodedError, table: DesiredTable, isRebuild: boolean): Map<ObjectKey, string> {
   const reasons = new Map<ObjectKey, string>();
-  for (const { errnoName, operation } of error instanceof NftError ? error.failures : []) {
-    const [kind, family, , name = ""] = operation.split(" ");
+  for (const { errnoName, operation } of failuresIn(table, error)) {
+    const [kind, , , name = ""] = operation.split(" ");
     // If the kernel rejected the table itself, do not report any of its chains or sets as rejected.
-    if (family === table.family && kind === "add-table") return new Map();
+    if (kind === "add-table") return new Map();
     // ENOENT usually means that another process has just deleted an nftables object. While a table is rebuilt from
     // scratch, it means that a kernel module is missing.
-    if (family !== table.family || (errnoName === "ENOENT" && !isRebuild)) continue;
+    if (errnoName === "ENOENT" && !isRebuild) continue;
     const reason = `The kernel rejected ${operation}: ${errnoName}`;
     if (kind === "add-rule") reasons.set(chainKey(name), reason);
     else if (kind === "add-set" || kind === "add-elements") reasons.set(setKey(name), reason);
@@ -524,7 +524,10 @@ function rejectedObjects(error: CodedError, table: DesiredTable, isRebuild: bool
   return reasons;
 }
 
-/** Returns the table families of the rejected operations, such as "arp" for "add-chain arp calico-arp cali-OUTPUT". */
-function rejectedFamilies(error: CodedError): ReadonlySet<string> {
-  return new Set(error instanceof NftError ? error.failures.map(({ operation }) => operation.split(" ")[1] ?? "") : []);
+/** Returns the rejected operations on a table or its standby copy, such as "add-chain arp calico-arp cali-OUTPUT". */
+function failuresIn(table: DesiredTable, error: CodedError): NftError["failures"] {
+  return (error instanceof NftError ? error.failures : []).filter(({ operation }) => {
+    const [, family, name] = operation.split(" ");
+    return family === table.family && (name === table.name || name === standbyName(table.name));
+  });
 }
