@@ -80,7 +80,8 @@ test("a reused address never gets the old pod's name, however late its deletion 
         if (second === report) at(second, pod("new", 10, IP));
         assert.notEqual(name(11), "shop/old", `deletion at ${deletion}, report at ${report}, lookup at ${second}`);
       }
-      assert.deepEqual([name(0), name(11), name(41)], ["shop/old", deletion < 11 ? "shop/new" : "unknown", "shop/new"]);
+      // A flow within a second after the deletion may still be the old pod's.
+      assert.deepEqual([name(0), name(11), name(41)], ["shop/old", deletion < 10 ? "shop/new" : "unknown", "shop/new"]);
     }
 });
 
@@ -139,4 +140,15 @@ test("nodes and Services are named by all their addresses, and an external IP ta
     assert.deepEqual(lookUp(-5, { address, service: { protocol: "tcp", port } }), { service: "shop/web" });
     assert.deepEqual(lookUp(-5, { address, service: { protocol: "udp", port } }), {});
   }
+});
+
+test("a lookup that was delayed on its way does not give the old pod's flow to the new one", () => {
+  const old = pod("old", -100, IP);
+  const { at, lookUp } = setUp(old);
+  at(10, deleted(old), pod("new", 10, IP));
+  at(20);
+  assert.deepEqual(
+    [10.5, 12].map((second) => lookUp(second)?.peer?.name),
+    [IP, "new"],
+  );
 });

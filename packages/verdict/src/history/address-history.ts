@@ -21,6 +21,8 @@ import { workloadPeer } from "./workload-peer.ts";
 
 /** The usual longest time from a change until its update arrives. */
 const SETTLE_MS = 2000;
+/** A lookup travels as an age, so the time that it takes makes its period seem later, by up to this much. */
+const TRANSIT_MS = 1000;
 /** The longest wait for a starting pod's address, after its first packet. */
 const STATUS_DELAY_MS = 20_000;
 /** A pod that has been starting for longer is stuck, and no lookup waits for it. */
@@ -111,7 +113,7 @@ export class AddressHistory {
       if (owner.isTerminating === true || starting.some(({ path }) => path === owner.path)) return unknown;
     }
     const peer = this.#podPeer(owner, address);
-    const isSole = pods.every(
+    const isSole = this.#during(net, { ...lookup, fromMs: lookup.fromMs - TRANSIT_MS }).every(
       ({ update }) => isSameObject(update, owner) || peerKey(this.#podPeer(update, address)) === peerKey(peer),
     );
     return isSole && covers(pods, lookup) ? { peer } : unknown;

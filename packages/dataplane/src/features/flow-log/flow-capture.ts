@@ -63,7 +63,7 @@ interface CaptureOptions extends JudgeOptions, Pick<Host, "log"> {
  * the sockets. An error becomes a gap in the record, and never reaches the caller.
  */
 export class FlowCapture {
-  readonly pods: LocalPods = new LocalPods(() => this.#beforeRelease());
+  readonly pods: LocalPods = new LocalPods((addresses) => this.#beforeRelease(addresses));
   readonly judge: FlowJudge;
   readonly window: FlowWindow;
   readonly #options: CaptureOptions;
@@ -76,11 +76,10 @@ export class FlowCapture {
   #dump: { readonly flows: Generator<Flow>; readonly includesClosed: boolean } | undefined;
   /** The monotonic times at which each periodic task last ran. */
   readonly #lastMs = { close: -Infinity, open: -Infinity, dump: -Infinity };
-  /** The Unix time at which no event was waiting. Any loss happened later. */
-  #caughtUpMs = 0;
   #dumpedInWindow = 0;
   #hasLostEvents = false;
-  #hasDrained = false;
+  /** Whether the waiting events could be read during this batch of messages. Undefined until it is tried. */
+  #hasDrained: boolean | undefined;
   /** Set while the capture runs. */
   #cancel: CancelTimer | undefined;
 
@@ -110,9 +109,9 @@ export class FlowCapture {
 
   /** Call it after each batch of messages, once the state is complete. The first call starts the capture. */
   onBatchEnd(): void {
-    this.#hasDrained = false;
+    this.#hasDrained = undefined;
     if (this.#cancel !== undefined) return;
-    this.#caughtUpMs = this.#options.clock.nowMs();
+    this.window.caughtUpMs = this.#options.clock.nowMs();
     this.#openSources();
     this.#schedule(0);
   }
@@ -159,8 +158,9 @@ export class FlowCapture {
   #read(limitMs: number): number {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limitMs;
-    const wasBehind = this.#caughtUpMs < this.window.nowMs;
+    const wasBehind = this.window.caughtUpMs < this.window.nowMs;
     this.window.nowMs = clock.nowMs();
+    if (this.window.contested.size > 0) this.#addGap("lost-events", "A pod was deleted before its events were read");
     let events = 0;
     for (let hasMore = true; hasMore; ) {
       hasMore = false;
@@ -174,19 +174,19 @@ export class FlowCapture {
       }
       if (hasMore && clock.monotonicMs() >= endMs) return 0;
     }
-    this.#caughtUpMs = this.window.nowMs;
+    this.window.contested.clear();
+    this.window.caughtUpMs = this.window.nowMs;
     return wasBehind || events > CHUNK_EVENTS ? POLL_MS.busy : POLL_MS.idle;
   }
 
   /** Events carry no time, so those that wait must be read while their pod still has its address and its policies. */
-  #beforeRelease(): void {
-    if (this.#cancel === undefined || this.#hasDrained) return;
-    this.#hasDrained = true;
-    this.#guard(() => {
+  #beforeRelease(addresses: readonly string[]): void {
+    if (this.#cancel === undefined) return;
+    this.#hasDrained ??= this.#guard(() => {
       if (this.judge.refresh()) this.#closeWindow();
-      if (this.#read(DRAIN_MS.handover) === 0)
-        this.#addGap("lost-events", "A pod was deleted before its events were read");
+      return this.#read(DRAIN_MS.handover) > 0;
     });
+    if (this.#hasDrained !== true) for (const address of addresses) this.window.contested.add(address);
   }
 
   #closeWindow(): void {
@@ -322,7 +322,7 @@ export class FlowCapture {
     kind: FlowBatch["gaps"][number]["kind"],
     message: string,
     namespace?: string,
-    sinceMs = this.#caughtUpMs,
+    sinceMs = this.window.caughtUpMs,
   ): void {
     const key = `${namespace} ${message}`;
     const fromMs = this.#gaps.get(key)?.fromMs ?? sinceMs;

@@ -198,3 +198,26 @@ test("the key of a GRE tunnel is not a port", async () => {
     [undefined],
   );
 });
+
+test("a flow's period includes the time of its packet, although the event is read later", async () => {
+  const { collect, connect, host } = await start();
+  await collect(2100);
+  const sentMs = host.clock.nowMs();
+  connect(tcp(PEER, POD, 80));
+  const [flow] = (await collect()).flows;
+  assert.ok(flow !== undefined && flow.firstMs <= sentMs && sentMs <= flow.lastMs);
+});
+
+test("events that are still unread when an address changes hands are a gap, and not the new pod's", async () => {
+  const { collect, connect, dataplane, events, host } = await start();
+  await collect();
+  const monotonicMs = host.clock.monotonicMs.bind(host.clock);
+  events.push(() => void (host.clock.monotonicMs = () => monotonicMs() + 100));
+  for (const port of [1, 2]) connect(tcp(POD, PEER, port), false);
+  const next = workload("next", { ipv4_nets: [`${POD}/32`] });
+  await host.send(dataplane, { msg: "WorkloadEndpointRemove", id: workload("a").id }, next);
+  const { flows, gaps } = await collect();
+  connect(tcp(POD, PEER, 3));
+  const names = [...flows, ...(await collect()).flows].map((flow) => `${flow.workload} ${flow.port}`);
+  assert.deepEqual([names, gaps[0]?.kind], [["default/a 1", "default/next 3"], "lost-events"]);
+});

@@ -65,8 +65,11 @@ interface WindowOptions {
 
 /** Assigns connections to their local ends and sums them, until {@link close} starts the next window. */
 export class FlowWindow {
-  /** The time that is recorded for the following connections, in Unix milliseconds. */
+  /** Events carry no time. The following ones happened between these Unix times: when none was waiting, and now. */
+  caughtUpMs = 0;
   nowMs = 0;
+  /** The addresses whose events are discarded, because they may be a previous pod's. */
+  readonly contested: Set<string> = new Set();
   readonly #options: WindowOptions;
   readonly #entries = new Map<string, { readonly flow: Flow; egress: Slot; ingress: Slot }>();
   readonly #quotas = new Map<string, Quota>();
@@ -89,6 +92,7 @@ export class FlowWindow {
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       const flow = decode();
+      if (this.contested.has(flow.original.source) || this.contested.has(flow.reply.source)) return;
       const egress = this.#open(key, flow, origin, "egress", answered);
       const ingress = this.#open(key, flow, origin, "ingress", answered);
       entry = { flow, egress, ingress };
@@ -159,7 +163,7 @@ export class FlowWindow {
       loggedBy: isLogged && origin.verdict === "log" ? judge.denialBy(origin).policy : undefined,
       count: 0,
       answered: 0,
-      firstMs: this.nowMs,
+      firstMs: Math.min(this.caughtUpMs, this.nowMs),
       lastMs: this.nowMs,
     };
     this.#tallies.push(tally);

@@ -14,10 +14,10 @@ export interface Pod {
 export class LocalPods {
   readonly #byKey = new Map<string, Pod>();
   readonly #byAddress = new Map<string, Pod>();
-  readonly #beforeRelease: () => void;
+  readonly #beforeRelease: (addresses: readonly string[]) => void;
 
   /** @param beforeRelease Called while a pod that is about to lose an address still has it. */
-  constructor(beforeRelease: () => void) {
+  constructor(beforeRelease: (addresses: readonly string[]) => void) {
     this.#beforeRelease = beforeRelease;
   }
 
@@ -39,7 +39,8 @@ export class LocalPods {
       old.workload = workload;
       return;
     }
-    if (old !== undefined || addresses.some((address) => this.#byAddress.has(address))) this.#beforeRelease();
+    if (old !== undefined || addresses.some((address) => this.#byAddress.has(address)))
+      this.#beforeRelease([...(old?.addresses ?? []), ...addresses]);
     for (const address of old?.addresses ?? []) if (this.at(address) === old) this.#byAddress.delete(address);
     this.#byKey.delete(key);
     if (workload === undefined) return;
