@@ -11,7 +11,7 @@ async function render(spec: TopLevelSpec): Promise<string> {
   const config = {
     font: "Helvetica, Arial, sans-serif",
     axis: { labelFontSize: 12, titleFontSize: 12, titleFontWeight: "normal", labelLimit: 0, gridColor: "#e8e8e8" },
-    legend: { labelFontSize: 12, orient: "bottom", title: null },
+    legend: { labelFontSize: 12, labelLimit: 0, orient: "bottom", title: null },
     view: { stroke: null },
   } as const;
   const { spec: compiled } = compile({ ...spec, background: "white", padding: 12 }, { config });
