@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
 import { COMMANDS } from "../commands/table.ts";
 import { runCli } from "../testing/run-cli.ts";
 
@@ -22,6 +23,7 @@ const VALID = pod("a", "10.0.0.1") + pod("b", "10.0.0.2") + policy("open", "[{}]
 const valid = file("valid.yaml", VALID);
 const FLOW = { from: "default/a", to: "default/b", protocol: "tcp", port: 80 };
 const tests = file("tests.json", JSON.stringify({ tests: [{ ...FLOW, expect: "allow" }] }));
+const record = file("record.json", JSON.stringify(testRecord([testFlow(testPeer("shop/web"), testPeer("bank/db"))])));
 
 /** The -f paths of each unusable input, and what the error must name. */
 const UNUSABLE: Readonly<Record<string, readonly [paths: readonly string[], message: RegExp]>> = {
@@ -40,6 +42,7 @@ const TAKES_FILES: Readonly<Record<string, { readonly args?: readonly string[]; 
   test: { args: [tests], code: 2 },
   connectivity: {},
   rules: {},
+  suggest: { args: ["-n", "shop", "--flows", record] },
   apply: {},
   confirm: {},
   delete: {},

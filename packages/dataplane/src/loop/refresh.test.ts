@@ -26,7 +26,7 @@ describe("periodic refresh", () => {
     const before = writes();
     const reads = host.nft.reads;
     await refresh();
-    assert.equal(host.nft.reads, reads + 6);
+    assert.equal(host.nft.reads, reads + 7);
     assert.equal(writes(), before);
     assert.deepEqual(host.status?.counters.drift, {
       chain: 0,

@@ -268,7 +268,7 @@ kernelTests(import.meta.filename, () => {
     const probe = () => Promise.all([lab.connect("a", b, 80), lab.connect("a", b, 81)]);
     assert.deepEqual(await probe(), ["connected", "timeout"]);
     const dataplane = await start(t);
-    assert.deepEqual(findHandOverTables(dataplane.kernel.nft), []);
+    assert.deepEqual(findHandOverTables(dataplane.kernel.nft), [{ family: "inet", name: "calico-flows" }]);
     assert.deepEqual(await probe(), ["connected", "timeout"]);
   });
 });
