@@ -23,7 +23,8 @@ const VALID = pod("a", "10.0.0.1") + pod("b", "10.0.0.2") + policy("open", "[{}]
 const valid = file("valid.yaml", VALID);
 const FLOW = { from: "default/a", to: "default/b", protocol: "tcp", port: 80 };
 const tests = file("tests.json", JSON.stringify({ tests: [{ ...FLOW, expect: "allow" }] }));
-const record = file("record.json", JSON.stringify(testRecord([testFlow(testPeer("shop/web"), testPeer("bank/db"))])));
+const recorded = testFlow(testPeer("default/a"), { kind: "external", name: "192.0.2.1", address: "192.0.2.1" });
+const record = file("record.json", JSON.stringify(testRecord([recorded])));
 
 /** The -f paths of each unusable input, and what the error must name. */
 const UNUSABLE: Readonly<Record<string, readonly [paths: readonly string[], message: RegExp]>> = {
@@ -42,7 +43,7 @@ const TAKES_FILES: Readonly<Record<string, { readonly args?: readonly string[]; 
   test: { args: [tests], code: 2 },
   connectivity: {},
   rules: {},
-  suggest: { args: ["-n", "shop", "--flows", record] },
+  suggest: { args: ["--flows", record] },
   apply: {},
   confirm: {},
   delete: {},
