@@ -12,7 +12,7 @@ const SHOP_POLICY = "30-shop-policy.yaml";
 /** For machines without namespaces: the output of `bulrushctl flows -n shop -o json` in step 1, one flow per line. */
 const SAVED_RECORD = join(import.meta.dirname, "recorded-flows.jsonl");
 
-/** What the sample's pods do, as `FROM TO PROTOCOL/PORT`. */
+/** The connections that the sample's pods open, as `FROM TO PROTOCOL/PORT`. */
 export const SAMPLE_TRAFFIC: readonly string[] = [
   "lab/intern shop/web TCP/8080",
   "shop/web infra/dns UDP/53",

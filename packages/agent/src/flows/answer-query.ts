@@ -12,7 +12,7 @@ import { addTotals, flowDuring, RETENTION_MS, type Totals } from "./totals.ts";
 /** Bounds the memory that one answer takes in the agent. */
 const MAX_LIMIT = 20_000;
 
-/** What this process has recorded and not yet saved. */
+/** The flows and gaps that this process has recorded and not yet saved. */
 export interface Unsaved {
   readonly node: string;
   readonly nowMs: number;

@@ -1,6 +1,6 @@
 import { setOrDelete } from "@bulrush/base";
 
-/** Who is charged for the space that a flow takes. */
+/** The account that is charged for the space that a flow takes. */
 export interface Account {
   /** The namespace that opened the connections, or another name for a source that is not a pod. */
   readonly origin: string;

@@ -4,7 +4,7 @@ const CASE_COST = 20;
 
 /** Tries both answers to each question that the record cannot answer, as an evaluation asks them. */
 export class Cases {
-  /** What the questions were about, such as "the source port". */
+  /** The facts that the record lacks, such as "the source port". */
   readonly unknowns: Set<string> = new Set();
   /** The evaluation adds the number of rules that it tested. */
   work = 0;

@@ -16,7 +16,7 @@ export interface BrokenConnection {
   /** How many of them got a reply. */
   readonly answered: number;
   readonly lastMs: number;
-  /** What denies the connection, or why its verdict is unknown. */
+  /** The rules or defaults that deny the connection, or the reasons why its verdict is unknown. */
   readonly causes: readonly string[];
   /** The latest flow. */
   readonly flow: RecordedFlow;

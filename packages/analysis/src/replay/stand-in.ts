@@ -19,7 +19,7 @@ import type { FlowPeer } from "@bulrush/proto/flows";
 import { evaluateNode, Op, type SelectorNode } from "@bulrush/selector";
 import { podOwner, type SelectablePod } from "@bulrush/verdict";
 
-/** What is known about an end of a recorded flow. */
+/** The known attributes of one end of a recorded flow. */
 export interface StandIn {
   /** Own and inherited. */
   readonly labels: LabelMap;

@@ -34,7 +34,7 @@ export interface Draft {
   readonly problems: readonly string[];
   /** The answered connections that the state allows, and would deny with the draft. */
   readonly broken: readonly string[];
-  /** What the record could not show, and where the draft allows more than was observed. */
+  /** Warnings about traffic that the record cannot show, and rules that allow more than was observed. */
   readonly warnings: readonly string[];
   /** The flows that have no rule on purpose. */
   readonly notes: readonly string[];

@@ -1,4 +1,4 @@
-/** What a draft needs to know besides the flows. Every part may be missing, because a tenant may not read it. */
+/** The cluster state that a draft needs. Every part may be missing, because a tenant may not read it. */
 import type { Cidr } from "@bulrush/ip";
 import {
   allNodeAddresses,

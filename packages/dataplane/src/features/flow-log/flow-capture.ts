@@ -32,7 +32,7 @@ const SEEN_REPLY = 2;
 
 /** A subscription to kernel events. It is opened again after a failure. */
 export interface Source {
-  /** What the source provides, as a plural noun for messages. */
+  /** The data that the source provides, as a plural noun for messages. */
   readonly name: string;
   readonly open: (onLost: () => void) => EventReader;
   reader?: EventReader | undefined;
