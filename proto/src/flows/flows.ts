@@ -1,5 +1,5 @@
 /** Identity, selection and sums of recorded flows. Agents, Typha, bulrushctl and the console share these. */
-import type { FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
+import type { FlowGap, FlowPeer, FlowQuery, RecordedFlow } from "./schemas.ts";
 
 /** The number of flows in an answer, unless the query has a limit. */
 export const DEFAULT_FLOW_LIMIT = 10_000;
@@ -59,6 +59,11 @@ export function withoutSignatures(flow: RecordedFlow): RecordedFlow {
 
 function unsigned({ signature: _signature, ...peer }: FlowPeer): FlowPeer {
   return peer;
+}
+
+/** Returns true if a gap stands for recorded flows that the query did not read. A check must not pass on such an answer. */
+export function isUnread({ kind }: FlowGap): boolean {
+  return kind === "no-answer" || kind === "truncated";
 }
 
 /** Returns true if a flow meets every condition of a query. */

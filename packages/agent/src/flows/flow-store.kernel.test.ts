@@ -34,7 +34,7 @@ function defineTests(): void {
       for (const isQueryFirst of [true, false]) {
         writeFileSync(file, text, "latin1");
         add(80);
-        if (isQueryFirst) assert.equal(await contents(), "1x80,storage");
+        if (isQueryFirst) assert.equal(await contents(), "1x80,storage,no-answer");
         await store.save();
         assert.equal(await contents(), "1x80,storage");
       }
@@ -66,7 +66,7 @@ function defineTests(): void {
     const reader = openSync(file, "r+");
     await saving;
     closeSync(reader);
-    assert.deepEqual(results, ["2x80,storage", false]);
+    assert.deepEqual(results, ["2x80,no-answer", false]);
   });
 
   test("a full disk keeps the saved flows readable, and the record never fills the disk", async (t) => {

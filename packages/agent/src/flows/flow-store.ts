@@ -124,7 +124,8 @@ export class FlowStore {
       for (const page of answer.pages) pushAll(flows, deserialize(await setImmediate(page)) as RecordedFlow[]);
       return { ...answer.record, flows };
     } catch (error) {
-      return answerQuery(query, inMemory(this.#lostHistory(`Cannot read the saved flows: ${messageOf(error)}`)));
+      const gap = this.#historyGap("no-answer", `Cannot read the saved flows: ${messageOf(error)}`);
+      return answerQuery(query, inMemory(gap));
     }
   }
 
@@ -139,14 +140,14 @@ export class FlowStore {
     if (reply.error !== undefined) this.errors++;
     if (reply.isSetAside) {
       logger.warn("Set aside the corrupt flow record and started a new one", { directory, error: reply.error });
-      this.gaps.add(this.#lostHistory("The saved flows were corrupt"));
+      this.gaps.add(this.#historyGap("storage", "The saved flows were corrupt"));
     }
     return reply;
   }
 
-  #lostHistory(message: string): Gap {
+  #historyGap(kind: Gap["kind"], message: string): Gap {
     const toMs = Math.floor(this.#options.clock.nowMs());
-    return { kind: "storage", fromMs: Math.max(0, toMs - RETENTION_MS), toMs, message };
+    return { kind, fromMs: Math.max(0, toMs - RETENTION_MS), toMs, message };
   }
 
   #unsaved(totals: readonly Totals[], gaps: readonly Gap[]): Unsaved {

@@ -1,7 +1,7 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
 import { hasCode, messageOf, pluralize, printable } from "@bulrush/base";
-import type { FlowRecord } from "@bulrush/proto/flows";
+import { type FlowRecord, isUnread } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -46,7 +46,7 @@ export async function replayRecord(
 export function replayExitCode(replay: Replay): number {
   if ("unavailable" in replay) return 2;
   if (replay.broken.length > 0) return 1;
-  const isPartial = replay.gaps.some(({ kind }) => kind === "no-answer" || kind === "truncated");
+  const isPartial = replay.gaps.some(isUnread);
   return isPartial || replay.unknown.length > 0 || replay.replayed === 0 ? 2 : 0;
 }
 

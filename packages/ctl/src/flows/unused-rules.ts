@@ -2,7 +2,7 @@
 import { Replayer } from "@bulrush/analysis/replay";
 import type { Update } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
-import { localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { isUnread, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import { type PolicyManifest, type RuleSource, type SourcedRule, sourcedRules } from "../flow/rule-source.ts";
 import type { SavedRecord } from "./flow-file.ts";
 
@@ -14,9 +14,6 @@ export interface RuleUsage extends RuleSource {
   /** Why the status is unknown. */
   readonly reason?: string;
 }
-
-/** These gaps lose flows of the whole period, and not of a part of it. */
-const LASTING_GAPS: readonly string[] = ["truncated", "no-answer", "over-limit"];
 
 /** Returns the usage of every rule of `policies`, which are keyed by ID and are part of the state `updates`. */
 export function ruleUsage(
@@ -75,7 +72,8 @@ function ruleKey(policy: string, { direction, rule }: Pick<SourcedRule, "directi
 function doubtsOf({ flows, gaps, namespaces }: SavedRecord): (namespace: string | undefined) => string | undefined {
   const observed = new Set(flows.map((flow) => localEnd(flow).namespace));
   const isPartial = flows.some(({ source, destination }) => source.kind === "hidden" || destination.kind === "hidden");
-  const lasting = gaps.filter(({ kind }) => LASTING_GAPS.includes(kind));
+  // These gaps lose flows of the whole period, and not of a part of it.
+  const lasting = gaps.filter((gap) => isUnread(gap) || gap.kind === "over-limit");
   return (namespace) => {
     const gap = lasting.find((each) => namespace === undefined || (each.namespace ?? namespace) === namespace);
     if (gap !== undefined) return `the record is incomplete: ${gap.message}`;

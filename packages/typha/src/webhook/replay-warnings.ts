@@ -2,7 +2,7 @@
 import type { BrokenConnection } from "@bulrush/analysis/replay";
 import { abortable, type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
 import { formatDeadline } from "@bulrush/model";
-import { localEnd, type RecordedFlow } from "@bulrush/proto/flows";
+import { isUnread, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import type { UserInfo } from "../auth/access-reviewer.ts";
 import type { FlowAccess } from "../flows/flow-access.ts";
 import { visibleFlows } from "../flows/tenant-view.ts";
@@ -61,7 +61,7 @@ async function findWarnings(
     { verdict: "allow", ...(namespace !== undefined && { namespaces: [namespace] }) },
     { caller: user.username ?? "", timeoutMs: remainingMs("query", context), signal },
   );
-  if (record.nodes === 0) return decision.warnings;
+  if (record.nodes === 0) throw new Error("No node answered the query of the flow record");
   const visible = namespace === undefined ? record.flows : await flowsFor(user, namespace, record.flows, context);
   const prepared = await inSlices(prepareReplay(write, visible, index, clock.nowMs()), namespace, context);
   if (!prepared.done) throw new Error("No time is left to replay the flow record");
@@ -95,7 +95,7 @@ async function findWarnings(
     );
 
   const gaps = record.gaps.filter((gap) => namespace === undefined || (gap.namespace ?? namespace) === namespace);
-  if (!done || isPartial || gaps.some(({ kind }) => kind === "no-answer" || kind === "truncated"))
+  if (!done || isPartial || gaps.some(isUnread))
     warnings.push(
       "The check for broken connections is incomplete: only part of the flow record was read. Run bulrushctl diff --live",
     );
