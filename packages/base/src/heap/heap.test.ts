@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { cachedDataVersionTag } from "node:v8";
 import { Worker } from "node:worker_threads";
@@ -62,4 +63,20 @@ test("a worker's heap is a third of the cgroup's memory limit, if there is one",
     t.mock.method(process, "constrainedMemory", () => limit);
     assert.equal(workerHeapMiB(), expected);
   }
+});
+
+test("a worker's young generation keeps to its own limit, whatever the launcher gives the main thread", () => {
+  const worker = `
+    const live = [];
+    for (let i = 0; i < 2e6; i++) live[i % 20_000] = { i };
+    const spaces = require("node:v8").getHeapSpaceStatistics();
+    process.stdout.write(String(spaces.find((space) => space.space_name === "new_space").space_size));
+  `;
+  const main = `
+    require(${JSON.stringify(`${import.meta.dirname}/heap.ts`)}).tuneForStartup();
+    const { Worker } = require("node:worker_threads");
+    new Worker(${JSON.stringify(worker)}, { eval: true, resourceLimits: { maxYoungGenerationSizeMb: 3 } });
+  `;
+  const bytes = Number(execFileSync(process.execPath, ["--max-semi-space-size=8", "--eval", main]));
+  assert.ok(bytes > 0 && bytes <= 3 * 2 ** 20, `${bytes} bytes`);
 });

@@ -14,6 +14,8 @@ export function tuneForStartup(): void {
   // More threads would take the cores from the main thread while it marks.
   setFlagsFromString("--concurrent-marking-max-worker-num=1");
   setFlagsFromString("--heap-growing-percent=100");
+  // The main thread's heap is already sized. The launcher's value would override each worker's `resourceLimits`.
+  setFlagsFromString("--max-semi-space-size=0");
 }
 
 /**
