@@ -33,8 +33,8 @@ const PER_SECOND = 10_000;
 const FLOOD_SECONDS = quick ? 10 : 60;
 const LATENCY_SECONDS = quick ? 5 : 20;
 const IDLE_ROUNDS = quick ? 1 : 3;
-/** Long enough for an agent to release the garbage of its start, and to end its database thread. */
-const SETTLE_MS = 15_000;
+/** The database thread ends 10 s after a query, and V8 returns its pages up to 10 s later. */
+const SETTLE_MS = 21_000;
 /** How long to wait for the last flows, which a busy agent names in batches. */
 const NAMING_SECONDS = 90;
 const PAUSE_MS = 250;
