@@ -30,7 +30,7 @@ export function formatLiteral(operand: Operand, value: Literal): string {
       if (operand.result === "oif" || typeof value === "string") return String(value);
       return Object.entries(FIB_TYPES).find(([, number]) => number === value)?.[0] ?? String(value);
     case "payload":
-      if (operand.field === "icmpv6 taddr") return `0x${hex(operandShape(operand).encode(value))}`;
+      if (operand.field === "icmpv6 taddr") return hex(operandShape(operand).encode(value));
       if (operand.field === "icmp type-code") return `0x${Number(value).toString(16).padStart(4, "0")}`;
       if (operand.field === "ip dscp" || operand.field === "ip6 dscp")
         return `0x${Number(value).toString(16).padStart(2, "0")}`;

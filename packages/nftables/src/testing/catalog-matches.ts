@@ -291,6 +291,12 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
     "meta l4proto icmp @th,0,16 0x0301",
     "meta load 16 1; cmp eq 1 0x01; payload load 1 transport 0 2; cmp eq 1 0x0301",
   ),
+  entry(
+    IP6,
+    [is(meta("l4proto"), value("icmpv6")), is(payload("icmpv6 taddr"), value("fd00::1"))],
+    "meta l4proto icmpv6 @th,64,128 0xfd000000000000000000000000000001",
+    "meta load 16 1; cmp eq 1 0x3a; payload load 1 transport 8 16; cmp eq 1 0xfd000000000000000000000000000001",
+  ),
   // Set and verdict map lookups.
   entry(IP, [is(payload("ip saddr"), set("nets4"))], "ip saddr @nets4", "payload load 1 network 12 4; lookup 1 @nets4"),
   entry(
