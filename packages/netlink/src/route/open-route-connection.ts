@@ -56,22 +56,8 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
   }
 
   function getLink(indexOrName: number | string, namespaceId?: number): Link | undefined {
-    let found: Link | undefined;
-    try {
-      socket.request(
-        "Get link",
-        RTM.GETLINK,
-        0,
-        (writer) => writeLinkSelector(writer, indexOrName, namespaceId),
-        (message) => {
-          if (message.type === RTM.NEWLINK) found = decodeLink(message);
-        },
-      );
-    } catch (error) {
-      if (hasErrno(error, "ENODEV")) return undefined;
-      throw error;
-    }
-    return found;
+    const select = (writer: MessageWriter): void => writeLinkSelector(writer, indexOrName, namespaceId);
+    return socket.get("Get link", RTM.GETLINK, select, decodeLink, ["ENODEV"]);
   }
 
   function vethPeer({ parent, parentNamespaceId }: Link): VethPeer | undefined {
@@ -136,21 +122,13 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
   }
 
   function lookupRoute(query: RouteQuery): Route | undefined {
-    let found: Route | undefined;
-    try {
-      socket.request(
-        "Look up route",
-        RTM.GETROUTE,
-        0,
-        (writer) => writeRouteQuery(writer, query),
-        (message) => {
-          if (message.type === RTM.NEWROUTE) found = decodeRoute(message);
-        },
-      );
-    } catch (error) {
-      if (!hasErrno(error, ...UNROUTABLE)) throw error;
-    }
-    return found;
+    return socket.get(
+      "Look up route",
+      RTM.GETROUTE,
+      (writer) => writeRouteQuery(writer, query),
+      decodeRoute,
+      UNROUTABLE,
+    );
   }
 
   function rules(family: 4 | 6): RoutingRule[] {

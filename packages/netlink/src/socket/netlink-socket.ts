@@ -228,6 +228,29 @@ export class NetlinkSocket {
   }
 
   /**
+   * Reads one kernel object. Returns `undefined` if the kernel sends none, or refuses with one of `absentErrnos`.
+   *
+   * @throws NetlinkError NETLINK_REFUSED for any other refusal.
+   */
+  get<T>(
+    op: string,
+    type: number,
+    build: (writer: MessageWriter) => void,
+    decode: (message: MessageReader) => T | undefined,
+    absentErrnos: readonly string[] = [],
+  ): T | undefined {
+    let found: T | undefined;
+    try {
+      this.request(op, type, 0, build, (message) => {
+        found ??= decode(message);
+      });
+    } catch (error) {
+      if (!absentErrnos.some((name) => hasErrno(error, name))) throw error;
+    }
+    return found;
+  }
+
+  /**
    * Sends a batch of encoded requests and collects the kernel's error responses. The last request must have NLM_F_ACK
    * and the sequence number `lastSeq`. `isInBatch` identifies the batch's sequence numbers.
    */

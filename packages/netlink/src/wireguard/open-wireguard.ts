@@ -1,6 +1,7 @@
 import { hasErrno } from "../errors.ts";
 import { decodeFamilyId, GENL_ID_CTRL, writeFamilyRequest } from "../generic/generic-codec.ts";
 import { NETLINK_GENERIC } from "../message/header.ts";
+import type { MessageWriter } from "../message/message-writer.ts";
 import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
@@ -43,22 +44,8 @@ export function openWireguard(options: ConnectionOptions = {}): WireguardConnect
 }
 
 function findFamily(socket: NetlinkSocket, name: string): number | undefined {
-  let id: number | undefined;
-  try {
-    socket.request(
-      "Find netlink family",
-      GENL_ID_CTRL,
-      0,
-      (writer) => writeFamilyRequest(writer, name),
-      (message) => {
-        if (message.type === GENL_ID_CTRL) id = decodeFamilyId(message) ?? id;
-      },
-    );
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return undefined;
-    throw error;
-  }
-  return id;
+  const request = (writer: MessageWriter): void => writeFamilyRequest(writer, name);
+  return socket.get("Find netlink family", GENL_ID_CTRL, request, decodeFamilyId, ["ENOENT"]);
 }
 
 /** Splits a WireGuard change into message-sized groups of peers. Only the first part carries the device settings. */

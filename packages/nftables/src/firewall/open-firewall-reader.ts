@@ -83,15 +83,7 @@ function readFirewallChain(
       build(writer);
     };
   function get<T>(type: number, build: Build, decode: (message: MessageReader) => T): T | undefined {
-    let found: T | undefined;
-    try {
-      socket.request(op, type, 0, inFamily(build), (message) => {
-        found = decode(message);
-      });
-    } catch (error) {
-      if (!hasErrno(error, "ENOENT")) throw error;
-    }
-    return found;
+    return socket.get(op, type, inFamily(build), decode, ["ENOENT"]);
   }
   function getElement(set: string, element: KernelElement): KernelElement | undefined {
     const found: KernelElement[] = [];

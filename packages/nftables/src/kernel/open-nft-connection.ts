@@ -53,15 +53,11 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   let batch = new MessageWriter(64 * 1024);
 
   function generation(): number {
-    let id: number | undefined;
-    socket.request(
+    const id = socket.get(
       "Get generation",
       NFT_MSG.GETGEN,
-      0,
       (writer) => writeNfgen(writer, 0),
-      (message) => {
-        id ??= message.attributes(NFGEN_BYTES).find(NFTA_GEN_ID)?.u32be();
-      },
+      (message) => message.attributes(NFGEN_BYTES).find(NFTA_GEN_ID)?.u32be(),
     );
     if (id === undefined)
       throw new NetlinkError("Failed to get the nftables generation: the response has no generation ID", {

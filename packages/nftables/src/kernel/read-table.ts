@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { hasErrno, type MessageReader, type MessageWriter, type NetlinkSocket, writeNfgen } from "@bulrush/netlink";
+import { type MessageReader, type MessageWriter, type NetlinkSocket, writeNfgen } from "@bulrush/netlink";
 import { anonymousSetKey } from "../compile/anonymous-set.ts";
 import { decodeKey, keyFieldsOf, keyShape } from "../element/key-shape.ts";
 import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
@@ -188,25 +188,11 @@ function targetOf(expression: Expression): string | undefined {
 
 /** Returns whether a table is dormant, or `undefined` if the table does not exist. */
 function isDormant(socket: NetlinkSocket, family: number, name: string): boolean | undefined {
-  let dormant = false;
-  try {
-    socket.request(
-      "Get table",
-      NFT_MSG.GETTABLE,
-      0,
-      (writer) => {
-        writeNfgen(writer, family);
-        writeTable(writer, name);
-      },
-      (message) => {
-        dormant = readIsDormant(message);
-      },
-    );
-    return dormant;
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return undefined;
-    throw error;
-  }
+  const request = (writer: MessageWriter): void => {
+    writeNfgen(writer, family);
+    writeTable(writer, name);
+  };
+  return socket.get("Get table", NFT_MSG.GETTABLE, request, readIsDormant, ["ENOENT"]);
 }
 
 function list<T>(
