@@ -4,7 +4,7 @@ export { ruleKey } from "./compile/rule-key.ts";
 export { failedWith, NFT_ERROR_CODES, NftError } from "./errors.ts";
 export { formatRuleset } from "./format/format-ruleset.ts";
 export { openNftConnection } from "./kernel/open-nft-connection.ts";
-export type { ExpiringElement, NftOperation, SetShape, TableRef } from "./operation.ts";
+export { type ExpiringElement, type NftOperation, objectOf, type SetShape, type TableRef } from "./operation.ts";
 export { planTable } from "./plan/plan-table.ts";
 export type { CountedRule, FlowtableReadback, TableReadback } from "./readback.ts";
 export type {

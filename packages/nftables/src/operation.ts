@@ -116,41 +116,32 @@ export type NftOperation =
   | { readonly kind: "delete-flowtable"; readonly table: TableRef; readonly flowtable: string }
   | { readonly kind: "delete-flowtable-devices"; readonly table: TableRef; readonly flowtable: FlowtableShape };
 
+/** A named object in a table. */
+interface ObjectRef {
+  readonly kind: "chain" | "set" | "map" | "flowtable";
+  readonly name: string;
+}
+
+/** Returns the object that an operation changes, or `undefined` for an operation on the table itself. */
+export function objectOf(operation: NftOperation): ObjectRef | undefined {
+  if ("chain" in operation) return { kind: "chain", name: operation.chain };
+  if ("set" in operation) return { kind: "set", name: nameOf(operation.set) };
+  if ("map" in operation) return { kind: "map", name: nameOf(operation.map) };
+  return "flowtable" in operation ? { kind: "flowtable", name: nameOf(operation.flowtable) } : undefined;
+}
+
+function nameOf(object: string | { readonly name: string }): string {
+  return typeof object === "string" ? object : object.name;
+}
+
 /** Describes an operation for logs and errors, for example "add-rule ip calico filter-cali-FORWARD". */
 export function describeOperation(operation: NftOperation): string {
   const { kind, table } = operation;
-  const prefix = `${kind} ${table.family} ${table.name}`;
-  switch (kind) {
-    case "add-table":
-    case "delete-table":
-      return prefix;
-    case "add-chain":
-    case "delete-chain":
-    case "flush-chain":
-    case "add-rule":
-      return `${prefix} ${operation.chain}`;
-    case "delete-rule":
-      return `${prefix} ${operation.chain} handle ${operation.handle}`;
-    case "add-set":
-      return `${prefix} ${operation.set.name}`;
-    case "delete-set":
-    case "flush-set":
-      return `${prefix} ${operation.set}`;
-    case "add-elements":
-    case "delete-elements":
-      return `${prefix} ${operation.set.name} (${operation.elements.length})`;
-    case "add-map":
-      return `${prefix} ${operation.map.name}`;
-    case "delete-map":
-      return `${prefix} ${operation.map}`;
-    case "add-map-elements":
-      return `${prefix} ${operation.map.name} (${operation.elements.length})`;
-    case "delete-map-elements":
-      return `${prefix} ${operation.map.name} (${operation.keys.length})`;
-    case "add-flowtable":
-    case "delete-flowtable-devices":
-      return `${prefix} ${operation.flowtable.name} (${operation.flowtable.devices.length})`;
-    case "delete-flowtable":
-      return `${prefix} ${operation.flowtable}`;
-  }
+  const object = objectOf(operation);
+  const text = `${kind} ${table.family} ${table.name}${object === undefined ? "" : ` ${object.name}`}`;
+  if ("handle" in operation) return `${text} handle ${operation.handle}`;
+  if ("elements" in operation) return `${text} (${operation.elements.length})`;
+  if ("keys" in operation) return `${text} (${operation.keys.length})`;
+  const hasDevices = kind === "add-flowtable" || kind === "delete-flowtable-devices";
+  return hasDevices ? `${text} (${operation.flowtable.devices.length})` : text;
 }

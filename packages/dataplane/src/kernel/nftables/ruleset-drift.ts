@@ -1,5 +1,5 @@
 import { pluralize } from "@bulrush/base";
-import type { NftOperation, TableReadback, TableState, Transaction } from "@bulrush/nftables";
+import { type NftOperation, objectOf, type TableReadback, type TableState, type Transaction } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 import { DOMAIN_UPDATE_HOOK } from "./tables.ts";
 
@@ -42,9 +42,11 @@ export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string>
     if (operation.kind === "add-table" && operation.dormant === undefined) missingTables.add(`${family} ${name}`);
     // A dormant table is counted as chain drift, because its chains received no packets.
     else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: `${family} ${name}` });
-    const object = objectOf(operation);
-    if (object === undefined || pendingKeys.has(objectKey(object))) continue;
+    const target = objectOf(operation);
+    if (target === undefined || target.kind === "flowtable") continue;
+    const object = { kind: target.kind, name: `${family} ${target.name}` };
     const key = objectKey(object);
+    if (pendingKeys.has(key)) continue;
     const tally = tallies.get(key) ?? { object, created: false, deleted: false, missing: 0, unknown: 0 };
     tallies.set(key, tally);
     count(operation, tally);
@@ -127,44 +129,7 @@ function count(operation: NftOperation, tally: Tally): void {
     case "delete-map-elements":
       tally.unknown += operation.keys.length;
       return;
-    case "add-table":
-    case "delete-table":
-    case "flush-set":
-    case "add-flowtable":
-    case "delete-flowtable":
-    case "delete-flowtable-devices":
-      return;
-  }
-}
-
-function objectOf(operation: NftOperation): DriftedObject | undefined {
-  const { family } = operation.table;
-  switch (operation.kind) {
-    case "add-table":
-    case "delete-table":
-    case "add-flowtable":
-    case "delete-flowtable":
-    case "delete-flowtable-devices":
-      return undefined;
-    case "add-chain":
-    case "delete-chain":
-    case "flush-chain":
-    case "add-rule":
-    case "delete-rule":
-      return { kind: "chain", name: `${family} ${operation.chain}` };
-    case "add-set":
-    case "add-elements":
-    case "delete-elements":
-      return { kind: "set", name: `${family} ${operation.set.name}` };
-    case "delete-set":
-    case "flush-set":
-      return { kind: "set", name: `${family} ${operation.set}` };
-    case "add-map":
-    case "add-map-elements":
-    case "delete-map-elements":
-      return { kind: "map", name: `${family} ${operation.map.name}` };
-    case "delete-map":
-      return { kind: "map", name: `${family} ${operation.map}` };
+    default:
   }
 }
 

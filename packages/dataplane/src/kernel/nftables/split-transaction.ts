@@ -1,4 +1,4 @@
-import { type NftOperation, Transaction } from "@bulrush/nftables";
+import { type NftOperation, objectOf, Transaction } from "@bulrush/nftables";
 
 /**
  * Upper estimates of the encoded sizes of nftables operations, used to decide where to split an oversized transaction.
@@ -69,16 +69,11 @@ function chainKey(operation: Extract<NftOperation, { readonly chain: string }>):
 function recreatesObject(operations: readonly NftOperation[]): boolean {
   const deleted = new Set<string>();
   for (const operation of operations) {
-    const { family } = operation.table;
-    if (operation.kind === "delete-chain") deleted.add(`chain ${family} ${operation.chain}`);
-    else if (operation.kind === "delete-set") deleted.add(`set ${family} ${operation.set}`);
-    else if (operation.kind === "delete-map") deleted.add(`map ${family} ${operation.map}`);
-    else if (
-      (operation.kind === "add-chain" && deleted.has(`chain ${family} ${operation.chain}`)) ||
-      (operation.kind === "add-set" && deleted.has(`set ${family} ${operation.set.name}`)) ||
-      (operation.kind === "add-map" && deleted.has(`map ${family} ${operation.map.name}`))
-    )
-      return true;
+    const object = objectOf(operation);
+    if (object === undefined || object.kind === "flowtable") continue;
+    const key = `${object.kind} ${operation.table.family} ${object.name}`;
+    if (operation.kind === `delete-${object.kind}`) deleted.add(key);
+    else if (operation.kind === `add-${object.kind}` && deleted.has(key)) return true;
   }
   return false;
 }
