@@ -80,14 +80,9 @@ const PACKET_ATTRIBUTES = `08000100 08000200
   08000200 00010000
   1c000900 ${ip4("06")} ${PORT_BYTES}`;
 
-test("decodeLogPacket() reads group, prefix, devices, mark, hook and headers", () => {
+test("decodeLogPacket() reads the prefix and the headers", () => {
   assert.partialDeepStrictEqual(read(`5c000000 00040000 00000000 00000000 02000001 ${PACKET_ATTRIBUTES}`), {
-    group: 1,
     prefix: "DIR0|pa",
-    hook: 2,
-    mark: 0x10000,
-    inDevice: 5,
-    outDevice: 6,
     ...V4,
     protocol: 6,
     ...PORTS,

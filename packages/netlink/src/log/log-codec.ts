@@ -10,7 +10,7 @@ const NFULNL_MSG_PACKET = (4 << 8) | 0;
 const NFULNL_MSG_CONFIG = (4 << 8) | 1;
 
 /** NFLOG packet attributes (`enum nfulnl_attr_type`). */
-const NFULA = { PACKET_HDR: 1, MARK: 2, IFINDEX_INDEV: 4, IFINDEX_OUTDEV: 5, PAYLOAD: 9, PREFIX: 10 } as const;
+const NFULA = { PAYLOAD: 9, PREFIX: 10 } as const;
 
 /** NFLOG config attributes (`enum nfulnl_attr_config`), bind command and copy mode. */
 const NFULA_CFG = { CMD: 1, MODE: 2, QTHRESH: 5 } as const;
@@ -38,23 +38,9 @@ export function writeBindGroup(writer: MessageWriter, seq: number, group: number
 /** Decodes the current message as an NFLOG packet. Returns `undefined` for other messages and non-IP packets. */
 export function decodeLogPacket(message: MessageReader): LogPacket | undefined {
   if (message.type !== NFULNL_MSG_PACKET) return undefined;
-  // The NFLOG group is the big-endian `res_id` field of `struct nfgenmsg`.
-  const group = (message.u8(2) << 8) | message.u8(3);
   const attributes = message.attributes(NFGEN_BYTES);
   const bytes = attributes.find(NFULA.PAYLOAD)?.bytes();
   const headers = bytes && readHeaders(bytes);
   if (bytes === undefined || headers === undefined) return undefined;
-  const inDevice = attributes.find(NFULA.IFINDEX_INDEV)?.u32be();
-  const outDevice = attributes.find(NFULA.IFINDEX_OUTDEV)?.u32be();
-  return {
-    group,
-    bytes,
-    prefix: attributes.find(NFULA.PREFIX)?.string() ?? "",
-    // struct nfulnl_msg_packet_hdr: be16 hw_protocol, u8 hook.
-    hook: attributes.find(NFULA.PACKET_HDR)?.bytes()[2] ?? 0,
-    mark: attributes.find(NFULA.MARK)?.u32be() ?? 0,
-    ...(inDevice === undefined ? {} : { inDevice }),
-    ...(outDevice === undefined ? {} : { outDevice }),
-    ...headers,
-  };
+  return { bytes, prefix: attributes.find(NFULA.PREFIX)?.string() ?? "", ...headers };
 }

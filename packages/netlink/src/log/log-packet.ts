@@ -1,14 +1,7 @@
 /** A packet that an nftables `log group N` rule sent to user space through NFLOG. */
 export interface LogPacket {
-  readonly group: number;
   /** The log prefix of the rule. */
   readonly prefix: string;
-  /** Input and output interface indexes. Each is absent at hooks where it is unknown. */
-  readonly inDevice?: number;
-  readonly outDevice?: number;
-  readonly mark: number;
-  /** Netfilter hook (`enum nf_inet_hooks`): prerouting 0, input 1, forward 2, output 3, postrouting 4. */
-  readonly hook: number;
   /** The copied part of the IP packet. It shares the receive buffer, so it is valid only during the callback. */
   readonly bytes: Uint8Array;
   readonly source: string;

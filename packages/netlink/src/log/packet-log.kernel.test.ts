@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { mock, test } from "node:test";
-import { must } from "@bulrush/base";
 import { kernelTests } from "@bulrush/testkit";
 import { hasErrno } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
@@ -28,7 +27,6 @@ function watch(options: { readonly receiveBufferBytes?: number } = {}) {
 kernelTests(import.meta.filename, () => {
   const routes = openRouteConnection();
   routes.write({ kind: "change-link", link: "lo", change: { up: true } });
-  const lo = must(routes.link("lo"), "lo").index;
   execFileSync("nft", ["-f", "-"], { input: RULES });
   const send = (address: string, port: number): Promise<void> => {
     const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
@@ -37,7 +35,7 @@ kernelTests(import.meta.filename, () => {
     });
   };
 
-  test("openPacketLog() reports IPv4 and IPv6 packets with their group and prefix", async () => {
+  test("openPacketLog() reports IPv4 and IPv6 packets with their prefix", async () => {
     const { reader, packets } = watch();
     await send("127.0.0.1", 9);
     await send("::1", 10);
@@ -47,18 +45,15 @@ kernelTests(import.meta.filename, () => {
       assert.ok((sourcePort ?? 0) > 0);
       return rest;
     });
-    const common = { hook: 3, mark: 0, outDevice: lo, protocol: 17 };
     assert.deepEqual(first, {
-      ...common,
-      group: 1,
+      protocol: 17,
       prefix: "DIR0|np/a",
       source: "127.0.0.1",
       destination: "127.0.0.1",
       destinationPort: 9,
     });
     assert.deepEqual(second, {
-      ...common,
-      group: 2,
+      protocol: 17,
       prefix: "DPE|tier",
       source: "::1",
       destination: "::1",
@@ -83,7 +78,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(state.onLost.mock.callCount(), 1);
     await send("::1", 10);
     state.reader.read(1);
-    assert.ok(state.packets.some(({ group }) => group === 2));
+    assert.ok(state.packets.some(({ prefix }) => prefix === "DPE|tier"));
     assert.ok(state.packets.length < FLOOD);
     state.reader.close();
   });

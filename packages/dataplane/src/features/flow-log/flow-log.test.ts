@@ -108,7 +108,7 @@ test("the observed verdict stands if the policy now gives another", async () => 
     policy: `knp/default/${CLOSED.name}`,
     rule: "rule 3",
   });
-  const packet = { ...tcp(PEER, POD, 80).original, protocol: 6, group: 1, mark: 0, hook: 2, bytes: new Uint8Array() };
+  const packet = { ...tcp(PEER, POD, 80).original, protocol: 6, bytes: new Uint8Array() };
   for (const text of [prefix, "another program"]) packets.push(({ onPacket }) => onPacket({ ...packet, prefix: text }));
   assert.deepEqual(
     (await collect()).flows.map(({ decision }) => [decision.verdict, decision.policy, decision.rule]),
