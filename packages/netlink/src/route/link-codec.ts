@@ -2,11 +2,10 @@ import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_UNSPEC, LINK_BODY_BYTES } from "./constants.ts";
-import type { BridgeOptions, Link, LinkChange, PlainLink, VethPair } from "./link.ts";
+import type { BridgeOptions, Link, LinkChange, VethPair } from "./link.ts";
 import { badArgument, macBytes, macText } from "./text-codec.ts";
 import { decodeTunnelData } from "./tunnel-codec.ts";
-import type { VxlanLink } from "./vxlan.ts";
-import { decodeVxlanData, writeVxlanData } from "./vxlan-codec.ts";
+import { decodeVxlanData } from "./vxlan-codec.ts";
 
 /** Link attribute types (linux/if_link.h). */
 const IFLA = {
@@ -51,42 +50,27 @@ export function writeLinkSelector(writer: MessageWriter, indexOrName: number | s
   if (typeof indexOrName === "string") writeName(writer, indexOrName);
 }
 
-export function writeVeth(writer: MessageWriter, veth: VethPair): void {
-  writeLinkBody(writer, 0, veth.up === true ? IFF_UP : 0, veth.up === true ? IFF_UP : 0);
-  writeName(writer, veth.name);
-  writeCommon(writer, veth);
-  const info = writer.nest(IFLA.LINKINFO);
-  writer.attrString(IFLA_INFO.KIND, "veth");
-  const data = writer.nest(IFLA_INFO.DATA);
-  const peer = writer.nest(VETH_INFO_PEER);
-  writeLinkBody(writer);
-  writeName(writer, veth.peer.name);
-  writeCommon(writer, veth.peer);
-  if (veth.peer.namespaceFd !== undefined) writer.attrU32(IFLA.NET_NS_FD, veth.peer.namespaceFd);
-  writer.endNest(peer);
-  writer.endNest(data);
-  writer.endNest(info);
-}
-
-export function writePlainLink(writer: MessageWriter, link: PlainLink): void {
-  writeLinkBody(writer, 0, link.up === true ? IFF_UP : 0, link.up === true ? IFF_UP : 0);
+/** Encodes a link to create. `writeData` encodes the settings of its type. */
+export function writeNewLink(
+  writer: MessageWriter,
+  link: Omit<VethPair, "peer">,
+  kind: string,
+  writeData?: () => void,
+): void {
+  const flags = link.up === true ? IFF_UP : 0;
+  writeLinkBody(writer, 0, flags, flags);
   writeName(writer, link.name);
   writeCommon(writer, link);
-  const info = writer.nest(IFLA.LINKINFO);
-  writer.attrString(IFLA_INFO.KIND, link.kind);
-  writer.endNest(info);
+  writeLinkInfo(writer, kind, writeData);
 }
 
-export function writeVxlan(writer: MessageWriter, vxlan: VxlanLink): void {
-  writeLinkBody(writer, 0, vxlan.up === true ? IFF_UP : 0, vxlan.up === true ? IFF_UP : 0);
-  writeName(writer, vxlan.name);
-  writeCommon(writer, vxlan);
-  const info = writer.nest(IFLA.LINKINFO);
-  writer.attrString(IFLA_INFO.KIND, "vxlan");
-  const data = writer.nest(IFLA_INFO.DATA);
-  writeVxlanData(writer, vxlan);
-  writer.endNest(data);
-  writer.endNest(info);
+export function writeVethPeer(writer: MessageWriter, { peer }: VethPair): void {
+  const nest = writer.nest(VETH_INFO_PEER);
+  writeLinkBody(writer);
+  writeName(writer, peer.name);
+  writeCommon(writer, peer);
+  if (peer.namespaceFd !== undefined) writer.attrU32(IFLA.NET_NS_FD, peer.namespaceFd);
+  writer.endNest(nest);
 }
 
 /** Encodes a link update. To rename a link, select it by index, because the name attribute carries the new name. */
@@ -98,16 +82,24 @@ export function writeLinkChange(writer: MessageWriter, indexOrName: number | str
     writeName(writer, indexOrName);
   } else if (change.name !== undefined) writeName(writer, change.name);
   writeCommon(writer, change);
-  if (change.master !== undefined) writer.attrU32(IFLA.MASTER, change.master);
   if (change.namespaceFd !== undefined) writer.attrU32(IFLA.NET_NS_FD, change.namespaceFd);
-  if (change.bridge === undefined) return;
+  const { bridge } = change;
+  if (bridge === undefined) return;
+  writeLinkInfo(writer, "bridge", () => {
+    for (const option of BRIDGE_NF_CALL) writer.attrU8(option, bridge.callsNetfilter ? 1 : 0);
+    const valueAndMask = Uint32Array.of(bridge.linkLocalLearning ? 0 : NO_LL_LEARN, NO_LL_LEARN);
+    writer.attrBytes(BRIDGE_BOOLOPT, new Uint8Array(valueAndMask.buffer));
+  });
+}
+
+function writeLinkInfo(writer: MessageWriter, kind: string, writeData: (() => void) | undefined): void {
   const info = writer.nest(IFLA.LINKINFO);
-  writer.attrString(IFLA_INFO.KIND, "bridge");
-  const data = writer.nest(IFLA_INFO.DATA);
-  for (const option of BRIDGE_NF_CALL) writer.attrU8(option, change.bridge.callsNetfilter ? 1 : 0);
-  const valueAndMask = Uint32Array.of(change.bridge.linkLocalLearning ? 0 : NO_LL_LEARN, NO_LL_LEARN);
-  writer.attrBytes(BRIDGE_BOOLOPT, new Uint8Array(valueAndMask.buffer));
-  writer.endNest(data);
+  writer.attrString(IFLA_INFO.KIND, kind);
+  if (writeData !== undefined) {
+    const data = writer.nest(IFLA_INFO.DATA);
+    writeData();
+    writer.endNest(data);
+  }
   writer.endNest(info);
 }
 

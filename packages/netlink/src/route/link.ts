@@ -92,6 +92,4 @@ export interface LinkChange {
   readonly namespaceFd?: number;
   /** New filtering options. Valid only for bridges. */
   readonly bridge?: BridgeOptions;
-  /** Index of the bridge to attach the interface to, or 0 to detach it. */
-  readonly master?: number;
 }

@@ -5,11 +5,12 @@ import { writeAddress } from "./address-codec.ts";
 import { RTM } from "./constants.ts";
 import { writeRedirect } from "../tc/filter-codec.ts";
 import { writeQdisc, writeQdiscSelector } from "../tc/qdisc-codec.ts";
-import { writeLinkChange, writeLinkSelector, writePlainLink, writeVeth, writeVxlan } from "./link-codec.ts";
+import { writeLinkChange, writeLinkSelector, writeNewLink, writeVethPeer } from "./link-codec.ts";
 import { writeNeighbor } from "./neighbor-codec.ts";
 import type { RouteOperation } from "./operation.ts";
 import { writeRoute, writeRouteSelector } from "./route-codec.ts";
 import { writeRule } from "./rule-codec.ts";
+import { writeVxlanData } from "./vxlan-codec.ts";
 
 const ADD = NLM_F.CREATE | NLM_F.EXCL;
 const REPLACE = NLM_F.CREATE | NLM_F.REPLACE;
@@ -21,15 +22,15 @@ export function writeOperation(writer: MessageWriter, seq: number, operation: Ro
   switch (operation.kind) {
     case "add-veth":
       begin(RTM.NEWLINK, ADD);
-      writeVeth(writer, operation.veth);
+      writeNewLink(writer, operation.veth, "veth", () => writeVethPeer(writer, operation.veth));
       break;
     case "add-link":
       begin(RTM.NEWLINK, ADD);
-      writePlainLink(writer, operation.plain);
+      writeNewLink(writer, operation.plain, operation.plain.kind);
       break;
     case "add-vxlan":
       begin(RTM.NEWLINK, ADD);
-      writeVxlan(writer, operation.vxlan);
+      writeNewLink(writer, operation.vxlan, "vxlan", () => writeVxlanData(writer, operation.vxlan));
       break;
     case "change-link":
       begin(RTM.NEWLINK, 0);
@@ -96,35 +97,14 @@ export function writeOperation(writer: MessageWriter, seq: number, operation: Ro
 export function describeRouteOperation(operation: RouteOperation): string {
   const [verb = "", noun = ""] = operation.kind.split("-");
   const action = `${verb.charAt(0).toUpperCase()}${verb.slice(1)} ${noun}`;
-  switch (operation.kind) {
-    case "add-veth":
-      return `${action} ${operation.veth.name}`;
-    case "add-link":
-      return `${action} ${operation.plain.name}`;
-    case "add-vxlan":
-      return `${action} ${operation.vxlan.name}`;
-    case "change-link":
-    case "delete-link":
-      return `${action} ${operation.link}`;
-    case "add-address":
-    case "replace-address":
-    case "delete-address":
-      return `${action} ${operation.address.address}`;
-    case "add-route":
-    case "replace-route":
-    case "delete-route":
-      return `${action} ${operation.route.destination}`;
-    case "add-neighbor":
-    case "replace-neighbor":
-    case "delete-neighbor":
-      return `${action} ${operation.neighbor.address ?? operation.neighbor.mac ?? ""}`;
-    case "replace-qdisc":
-    case "delete-qdisc":
-      return `${action} ${operation.qdisc.kind} of interface ${operation.qdisc.device}`;
-    case "add-redirect":
-      return `${action} of interface ${operation.redirect.device}`;
-    case "add-rule":
-    case "delete-rule":
-      return `${action} ${operation.rule.priority}`;
-  }
+  if ("veth" in operation) return `${action} ${operation.veth.name}`;
+  if ("plain" in operation) return `${action} ${operation.plain.name}`;
+  if ("vxlan" in operation) return `${action} ${operation.vxlan.name}`;
+  if ("link" in operation) return `${action} ${operation.link}`;
+  if ("address" in operation) return `${action} ${operation.address.address}`;
+  if ("route" in operation) return `${action} ${operation.route.destination}`;
+  if ("neighbor" in operation) return `${action} ${operation.neighbor.address ?? operation.neighbor.mac ?? ""}`;
+  if ("qdisc" in operation) return `${action} ${operation.qdisc.kind} of interface ${operation.qdisc.device}`;
+  if ("redirect" in operation) return `${action} of interface ${operation.redirect.device}`;
+  return `${action} ${operation.rule.priority}`;
 }

@@ -6,7 +6,7 @@ import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import type { RouteScope } from "./address.ts";
 import { AF_INET, AF_INET6, ROUTE_BODY_BYTES } from "./constants.ts";
-import type { NextHop, Route, RouteQuery, RouteType } from "./route.ts";
+import { type NextHop, type Route, ROUTE_TYPES, type RouteQuery, type RouteType } from "./route.ts";
 import { scopeName, scopeNumber } from "./scope.ts";
 import { addressBytesOf, addressText, badArgument, kernelFamily, mustAddress, mustCidr } from "./text-codec.ts";
 
@@ -41,21 +41,6 @@ const RTM_F_CLONED = 0x200;
 const RTM_F_FIB_MATCH = 0x2000;
 const RT_TABLE_MAIN = 254;
 const RTPROT_BOOT = 3;
-
-/** Route type names, indexed by their RTN_* value. */
-const TYPES: readonly (RouteType | undefined)[] = [
-  undefined,
-  "unicast",
-  "local",
-  "broadcast",
-  "anycast",
-  "multicast",
-  "blackhole",
-  "unreachable",
-  "prohibit",
-  "throw",
-  "nat",
-];
 
 /** Encodes the `struct rtmsg` and filter attributes of a route dump request. */
 export function writeRouteFilter(
@@ -101,12 +86,12 @@ export function writeRoute(writer: MessageWriter, route: Route): void {
   const cidr = mustCidr(route.destination);
   const type = route.type ?? "unicast";
   const scope = cidr.family === 6 ? "universe" : (route.scope ?? defaultScope(route, type));
-  writeBody(writer, route, cidr, TYPES.indexOf(type), scopeNumber(scope), route.protocol ?? RTPROT_BOOT);
+  writeBody(writer, route, cidr, ROUTE_TYPES.indexOf(type), scopeNumber(scope), route.protocol ?? RTPROT_BOOT);
 }
 
 /** Encodes a route to delete. Omitted fields become wildcards: scope "nowhere", type 0 and protocol 0. */
 export function writeRouteSelector(writer: MessageWriter, route: Route): void {
-  const type = route.type === undefined ? 0 : TYPES.indexOf(route.type);
+  const type = route.type === undefined ? 0 : ROUTE_TYPES.indexOf(route.type);
   const scope = scopeNumber(route.scope ?? "nowhere");
   writeBody(writer, route, mustCidr(route.destination), type, scope, route.protocol ?? 0);
 }
@@ -190,7 +175,7 @@ export function decodeRoute(message: MessageReader): Route | undefined {
   let destination = family === AF_INET ? "0.0.0.0" : "::";
   const route: { -readonly [K in keyof Route]: Route[K] } = {
     destination: "",
-    type: TYPES[message.u8(7)] ?? "unicast",
+    type: ROUTE_TYPES[message.u8(7)] ?? "unicast",
     scope: scopeName(message.u8(6)),
     protocol: message.u8(5),
     table: message.u8(4),

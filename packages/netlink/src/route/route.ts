@@ -1,17 +1,20 @@
 import type { RouteScope } from "./address.ts";
 
-/** Route type (RTN_* in linux/rtnetlink.h), named as in ip(8). */
-export type RouteType =
-  | "unicast"
-  | "local"
-  | "broadcast"
-  | "anycast"
-  | "multicast"
-  | "blackhole"
-  | "unreachable"
-  | "prohibit"
-  | "throw"
-  | "nat";
+/** Route types as ip(8) names them, indexed by their RTN_* value (linux/rtnetlink.h). */
+export const ROUTE_TYPES = [
+  undefined,
+  "unicast",
+  "local",
+  "broadcast",
+  "anycast",
+  "multicast",
+  "blackhole",
+  "unreachable",
+  "prohibit",
+  "throw",
+  "nat",
+] as const;
+export type RouteType = NonNullable<(typeof ROUTE_TYPES)[number]>;
 
 /** One hop of a multipath route. */
 export interface NextHop {
