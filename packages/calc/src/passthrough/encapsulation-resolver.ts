@@ -1,4 +1,4 @@
-import type { IPPool } from "@bulrush/model";
+import { type IPPool, sameValue } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import type { CalcGraphConfig } from "../graph/config.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
@@ -29,7 +29,7 @@ export class EncapsulationResolver {
     if (!this.#dirty) return;
     this.#dirty = false;
     const message = this.#compute();
-    if (this.#last !== undefined && sameEncapsulation(this.#last, message)) return;
+    if (sameValue(this.#last, message)) return;
     this.#last = message;
     this.#sequencer.onEncapsulation(message);
   }
@@ -63,13 +63,4 @@ export class EncapsulationResolver {
 function isEnabled(mode: string | undefined): boolean {
   const text = (mode ?? "").toLowerCase();
   return text === "always" || text === "cross-subnet" || text === "crosssubnet";
-}
-
-function sameEncapsulation(a: Encapsulation, b: Encapsulation): boolean {
-  return (
-    a.ipip_enabled === b.ipip_enabled &&
-    a.vxlan_enabled === b.vxlan_enabled &&
-    a.vxlan_enabled_v6 === b.vxlan_enabled_v6 &&
-    a.no_encap_needed === b.no_encap_needed
-  );
 }

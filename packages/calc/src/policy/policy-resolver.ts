@@ -7,7 +7,7 @@ import type { ActiveRules } from "./active-rules.ts";
 import { hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
 import type { PlacementListener } from "./policy-matcher.ts";
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
-import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
+import { TierLists } from "./tier-lists.ts";
 
 /** The data from which an endpoint's most recent dataplane message was built. */
 interface SentEndpoint {
@@ -21,7 +21,7 @@ const MAX_LISTS = 4096;
 /**
  * Computes the ordered tiers and policies of each local endpoint.
  *
- * cached until a tier or a policy's placement changes.
+ * Endpoints with the same policies share their lists, which are cached until a tier or a policy's placement changes.
  *
  * Invariant: after a flush, the sequencer has the current state of every local endpoint, `#sent` has an entry for each
  * endpoint, and `#lists` reflects the current policies and tiers.
@@ -112,7 +112,7 @@ export class PolicyResolver implements PlacementListener {
 
   #sameLists(type: LocalEndpoint["key"]["type"], a: TierLists, b: TierLists): boolean {
     if (a === b) return true;
-    return type === "WorkloadEndpoint" ? sameTiers(a.workload, b.workload) : sameHostTiers(a.host, b.host);
+    return type === "WorkloadEndpoint" ? sameValue(a.workload, b.workload) : sameValue(a.host, b.host);
   }
 
   #listsOf(endpoint: LocalEndpoint): TierLists {
@@ -129,13 +129,4 @@ export class PolicyResolver implements PlacementListener {
     }
     return lists;
   }
-}
-
-function sameHostTiers(a: HostTiers, b: HostTiers): boolean {
-  return (
-    sameTiers(a.normal, b.normal) &&
-    sameTiers(a.forward, b.forward) &&
-    sameTiers(a.untracked, b.untracked) &&
-    sameTiers(a.preDnat, b.preDnat)
-  );
 }

@@ -78,12 +78,7 @@ export function comparePolicies(a: PolicyState, b: PolicyState): number {
 
 /** Groups policies by tier and sorts tiers and policies into evaluation order. */
 function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): OrderedTier[] {
-  const byTier = new Map<string, PolicyState[]>();
-  for (const policy of policies) {
-    const list = byTier.get(policy.tier);
-    if (list === undefined) byTier.set(policy.tier, [policy]);
-    else list.push(policy);
-  }
+  const byTier = Map.groupBy(policies, ({ tier }) => tier);
   const names = [...byTier.keys()].sort((a, b) => compareTiers(a, b, tiers));
   return names.map((name) => ({
     name,
@@ -137,28 +132,4 @@ function select(
     });
   }
   return out;
-}
-
-/** Returns true if two tier lists have equal contents. Shared lists are compared by identity. */
-export function sameTiers(a: readonly TierInfo[], b: readonly TierInfo[]): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  for (const [i, x] of a.entries()) {
-    const y = b[i];
-    if (y === undefined || x.name !== y.name || x.default_action !== y.default_action) return false;
-    if (!sameIds(x.ingress_policies, y.ingress_policies) || !sameIds(x.egress_policies, y.egress_policies))
-      return false;
-  }
-  return true;
-}
-
-function sameIds(a: readonly PolicyID[], b: readonly PolicyID[]): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) {
-    const [x, y] = [a[i], b[i]];
-    if (x === y) continue;
-    if (x?.name !== y?.name || x?.namespace !== y?.namespace || x?.kind !== y?.kind) return false;
-  }
-  return true;
 }

@@ -194,7 +194,7 @@ export class MemberIndex {
     const isPooled = kind === "workloads" || nets.length <= MAX_POOLED_NETS;
     const source = profile.slice(NAMESPACE_PROFILE_PREFIX.length) + (isPooled ? "" : ` ${path}`);
     const isSameButForNets = source === item.source && samePorts(item.ports, ports);
-    if (!isSameButForNets || !sameStrings(item.nets, nets)) {
+    if (!isSameButForNets || !sameValue(item.nets, nets)) {
       const before = this.matchChurn;
       for (const selector of item.matches) this.#onMatch(selector, item, -1);
       const removed = this.matchChurn - before;
@@ -378,13 +378,6 @@ function portProtocol(protocol: EndpointPort["protocol"]): string | undefined {
   if (name === "tcp" || name === 6) return "tcp";
   if (name === "udp" || name === 17) return "udp";
   return name === "sctp" || name === 132 ? "sctp" : undefined;
-}
-
-function sameStrings(a: readonly string[], b: readonly string[]): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
 }
 
 function hashPorts(ports: readonly EndpointPort[]): number {
