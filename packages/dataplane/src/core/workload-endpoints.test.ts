@@ -37,7 +37,7 @@ describe("WorkloadEndpoints", () => {
     endpoints.onUpdate(workload("a", { name: "cali2" }));
     endpoints.onUpdate(workloadRemove("z"));
     assert.deepEqual(changes, ["cali1", "cali1", "cali2"]);
-    assert.equal(endpoints.size, 1);
+    assert.equal([...endpoints.all()].length, 1);
   });
 
   // In projectcalico/felix#1280, one overlong interface name prevented all rules from being programmed.
@@ -47,11 +47,11 @@ describe("WorkloadEndpoints", () => {
     endpoints.onUpdate(workload("c", { name: "caliéééééé" }));
     endpoints.onUpdate(workload("d", { name: "cali89012345678" }));
     assert.deepEqual([...endpoints.interfaceNames()], ["cali89012345678"]);
-    assert.deepEqual([endpoints.size, changes], [4, ["cali89012345678"]]);
+    assert.deepEqual([[...endpoints.all()].length, changes], [4, ["cali89012345678"]]);
     endpoints.onUpdate(workload("a", { name: "cali1" }));
     endpoints.onUpdate(workload("d", { name: "cali890123456789" }));
     assert.deepEqual([owner("cali1"), owner("cali89012345678")], ["default/a", undefined]);
     for (const name of ["a", "b", "c", "d"]) endpoints.onUpdate(workloadRemove(name));
-    assert.deepEqual([endpoints.size, [...endpoints.interfaceNames()]], [0, []]);
+    assert.deepEqual([[...endpoints.all()].length, [...endpoints.interfaceNames()]], [0, []]);
   });
 });

@@ -109,10 +109,6 @@ export class WorkloadEndpoints {
     return this.#byKey.values();
   }
 
-  get size(): number {
-    return this.#byKey.size;
-  }
-
   /** Adds or replaces an endpoint. */
   put(workload: LocalWorkload): void {
     const key = workloadKey(workload.id);

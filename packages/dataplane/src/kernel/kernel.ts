@@ -16,23 +16,7 @@ import type { HostFiles } from "./host-files.ts";
 import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables";
 
 /** The rtnetlink operations that the dataplane uses. */
-export type RouteAccess = Pick<
-  RouteConnection,
-  | "link"
-  | "links"
-  | "vethPeer"
-  | "addresses"
-  | "routes"
-  | "routesInParts"
-  | "lookupRoute"
-  | "neighbors"
-  | "neighborsInParts"
-  | "rules"
-  | "qdiscs"
-  | "ingressFilters"
-  | "apply"
-  | "close"
->;
+export type RouteAccess = Omit<RouteConnection, "write">;
 
 /** The conntrack operations that the dataplane uses. */
 export type FlowAccess = Pick<ConntrackConnection, "flowsOf" | "forEachFlow" | "deleteFlowsWhere">;

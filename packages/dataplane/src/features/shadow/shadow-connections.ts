@@ -1,4 +1,4 @@
-import { formatList } from "@bulrush/base";
+import { formatList, joinHostPort } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { Flow } from "@bulrush/netlink";
@@ -47,10 +47,9 @@ export async function shadowConnections(
   return { ...counts, denied, omitted };
 }
 
-function describeFlow({ family, original, protocol, reply }: Flow): Omit<DeniedConnection, "by"> {
+function describeFlow({ original, protocol, reply }: Flow): Omit<DeniedConnection, "by"> {
   const { destination, destinationPort } = original;
-  const host = family === 6 ? `[${destination}]` : destination;
-  const via = destinationPort === undefined ? destination : `${host}:${destinationPort}`;
+  const via = destinationPort === undefined ? destination : joinHostPort(destination, destinationPort);
   return {
     from: original.source,
     to: reply.source,

@@ -197,11 +197,6 @@ export class DesiredTable {
     for (const [key, set] of this.#sets) if (this.#isLive(key)) yield set;
   }
 
-  /** Returns true if the last successful write left the named set in the kernel. */
-  isSetApplied(name: string): boolean {
-    return this.#appliedSets.has(name);
-  }
-
   /** Marks a set as changed, so that `difference()` includes it. Call it after each change to the set's elements. */
   markSetDirty(name: string): void {
     this.#dirty.add(setKey(name));

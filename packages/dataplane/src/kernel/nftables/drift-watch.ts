@@ -1,5 +1,5 @@
 import { type CancelTimer, type Clock, messageOf, pushAll } from "@bulrush/base";
-import type { NftChange, NftWatch } from "@bulrush/nftables";
+import type { NftWatch } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { Log } from "../../api/handle.ts";
 import type { Kernel } from "../kernel.ts";
@@ -46,7 +46,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     try {
       this.#watch = kernel.openNftWatch({
         onChange: (change) => {
-          if (touches(change, tables)) this.onExternalChange(change.by);
+          if (!change.tables.isDisjointFrom(tables)) this.onExternalChange(change.by);
         },
         onLost: () => this.onExternalChange(""),
         onError: onWatchError,
@@ -105,9 +105,4 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     this.#timer = undefined;
     await this.#watch?.close();
   }
-}
-
-function touches({ tables }: NftChange, watched: ReadonlySet<string>): boolean {
-  for (const table of tables) if (watched.has(table)) return true;
-  return false;
 }

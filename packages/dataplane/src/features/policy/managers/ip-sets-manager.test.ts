@@ -93,7 +93,7 @@ describe("IpSetsManager", () => {
   it("ignores deltas and removals for unknown sets", () => {
     manager.onUpdate(ipSetDelta("s:other", ["10.0.0.1/32"]));
     manager.onUpdate({ msg: "IPSetRemove", id: "s:other" });
-    assert.equal(manager.size, 0);
+    assert.equal(manager.members("s:other"), undefined);
   });
 
   describe("an address that is replaced by a covering CIDR", () => {

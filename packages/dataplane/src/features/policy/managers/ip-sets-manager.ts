@@ -61,11 +61,6 @@ export class IpSetsManager implements Manager {
     this.#onInvalidMember = onInvalidMember;
   }
 
-  /** The number of IP sets, including sets that are not programmed. */
-  get size(): number {
-    return this.#sets.size;
-  }
-
   onUpdate(message: ToDataplane): void {
     switch (message.msg) {
       case "IPSetUpdate":

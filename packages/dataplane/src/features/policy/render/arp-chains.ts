@@ -28,11 +28,7 @@ export function arpChain(interfaceName: string, addresses: readonly string[]): C
           commented(
             "ARP reply for the address of the workload itself",
             equals(payload("arp operation"), "reply"),
-            match(
-              payload("arp saddr ip"),
-              "==",
-              sorted.length === 1 ? { kind: "value", value: sorted[0] ?? "" } : { kind: "anonymous", elements: sorted },
-            ),
+            match(payload("arp saddr ip"), "==", { kind: "anonymous", elements: sorted }),
             COUNTER,
             verdict(DROP),
           ),

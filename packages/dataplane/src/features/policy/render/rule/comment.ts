@@ -1,3 +1,4 @@
+import { memoize } from "@bulrush/base";
 import type { DataplaneRule } from "@bulrush/proto";
 
 /** The maximum length of an nft rule comment. */
@@ -14,14 +15,7 @@ export function ruleComment(index: number, rule: DataplaneRule): string {
 }
 
 /** Cache of "rule N" strings, which are the entire comment of most rules. */
-const indexLabels: string[] = [];
-const MAX_CACHED_LABELS = 1024;
-
-function indexLabel(index: number): string {
-  const text = indexLabels[index] ?? `rule ${index}`;
-  if (index === indexLabels.length && index < MAX_CACHED_LABELS) indexLabels.push(text);
-  return text;
-}
+const indexLabel = memoize(1024, (index: number): string => `rule ${index}`);
 
 /** Replaces characters that are unsafe in an nft comment with `_`, and truncates the text to the maximum length. */
 export function sanitizeComment(text: string): string {
