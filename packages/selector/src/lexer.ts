@@ -125,10 +125,13 @@ export class Lexer {
     return offset;
   }
 
-  #labelEnd(from: number): number {
+  #labelEnd(from: number, expected: string): number {
     const { text } = this;
     let offset = from;
     while (isLabelChar(text.charCodeAt(offset))) offset++;
+    if (offset === from) throw syntaxError(text, from, expected);
+    if (offset - from > MAX_LABEL_LENGTH)
+      throw syntaxError(text, from, `a label of at most ${MAX_LABEL_LENGTH} characters`);
     return offset;
   }
 
@@ -143,16 +146,13 @@ export class Lexer {
 
   #labelOrFunction(): Token {
     const { text, start } = this;
-    const end = this.#labelEnd(start);
-    if (end === start) throw syntaxError(text, start, 'a label, "(", "!", has(), all() or global()');
-    if (end - start > MAX_LABEL_LENGTH)
-      throw syntaxError(text, start, `a label of at most ${MAX_LABEL_LENGTH} characters`);
+    const end = this.#labelEnd(start, 'a label, "(", "!", has(), all() or global()');
     const word = text.slice(start, end);
     // Whitespace is not allowed before a function's parenthesis, so `all (` is a syntax error.
     if (text.charCodeAt(end) === LEFT_PAREN) {
       if (word === "has") return this.#has(end + 1);
-      if (word === "all") return this.#empty(Token.all, end + 1);
-      if (word === "global") return this.#empty(Token.global, end + 1);
+      if (word === "all") return this.#close(Token.all, end + 1);
+      if (word === "global") return this.#close(Token.global, end + 1);
     }
     this.value = word;
     this.#position = end;
@@ -161,16 +161,9 @@ export class Lexer {
 
   #has(from: number): Token {
     const begin = this.#skipWhitespace(from);
-    const end = this.#labelEnd(begin);
-    if (end === begin) throw syntaxError(this.text, begin, 'a label after "has("');
-    if (end - begin > MAX_LABEL_LENGTH)
-      throw syntaxError(this.text, begin, `a label of at most ${MAX_LABEL_LENGTH} characters`);
+    const end = this.#labelEnd(begin, 'a label after "has("');
     this.value = this.text.slice(begin, end);
     return this.#close(Token.has, end);
-  }
-
-  #empty(token: Token, from: number): Token {
-    return this.#close(token, from);
   }
 
   #close(token: Token, from: number): Token {
@@ -183,21 +176,16 @@ export class Lexer {
   #operatorWord(): Token {
     const { start } = this;
     let end = this.#word("in", start);
-    if (end > 0) return this.#consumeTo(Token.in, end);
+    if (end > 0) return this.#consume(Token.in, end - start);
     end = this.#twoWords("not", "in");
-    if (end > 0) return this.#consumeTo(Token.notIn, end);
+    if (end > 0) return this.#consume(Token.notIn, end - start);
     end = this.#word("contains", start);
-    if (end > 0) return this.#consumeTo(Token.contains, end);
+    if (end > 0) return this.#consume(Token.contains, end - start);
     end = this.#twoWords("starts", "with");
-    if (end > 0) return this.#consumeTo(Token.startsWith, end);
+    if (end > 0) return this.#consume(Token.startsWith, end - start);
     end = this.#twoWords("ends", "with");
-    if (end > 0) return this.#consumeTo(Token.endsWith, end);
+    if (end > 0) return this.#consume(Token.endsWith, end - start);
     throw syntaxError(this.text, start, `an operator after label "${this.value}"`);
-  }
-
-  #consumeTo(token: Token, end: number): Token {
-    this.#position = end;
-    return (this.token = token);
   }
 
   /** Returns the end offset of `word` if it occurs at `from` and ends at a word boundary, otherwise 0. */

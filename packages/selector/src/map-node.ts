@@ -8,8 +8,7 @@ export function mapNode(node: SelectorNode, replace: (node: SelectorNode) => Sel
   if (operands.every((operand, i) => operand === node.operands[i])) return replace(node);
   if (node.op === Op.and) return replace(andNode(operands));
   if (node.op === Op.or) return replace(orNode(operands));
-  const negated = notNode(operands[0] as SelectorNode);
-  return replace(negated);
+  return replace(notNode(operands[0] as SelectorNode));
 }
 
 /**
