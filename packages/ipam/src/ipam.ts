@@ -10,6 +10,7 @@ import {
   maskCidr,
   parseCidr,
 } from "@bulrush/ip";
+import { sameValue } from "@bulrush/model";
 import {
   addressAtOffset,
   addressAt,
@@ -193,7 +194,7 @@ export async function claimAddress(
   if (!isCounted) await adjustHandleCount(context, owner.handle, network, 1);
   const isClaimed = await updateBlock(context, network, (parsed) => {
     const ordinal = ordinalOf(parsed, address);
-    return ordinal !== undefined && isSameAssignment(assignmentAt(parsed, ordinal), observed)
+    return ordinal !== undefined && sameValue(assignmentAt(parsed, ordinal), observed)
       ? withOwner(parsed.block, ordinal, owner)
       : undefined;
   });
@@ -221,17 +222,8 @@ export async function releaseAddress(
 ): Promise<void> {
   const isReleased = await updateBlock(context, network, (parsed) => {
     const ordinal = ordinalOf(parsed, address);
-    if (ordinal === undefined || !isSameAssignment(assignmentAt(parsed, ordinal), observed)) return undefined;
+    if (ordinal === undefined || !sameValue(assignmentAt(parsed, ordinal), observed)) return undefined;
     return withoutOwner(parsed.block, [ordinal], settings.cooldownSeconds, context.now());
   });
   if (isReleased && observed.handle !== "") await adjustHandleCount(context, observed.handle, network, -1);
-}
-
-function isSameAssignment(a: Assignment | undefined, b: Assignment): boolean {
-  return (
-    a !== undefined &&
-    a.handle === b.handle &&
-    a.attributes.size === b.attributes.size &&
-    [...a.attributes].every(([name, value]) => b.attributes.get(name) === value)
-  );
 }

@@ -10,47 +10,23 @@ interface TunnelDescriptor {
   /** The IPPool field that enables the device. Undefined for WireGuard, which can use any pool. */
   readonly mode: "ipipMode" | "vxlanMode" | undefined;
   readonly handle: string;
-  /** Returns the tunnel device's address from a Node spec. */
-  read(spec: NodeSpec): string | undefined;
-  write(spec: NodeSpec, address: string | undefined): NodeSpec;
+  /** The Node's address is `spec[section][field]`, or `spec[field]` if there is no section. */
+  readonly section?: "bgp" | "wireguard";
+  readonly field: string;
 }
 
 const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
-  wireguard: {
-    family: 4,
-    mode: undefined,
-    handle: "wireguard",
-    read: ({ wireguard }) => wireguard?.interfaceIPv4Address,
-    write: (spec, address) => withNestedField(spec, "wireguard", "interfaceIPv4Address", address),
-  },
+  wireguard: { family: 4, mode: undefined, handle: "wireguard", section: "wireguard", field: "interfaceIPv4Address" },
   wireguardV6: {
     family: 6,
     mode: undefined,
     handle: "wireguard-v6",
-    read: ({ wireguard }) => wireguard?.interfaceIPv6Address,
-    write: (spec, address) => withNestedField(spec, "wireguard", "interfaceIPv6Address", address),
+    section: "wireguard",
+    field: "interfaceIPv6Address",
   },
-  ipip: {
-    family: 4,
-    mode: "ipipMode",
-    handle: "ipip",
-    read: ({ bgp }) => bgp?.ipv4IPIPTunnelAddr,
-    write: (spec, address) => withNestedField(spec, "bgp", "ipv4IPIPTunnelAddr", address),
-  },
-  vxlan: {
-    family: 4,
-    mode: "vxlanMode",
-    handle: "vxlan",
-    read: ({ ipv4VXLANTunnelAddr }) => ipv4VXLANTunnelAddr,
-    write: (spec, address) => withField(spec, "ipv4VXLANTunnelAddr", address) as NodeSpec,
-  },
-  vxlanV6: {
-    family: 6,
-    mode: "vxlanMode",
-    handle: "vxlan-v6",
-    read: ({ ipv6VXLANTunnelAddr }) => ipv6VXLANTunnelAddr,
-    write: (spec, address) => withField(spec, "ipv6VXLANTunnelAddr", address) as NodeSpec,
-  },
+  ipip: { family: 4, mode: "ipipMode", handle: "ipip", section: "bgp", field: "ipv4IPIPTunnelAddr" },
+  vxlan: { family: 4, mode: "vxlanMode", handle: "vxlan", field: "ipv4VXLANTunnelAddr" },
+  vxlanV6: { family: 6, mode: "vxlanMode", handle: "vxlan-v6", field: "ipv6VXLANTunnelAddr" },
 };
 
 export function tunnelDescriptor(kind: TunnelKind): Pick<TunnelDescriptor, "family" | "mode"> {
@@ -69,7 +45,9 @@ export function tunnelAttributes(kind: TunnelKind, node: string): Readonly<Recor
 
 /** Returns a device's address from the Node resource, or "" if unset. */
 export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
-  return (isObject(node.spec) ? DESCRIPTORS[kind].read(node.spec) : undefined) ?? "";
+  const { section, field } = DESCRIPTORS[kind];
+  const holder: unknown = section === undefined ? node.spec : node.spec?.[section];
+  return isObject(holder) ? ((holder[field] as string | undefined) ?? "") : "";
 }
 
 /**
@@ -78,17 +56,10 @@ export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
  */
 export function withTunnelAddress(kind: TunnelKind, node: NodeResource, address: string): NodeResource {
   const spec: NodeSpec = isObject(node.spec) ? node.spec : {};
-  return { ...node, spec: DESCRIPTORS[kind].write(spec, address === "" ? undefined : address) };
-}
-
-function withNestedField(
-  spec: NodeSpec,
-  section: "bgp" | "wireguard",
-  field: string,
-  address: string | undefined,
-): NodeSpec {
-  const updated = withField(spec[section] ?? {}, field, address);
-  return withField(spec, section, Object.keys(updated).length > 0 ? updated : undefined) as NodeSpec;
+  const { section, field } = DESCRIPTORS[kind];
+  const holder = withField(section === undefined ? spec : (spec[section] ?? {}), field, address || undefined);
+  if (section === undefined) return { ...node, spec: holder };
+  return { ...node, spec: withField(spec, section, Object.keys(holder).length > 0 ? holder : undefined) };
 }
 
 function withField(object: object, field: string, value: unknown): object {
