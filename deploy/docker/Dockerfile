@@ -1,9 +1,12 @@
-# `npm run release` builds and publishes both images. To build one yourself, from the root of the repository:
+# `npm run release` builds and publishes the images. To build one yourself, from the root of the repository:
 #   docker build -f deploy/docker/Dockerfile --target typha -t REGISTRY/bulrush-typha:TAG .
 #   docker build -f deploy/docker/Dockerfile --target agent -t REGISTRY/bulrush-agent:TAG .
+#   docker build -f deploy/docker/Dockerfile --target bgp -t REGISTRY/bulrush-bgp:TAG .
 # Commands run only in stages for $BUILDPLATFORM, so building for another architecture needs no emulation.
 ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
+# Downloads BIRD. It must have apt, and the Debian release of NODE_IMAGE.
+ARG APT_IMAGE=${NODE_IMAGE}
 
 # Never built. Dependabot ignores ARG, so it updates this line, and a test fails until GO_IMAGE follows.
 FROM docker.io/library/golang:1.26-bookworm AS dependabot
@@ -51,7 +54,7 @@ FROM --platform=$BUILDPLATFORM ${NODE_IMAGE} AS rootfs
 COPY --from=base / /out
 RUN cd /out/usr/local && rm -rf include lib/node_modules bin/npm bin/npx bin/corepack bin/yarn* /out/opt/yarn*
 
-# Both images share these layers, so a node that runs both downloads them once.
+# The images share these layers, so a node downloads them once.
 FROM scratch AS runtime
 COPY --from=rootfs /out /
 WORKDIR /opt/bulrush
@@ -70,3 +73,26 @@ FROM runtime AS agent
 COPY --from=cni /out .
 USER 0:0
 ENTRYPOINT ["bulrush-agent"]
+
+# Debian's BIRD and the libraries that the base image lacks, with their copyright files. They are only unpacked, because
+# installing runs programs of the target architecture. Scanners find the packages in status.d.
+FROM --platform=$BUILDPLATFORM ${APT_IMAGE} AS bird
+ARG TARGETARCH
+COPY --from=base /var/lib/dpkg /tmp/dpkg
+RUN set -e; mkdir -p /tmp/debs/partial /out/usr/lib /out/var/lib/dpkg/status.d; touch /tmp/dpkg/status; \
+    apt="apt-get -o APT::Architecture=$TARGETARCH -o APT::Architectures=$TARGETARCH \
+      -o Dir::State::status=/tmp/dpkg/status -o Dir::Cache::archives=/tmp/debs"; \
+    $apt update --error-on=any; \
+    $apt install --yes --download-only --no-install-recommends bird2; \
+    ln -s usr/lib /out/lib; \
+    for deb in /tmp/debs/bird2_*.deb /tmp/debs/lib*.deb; do \
+      dpkg-deb --fsys-tarfile "$deb" | tar -x --keep-directory-symlink -C /out; \
+      dpkg-deb --field "$deb" >"/out/var/lib/dpkg/status.d/$(dpkg-deb --field "$deb" Package)"; \
+    done; \
+    rm -rf /out/lib /out/lib64 /out/etc /tmp/debs /var/lib/apt/lists
+
+# Runs both containers of the BGP pod. A container's added capabilities take effect only for root.
+FROM runtime AS bgp
+COPY --from=bird /out /
+USER 0:0
+ENTRYPOINT ["bulrush-bgp"]

@@ -13,7 +13,7 @@ export interface Image extends Artifact {
   readonly sboms: readonly string[];
 }
 
-export type Images = Readonly<Record<"typha" | "agent", Image>>;
+export type Images = Readonly<Record<"typha" | "agent" | "bgp", Image>>;
 
 interface Index {
   readonly manifests: readonly { readonly digest: string; readonly platform?: { readonly architecture: string } }[];
@@ -44,16 +44,19 @@ async function buildImage(build: Build, context: string, target: string, platfor
     `--target=${target}`,
     ...buildArgs.flatMap(([name, value]) => (value === undefined ? [] : `--build-arg=${name}=${value}`)),
     `--label=org.opencontainers.image.version=${build.version}`,
-    "--label=org.opencontainers.image.licenses=Apache-2.0",
+    `--label=org.opencontainers.image.licenses=Apache-2.0${target === "bgp" ? " AND GPL-2.0-or-later" : ""}`,
     `--iidfile=${idFile}`,
     context,
   );
   const id = readFileSync(idFile, "utf8").replace("sha256:", "");
   if (platform === HOST_PLATFORM) {
     const container = await exec("buildah", "from", id);
-    await checkVersion(build, "buildah", "run", container, "--", `bulrush-${target}`).finally(() =>
-      exec("buildah", "rm", container),
-    );
+    try {
+      await checkVersion(build, "buildah", "run", container, "--", `bulrush-${target}`);
+      if (target === "bgp") await exec("buildah", "run", container, "--", "bird", "--version");
+    } finally {
+      await exec("buildah", "rm", container);
+    }
   }
   (platform === HOST_PLATFORM ? build.run : build.notRun).push(title);
   return id;
@@ -98,5 +101,9 @@ async function buildIndex(build: Build, context: string, target: string): Promis
 export async function buildImages(build: Build): Promise<Images> {
   const context = join(build.work, "context");
   writeBuildContext(readBuildContext(), context);
-  return { typha: await buildIndex(build, context, "typha"), agent: await buildIndex(build, context, "agent") };
+  return {
+    typha: await buildIndex(build, context, "typha"),
+    agent: await buildIndex(build, context, "agent"),
+    bgp: await buildIndex(build, context, "bgp"),
+  };
 }

@@ -20,10 +20,8 @@ async function release(build: Build): Promise<void> {
   await preparePublishing(build);
 
   const images = parts.includes("images") ? await buildImages(build) : undefined;
-  const chartArchive =
-    images !== undefined && parts.includes("chart")
-      ? await buildChart(build, { "bulrush-typha": images.typha.digest, "bulrush-agent": images.agent.digest })
-      : undefined;
+  const digests = Object.entries(images ?? {}).map(([target, { digest }]) => [`bulrush-${target}`, digest]);
+  const chartArchive = parts.includes("chart") ? await buildChart(build, Object.fromEntries(digests)) : undefined;
   if (parts.includes("cli")) await buildCli(build);
   for (const arch of parts.includes("packages") ? build.architectures : []) {
     progress(`Building the deb and rpm packages for ${arch}`);

@@ -1,7 +1,7 @@
 # README.md describes every value. values.schema.json rejects unknown names and wrong types.
 
 image:
-  # Registry path that holds bulrush-typha and bulrush-agent. Leave empty for images loaded onto the nodes.
+  # Registry path that holds bulrush-typha, bulrush-agent and bulrush-bgp. Leave empty for images loaded onto the nodes.
   repository: ""
   # Image tag. Defaults to the chart's appVersion, which a released chart pins to the digests in its Chart.yaml.
   tag: ""
@@ -9,6 +9,7 @@ image:
   digests:
     typha: ""
     agent: ""
+    bgp: ""
   pullPolicy: IfNotPresent
 # Pull secrets for all pods, for example [{name: registry-credentials}]
 imagePullSecrets: []
@@ -16,11 +17,35 @@ imagePullSecrets: []
 # Pod networking for a cluster that has no CNI plugin. Every Node needs spec.podCIDRs.
 networking:
   enabled: false
+  # vxlan, or bgp for routing without an overlay. bgp implies enabled. An upgrade cannot change the mode.
+  mode: vxlan
   # When to use VXLAN encapsulation: Always, or CrossSubnet for traffic between subnets only.
   vxlanMode: Always
   natOutgoing: true
   # MTU of pods and tunnels. 0 derives it from the node's MTU.
   mtu: 0
+  # The DaemonSet bulrush-bgp, which is scheduled like the agent. See docs/how-to/bgp.md.
+  bgp:
+    # Secrets in the release's namespace that hold BGP passwords. Every node can read them.
+    secrets: []
+    # Pods replaced at a time. Two peers that restart together can lose each other's routes.
+    maxUnavailable: 1
+    logLevel: INFO
+    extraEnv: []
+    podLabels: {}
+    podAnnotations: {}
+    resources:
+      requests:
+        cpu: 20m
+        memory: 96Mi
+      limits:
+        memory: 1Gi
+    birdResources:
+      requests:
+        cpu: 50m
+        memory: 32Mi
+      limits:
+        memory: 1Gi
 
 # With another CNI plugin, start no pod after a reboot until policy is enforced. Implied by networking.enabled.
 cniGate:
@@ -211,6 +236,7 @@ monitoring:
   enabled: false
   typhaPort: 9093
   agentPort: 9091
+  bgpPort: 9088
   # Create PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.
   operator: false
   # Labels by which your Prometheus selects the PodMonitors and the PrometheusRule.

@@ -19,3 +19,4 @@ export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
 export { authority, bool, existingFile, host, int, listOf, oneOf, port, seconds, text } from "./types.ts";
 /** @public Exported because the inferred types of other packages' settings tables refer to these types. */
 export type { Setting, SettingType } from "./setting.ts";
+export { routingPorts } from "./felix/routing-ports.ts";

@@ -39,3 +39,4 @@ export { CLOSED_REASONS, isOpenFor, REPLY_RESULTS, type Resolution } from "./api
 export { resolutionsRecord } from "./features/domain-names/saved-resolutions.ts";
 export { ACCEPTED_ROUTES, type ControlAddress } from "./api/control-address.ts";
 export { bypassOwnRoutes, readDestinations, readHostPaths } from "./features/control-path/host-path.ts";
+export { MIN_MTU } from "./features/overlay/underlay.ts";

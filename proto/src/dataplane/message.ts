@@ -471,6 +471,7 @@ export interface GlobalBGPConfigUpdate {
   readonly service_cluster_cidrs: readonly string[];
   readonly service_external_cidrs: readonly string[];
   readonly service_loadbalancer_cidrs: readonly string[];
+  readonly listen_port?: number;
 }
 
 /** The encapsulations that the IP pools require. Sent when the datastore is first in sync and on every change. */

@@ -101,6 +101,11 @@ envFrom:
 {{- concat $env $extra | toYaml }}
 {{- end }}
 
+{{/* The mode of the built-in pod network, vxlan or bgp. Empty if the cluster has its own. */}}
+{{- define "bulrush.networking" -}}
+{{ if include "bulrush.bgp" . }}bgp{{ else if .Values.networking.enabled }}vxlan{{ end }}
+{{- end }}
+
 {{/* Settings on which every reader of the datastore must agree. */}}
 {{- define "bulrush.datastoreEnv" -}}
 - name: DATASTORE_TYPE
@@ -115,7 +120,7 @@ envFrom:
 - name: CALICO_API_GROUP
   value: {{ . }}
 {{- end }}
-{{- if .Values.networking.enabled }}
+{{- if include "bulrush.networking" . }}
 - name: USE_POD_CIDR
   value: "true"
 {{- end }}

@@ -7,7 +7,9 @@ metadata:
     grafana_dashboard: "1"
 data:
   {{- (.Files.Glob "files/*.json").AsConfig | nindent 2 }}
-{{- range $component, $port := dict "calico-typha" $monitoring.typhaPort "bulrush-agent" $monitoring.agentPort }}
+{{- $ports := dict "calico-typha" $monitoring.typhaPort "bulrush-agent" $monitoring.agentPort }}
+{{- if include "bulrush.bgp" . }}{{ $_ := set $ports "bulrush-bgp" $monitoring.bgpPort }}{{ end }}
+{{- range $component, $port := $ports }}
 ---
 apiVersion: v1
 kind: Service

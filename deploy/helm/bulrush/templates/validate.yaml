@@ -11,9 +11,27 @@
   {{- fail "certs.node.commonName must differ from certs.typha.commonName, or any agent could impersonate Typha" }}
 {{- end }}
 
+{{- $mode := include "bulrush.networking" . }}
+{{- $networking := eq $mode "bgp" | ternary "networking.mode=bgp" "networking.enabled" }}
+{{- /* Running pods keep their MTU, and only the uninstall hook removes BIRD's routes. */}}
+{{- $installed := toJson (lookup "apps/v1" "DaemonSet" .Release.Namespace "bulrush-agent").spec }}
+{{- $wasBgp := contains `{"name":"FELIX_NETWORKINGMODE","value":"BGP"}` $installed }}
+{{- if and (contains "FELIX_NETWORKINGENABLED" $installed) (ne $wasBgp (eq $mode "bgp")) }}
+  {{- fail (printf "networking.mode cannot change in an upgrade; keep networking.mode=%s, or uninstall first: see docs/how-to/bgp.md#change-the-mode" (ternary "bgp" "vxlan" $wasBgp)) }}
+{{- end }}
+{{- if and (eq $mode "bgp") (ne .Values.networking.vxlanMode "Always") }}
+  {{- fail "networking.vxlanMode would be ignored, because networking.mode=bgp never encapsulates" }}
+{{- end }}
+{{- range (.Values.networking.bgp).secrets }}
+  {{- if ne $mode "bgp" }}
+    {{- fail "networking.bgp.secrets requires networking.mode=bgp" }}
+  {{- else if or (hasPrefix "typha-" .) (hasPrefix "sh.helm." .) }}
+    {{- fail (printf "networking.bgp.secrets: every node could read %s, and such names are reserved for Typha's keys" .) }}
+  {{- end }}
+{{- end }}
 {{- range $field := list "policyOnly" "tunnelAddresses" "wireguard" }}
-  {{- if and $.Values.networking.enabled (get $.Values.agent $field) }}
-    {{- fail (printf "agent.%s cannot be combined with networking.enabled; it is for clusters that have a CNI plugin" $field) }}
+  {{- if and $mode (get $.Values.agent $field) }}
+    {{- fail (printf "agent.%s cannot be combined with %s; it is for clusters that have a CNI plugin" $field $networking) }}
   {{- end }}
 {{- end }}
 
@@ -38,13 +56,18 @@
   {{- if has .Release.Namespace (list "kube-system" "calico-system") }}
     {{- fail (printf "migration.enabled needs a namespace of its own, because Calico's Typha has the same object names; do not use %s" .Release.Namespace) }}
   {{- end }}
-  {{- range $field, $isSet := dict "networking.enabled" .Values.networking.enabled "agent.tunnelAddresses" .Values.agent.tunnelAddresses }}
+  {{- range $field, $isSet := dict $networking $mode "agent.tunnelAddresses" .Values.agent.tunnelAddresses }}
     {{- if $isSet }}
       {{- fail (printf "%s cannot be combined with migration.enabled, because calico-node keeps providing the pod network" $field) }}
     {{- end }}
   {{- end }}
 {{- end }}
-{{- range $field := list "typha.port" "typha.healthPort" "webhook.port" "monitoring.typhaPort" "monitoring.agentPort" }}
+{{- $portFields := list "typha.port" "typha.healthPort" "webhook.port" "monitoring.typhaPort" "monitoring.agentPort" }}
+{{- if eq $mode "bgp" }}
+  {{- $_ := set $hostPorts "9089" "the health server of bulrush-bgp" }}
+  {{- $portFields = append $portFields "monitoring.bgpPort" }}
+{{- end }}
+{{- range $field := $portFields }}
   {{- $path := splitList "." $field }}
   {{- $port := index $.Values (first $path) (last $path) | toString }}
   {{- with get $hostPorts $port }}

@@ -54,6 +54,7 @@ case $1 in build | from)
   set -- "$command" --pull-never --ulimit="nofile=$(ulimit -Hn):$(ulimit -Hn)" --ulimit=nproc=4096:4096 \\
     --volume=${CA_BUNDLE}:${CA_BUNDLE}:ro "$@"
 esac
+[ "$1" != build ] || { shift && set -- build --build-arg=APT_IMAGE=localhost/apt "$@"; }
 exec ${CONTAINED.join(" ")} ${(await run`which buildah`).stdout} \\
   --root="${builder}/storage" --runroot="${builder}/run" --storage-driver=overlay "$@"
 `;
@@ -101,6 +102,17 @@ async function buildBaseImages(builder: string): Promise<void> {
   const go = { "/usr/local/go": (await run`go env GOROOT`).stdout };
   await assemble(builder, "go", "localhost/node", go, [`${path}:/usr/local/go/bin`]);
   rmSync(root, { recursive: true });
+}
+
+/** Builds `localhost/apt`, which only the BGP image needs. */
+async function buildAptImage(builder: string): Promise<void> {
+  await cached("apt-image", [builder], async (directory) => {
+    const root = join(directory, "rootfs");
+    await run`${CONTAINED} mmdebstrap --variant=apt bookworm ${root}`;
+    const files = { "/": root, [CA_BUNDLE]: CA_BUNDLE };
+    await withLock("buildah", () => assemble(builder, "apt", "scratch", files, ["--env=PATH=/usr/sbin:/usr/bin"]));
+    rmSync(root, { recursive: true });
+  });
 }
 
 async function buildBusybox(builder: string): Promise<void> {
@@ -177,6 +189,7 @@ export async function offlineRelease(
   architectures: readonly ("amd64" | "arm64")[],
 ): Promise<{ args: string[]; env: Record<string, string> }> {
   const builder = await builderDirectory();
+  await buildAptImage(builder);
   const isNative = architectures.join() === process.arch.replace("x64", "amd64");
   if (!isNative) await cached("multiarch-base", [builder], (directory) => buildMultiarchBase(builder, directory));
   return {
@@ -218,21 +231,23 @@ async function pruneCaches(builder: string): Promise<void> {
 }
 
 /**
- * Returns a containerd data directory with BusyBox, CoreDNS and, if `withBulrush`, both Bulrush images. It is cached by
- * the hash of the build context.
+ * Returns a containerd data directory with BusyBox, CoreDNS and, if `withBulrush`, the images of Typha and the agent.
+ * `withBgp` adds the BGP image. The directory is cached by the hash of the build context.
  */
-export async function buildImageStore(withBulrush: boolean): Promise<string> {
+export async function buildImageStore(withBulrush: boolean, withBgp: boolean): Promise<string> {
   const builder = await builderDirectory();
   const files = withBulrush ? readBuildContext() : new Map<string, Buffer>();
+  const targets = withBulrush ? ["typha", "agent", ...(withBgp ? ["bgp"] : [])] : [];
+  if (targets.includes("bgp")) await buildAptImage(builder);
   const coredns = await corednsBinary();
-  const inputs = [builder, coredns, REGISTRY, BUSYBOX_IMAGE, COREDNS_IMAGE, TAG, ...[...files].flat()];
+  const inputs = [builder, coredns, REGISTRY, BUSYBOX_IMAGE, COREDNS_IMAGE, TAG, ...targets, ...[...files].flat()];
   const store = await cached(withBulrush ? "images" : "third-party-images", inputs, (directory) =>
     withLock("buildah", async () => {
       const context = join(directory, "context");
       writeBuildContext(files, context);
       await assemble(builder, "coredns", "scratch", { "/coredns": coredns }, ['--entrypoint=["/coredns"]']);
       const images: Record<string, string> = { busybox: BUSYBOX_IMAGE, coredns: COREDNS_IMAGE };
-      for (const target of withBulrush ? ["typha", "agent"] : []) {
+      for (const target of targets) {
         await buildTarget(builder, context, target);
         images[target] = `${REGISTRY}/bulrush-${target}:${TAG}`;
       }

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { progress } from "../../harness/real-cluster/cache.ts";
 import { cosignBinary, craneBinary, syftBinary } from "../../harness/real-cluster/tools.ts";
-import { type Architecture, COMPONENTS, generateKeys, type Release } from "./build.ts";
+import { type Architecture, generateKeys, type Release } from "./build.ts";
 import { RELEASE_REGISTRY } from "./registry.ts";
 
 const run = execa({ timeout: 10 * 60_000, stdin: "ignore" });
@@ -14,6 +14,11 @@ const run = execa({ timeout: 10 * 60_000, stdin: "ignore" });
 const INVALID_SIGNATURE = /failed to verify signature/;
 /** npm packages that exist in the images only inside a bundle. */
 const BUNDLED_PACKAGES = ["ws", "fastify"];
+const REQUIRED_BINARIES: Readonly<Record<string, readonly string[]>> = {
+  typha: ["/node"],
+  agent: ["/node", "/koffi.node", "/bulrush-gate", "/ptp"],
+  bgp: ["/node", "/bird", "/birdc"],
+};
 /** Values of `e_machine` in an ELF header, from elf(5): EM_X86_64 and EM_AARCH64. */
 const ELF_MACHINES: Readonly<Record<Architecture, number>> = { amd64: 62, arm64: 183 };
 const ELF_MAGIC = "\x7fELF";
@@ -21,7 +26,7 @@ const ELF_MACHINE_OFFSET = 18;
 
 /** The fields of an SPDX 2.3 document that identify its packages. */
 interface Sbom {
-  readonly packages: readonly { externalRefs?: readonly { referenceLocator: string }[] }[];
+  readonly packages: readonly { name: string; externalRefs?: readonly { referenceLocator: string }[] }[];
 }
 
 /** Runs a `cosign verify` command without a transparency log, and returns its standard output. */
@@ -90,6 +95,8 @@ export async function checkSboms(
       const { payload } = JSON.parse(envelope) as { payload: string };
       const { predicate } = JSON.parse(Buffer.from(payload, "base64").toString()) as { predicate: Sbom };
       assertListsBundledPackages(predicate, `An attested SBOM of ${image}`);
+      const hasBird = predicate.packages.some(({ name }) => name === "bird2");
+      assert.equal(hasBird, image.includes("/bulrush-bgp@"), `Whether an SBOM of ${image} lists BIRD`);
     }
   }
   const env = { SYFT_CHECK_FOR_APP_UPDATE: "false" };
@@ -103,12 +110,13 @@ export async function checkSboms(
 export async function checkBinaries(release: Release, architecture: Architecture, scratch: string): Promise<number> {
   progress(`Checking the binaries in the ${architecture} images`);
   let count = 0;
-  for (const component of COMPONENTS) {
+  assert.deepEqual(Object.keys(release.images), Object.keys(REQUIRED_BINARIES));
+  for (const [component, image] of Object.entries(release.images)) {
     const root = join(scratch, "rootfs");
     mkdirSync(root);
     await run({
       buffer: { stdout: false },
-    })`${await craneBinary()} export --platform=linux/${architecture} ${release.images[component]} -`
+    })`${await craneBinary()} export --platform=linux/${architecture} ${image} -`
       .pipe`tar --extract --directory=${root}`;
     const binaries: string[] = [];
     for (const file of (await run({ lines: true })`find ${root} -type f`).stdout) {
@@ -119,7 +127,7 @@ export async function checkBinaries(release: Release, architecture: Architecture
       assert.equal(machine, ELF_MACHINES[architecture], `${path} in the ${component} image is not for ${architecture}`);
       binaries.push(path);
     }
-    for (const name of component === "agent" ? ["/node", "/koffi.node", "/bulrush-gate", "/ptp"] : ["/node"])
+    for (const name of REQUIRED_BINARIES[component] ?? [])
       assert(
         binaries.some((path) => path.endsWith(name)),
         `The ${architecture} ${component} image has no ${name}`,

@@ -15,6 +15,7 @@ import { RELEASE_REGISTRY } from "./registry.ts";
  */
 const EARLIER = { commit: "67a3cdc4b6a3edddb64bb15e1e9db25401454336", version: "0.0.1" };
 
+/** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
 export type Component = (typeof COMPONENTS)[number];
 export type Architecture = "amd64" | "arm64";
@@ -42,8 +43,8 @@ function readRelease(directory: string): Release {
     chart: Artifact;
   };
   const reference = ({ name, digest }: Artifact): string => `${name}@${digest}`;
-  const [typha, agent] = [reference(images.typha), reference(images.agent)];
-  return { version, images: { typha, agent }, chart: reference(chart), directory };
+  const references = Object.fromEntries(Object.entries(images).map(([name, image]) => [name, reference(image)]));
+  return { version, images: references as Release["images"], chart: reference(chart), directory };
 }
 
 /** Writes a new key pair without a password, and returns the paths of its two files. */

@@ -39,6 +39,8 @@ import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running
 
 const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
 const DATASTORE_TIMEOUT_MS = 30_000;
+/** Where bulrush-bgp keeps BIRD's configuration and the passwords. */
+const BGP_DIRECTORY = "/run/bulrush/bgp";
 
 /**
  * Error codes that mean the datastore is unavailable. Cleanup treats them as warnings, because it must also work on a
@@ -108,6 +110,8 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
     await step("endpoint status files", () =>
       removePaths([statusDirectory(config.EndpointStatusPathPrefix)], { recursive: true }),
     );
+  if (config.NetworkingMode === "BGP")
+    await step("BGP configuration", () => removePaths([BGP_DIRECTORY], { recursive: true }));
   await step("Node annotations", withdrawNetwork);
   await step("tunnel addresses in the datastore", releaseTunnelAddresses);
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);

@@ -1,9 +1,9 @@
 import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { podNetworks } from "@bulrush/calc";
+import { isBgpNode, type PodNetwork, podNetworks } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
-import type { FromDataplane } from "@bulrush/dataplane";
+import { type FromDataplane, MIN_MTU } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork, runtimeNetworkError } from "@bulrush/datastore";
 import type { Block, NodeResource, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
@@ -57,7 +57,7 @@ const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
  * Maintains this node's CNI files and reports their state as the health component "CNI". The steps depend on the
  * settings, as shown below. The gate is a CNI plugin that blocks new pods until policy is programmed.
  *
- *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel
+ *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel, if any
  *                        -> write configuration -> open gate -> clear NetworkUnavailable
  *     CNIGateEnabled     install gate -> copy the other CNI's configuration -> first ruleset -> open gate
  *     neither            remove the configurations that an earlier agent wrote
@@ -225,7 +225,7 @@ export class CniController implements AgentListener {
   }
 
   async #provideNetwork(): Promise<Readiness> {
-    const { CNIConfDir, CNIGateFile, FelixHostname: name, MTUFile } = this.#config;
+    const { CNIConfDir, CNIGateFile, FelixHostname: name, NetworkingMode, NetworkingVXLANMode } = this.#config;
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     const foreign = await firstForeignConfig(CNIConfDir);
     if (foreign !== undefined && foreign < NETWORK_CONFIG) {
@@ -263,24 +263,47 @@ export class CniController implements AgentListener {
         );
       addresses.push({ family, nodeAddress, tunnelAddress });
     }
-    const isCrossSubnet = this.#config.NetworkingVXLANMode === "CrossSubnet";
-    const vxlanMtu = tunnelMtu(kernel, networks);
-    if (vxlanMtu === undefined) {
-      await this.#publish(node, { addresses, isCrossSubnet, available: false });
-      return notReady("Waiting for the VXLAN tunnel");
+    const mode = NetworkingMode === "BGP" ? NetworkingMode : NetworkingVXLANMode;
+    if (mode !== "BGP" && isBgpNode(node))
+      return notReady(
+        `Node ${name} still has BGP routes. Restore networking.mode=bgp, and uninstall before you change the mode`,
+      );
+    const mtu = await (mode === "BGP" ? this.#routedMtu(node, networks) : this.#tunneledMtu(kernel, networks));
+    if (typeof mtu !== "number") {
+      await this.#publish(node, { addresses, mode, available: false });
+      return mtu;
     }
-    // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
-    const mtu = Math.min(vxlanMtu, Number(await readText(MTUFile)) || vxlanMtu);
     await writeNetworkConfig(this.#config, networks, mtu);
     const use = await this.#monitor.observe(join(CNIConfDir, NETWORK_CONFIG));
     await openGate(CNIGateFile);
-    await this.#publish(node, { addresses, isCrossSubnet, available: true });
+    await this.#publish(node, { addresses, mode, available: true });
     const runtimeError = use === "idle" ? await this.#runtimeError() : undefined;
     if (runtimeError !== undefined)
       return notReady(
         `Waiting for the runtime to load ${NETWORK_CONFIG} from ${CNIConfDir}. If this persists, check cni.confDir and cni.binDir. The kubelet reports: ${runtimeError}`,
       );
     return this.#readiness(`Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}`, use);
+  }
+
+  /** Returns the pod MTU with VXLAN, or why pods cannot start yet. */
+  async #tunneledMtu(kernel: RouteConnection, networks: readonly PodNetwork[]): Promise<number | Readiness> {
+    const mtu = tunnelMtu(kernel, networks);
+    if (mtu === undefined) return notReady("Waiting for the VXLAN tunnel");
+    // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
+    return Math.min(mtu, Number(await readText(this.#config.MTUFile)) || mtu);
+  }
+
+  /** Returns the pod MTU with BGP, or why pods cannot start yet. */
+  async #routedMtu(node: NodeResource, networks: readonly PodNetwork[]): Promise<number | Readiness> {
+    // Outgoing NAT covers the node's pod CIDRs only once the stream shows that it has joined.
+    if (!isBgpNode(node)) return notReady("Waiting for the Node's addresses to be published");
+    const { MTUFile, NetworkingMTU } = this.#config;
+    const max = Number(await readText(MTUFile)) || NetworkingMTU;
+    if (max === 0) return notReady(`MTUFile "${MTUFile}" has no MTU. Make it writable, or set networking.mtu`);
+    const min = MIN_MTU[networks.some(({ family }) => family === 6) ? 6 : 4];
+    const mtu = NetworkingMTU || max;
+    if (mtu >= min && mtu <= max) return mtu;
+    return notReady(`The pod MTU is ${mtu}, but must be from ${min} to the node's ${max}. Correct networking.mtu`);
   }
 
   /** Combines `state`, which describes what the agent wrote, with what the runtime did with it. */

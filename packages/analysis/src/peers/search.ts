@@ -77,13 +77,15 @@ export class Search {
     rules ??= this.#cluster.states.flatMap(({ state, explainer }, index) => {
       const version = end.versions[index];
       if (version === undefined) return [];
+      const settings = explainer.settingsOf(version.node ?? "");
       const isFiltered =
+        settings.NetworkingMode === "BGP" ||
         version.isHost === true ||
         version.hosts.length > 0 ||
         version.addresses.some((address) => isNodeAddress(state, address));
       return [
         ...chainsOf(version, direction).flatMap(([chain, side]) => chainRules(state, chain, side)),
-        ...builtInMatches(state, isFiltered ? [explainer.settingsOf(version.node ?? "")] : []),
+        ...builtInMatches(state, isFiltered ? [settings] : []),
       ];
     });
     this.#rules[direction].set(end, rules);

@@ -42,9 +42,12 @@ export function probeGraphConfig(
   { inputs }: SettingsProbe,
   settings: FelixConfig,
 ): { readonly graph: Partial<CalcGraphConfig>; readonly encapsulation: Encapsulation } {
+  const isBgp = settings.NetworkingMode === "BGP";
+  const vxlanMode = settings.NetworkingVXLANMode === "CrossSubnet" ? "cross-subnet" : "always";
   const config: Partial<CalcGraphConfig> = {
     routeSource: settings.RouteSource,
-    programClusterRoutes: settings.ProgramClusterRoutes ?? "EnabledIPIPOnly",
+    // The agent's routes would hide BIRD's, and outlast their withdrawal.
+    programClusterRoutes: (isBgp ? undefined : settings.ProgramClusterRoutes) ?? "EnabledIPIPOnly",
     // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
     explicitIPIPEnabled: settings.IpInIpEnabled,
@@ -53,7 +56,7 @@ export function probeGraphConfig(
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     ...(settings.NetworkingEnabled && {
       podCidrPools: {
-        vxlan_mode: settings.NetworkingVXLANMode === "CrossSubnet" ? "cross-subnet" : "always",
+        vxlan_mode: isBgp ? "" : vxlanMode,
         masquerade: settings.NetworkingNATOutgoing,
       },
     }),

@@ -16,5 +16,6 @@ export function globalBgpMessage(config: BGPConfigurationResource | undefined): 
     service_cluster_cidrs: cidrs(spec?.serviceClusterIPs),
     service_external_cidrs: cidrs(spec?.serviceExternalIPs),
     service_loadbalancer_cidrs: cidrs(spec?.serviceLoadBalancerIPs),
+    ...(typeof spec?.listenPort === "number" && spec.listenPort > 0 && { listen_port: spec.listenPort }),
   };
 }

@@ -1,15 +1,15 @@
 import { formatAddress, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
-import { type IPPool, type NodeResource, sameValue } from "@bulrush/model";
+import { type IPPool, NETWORKING_ANNOTATION, type NodeResource, sameValue } from "@bulrush/model";
 
 /** Settings shared by all pools that are derived from pod CIDRs. */
 export type PodCidrPoolSettings = Pick<IPPool, "vxlan_mode" | "masquerade">;
 
 /**
- * Merges the datastore's IP pools with one implicit VXLAN pool per pod CIDR, so that users need not specify the cluster
+ * Merges the datastore's IP pools with one implicit pool per pod CIDR, so that users need not specify the cluster
  * CIDR. An IPPool with exactly the same CIDR replaces the implicit pool.
  *
  * A pod CIDR counts only once its node has joined the network by publishing the CIDR's network address as its VXLAN
- * address. Until then another CNI may own the routes to that CIDR.
+ * address, or by announcing the mode BGP. Until then another CNI may own the routes to that CIDR.
  */
 export class PodCidrPools {
   readonly #settings: PodCidrPoolSettings | undefined;
@@ -94,9 +94,16 @@ export function podNetworks(podCidrs: readonly string[] = []): PodNetwork[] {
   });
 }
 
-function joinedCidrs({ spec, status }: NodeResource): string[] {
+/** Returns whether the node's agent has joined the built-in network in the mode BGP. */
+export function isBgpNode({ metadata }: NodeResource): boolean {
+  return metadata.annotations?.[NETWORKING_ANNOTATION] === "BGP";
+}
+
+/** Returns the node's pod CIDRs that are part of the built-in network. */
+export function joinedCidrs(node: NodeResource): string[] {
+  const { spec, status } = node;
   const published = [spec?.ipv4VXLANTunnelAddr, spec?.ipv6VXLANTunnelAddr];
   return podNetworks(status?.podCIDRs)
-    .filter(({ tunnelAddress }) => published.includes(tunnelAddress))
+    .filter(({ tunnelAddress }) => isBgpNode(node) || published.includes(tunnelAddress))
     .map(({ cidr }) => cidr);
 }

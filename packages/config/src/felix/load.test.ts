@@ -262,3 +262,13 @@ test("a FelixConfiguration cannot turn on shadow mode", () => {
   const layers = [{ name: "FelixConfiguration", values: felixParametersOf(resource) }];
   assert.equal(loadFelixConfig({ layers }).values.ShadowMode, false);
 });
+
+test("the mode BGP adds BFD to the failsafe lists that are not set", () => {
+  const { values } = loadFelixConfig({ env: { FELIX_NETWORKINGMODE: "BGP", FELIX_FAILSAFEOUTBOUNDHOSTPORTS: "none" } });
+  const udp = values.FailsafeInboundHostPorts.filter(({ protocol }) => protocol === "udp");
+  assert.deepEqual(
+    udp.map(({ port }) => port),
+    [68, 3784, 4784],
+  );
+  assert.deepEqual(values.FailsafeOutboundHostPorts, []);
+});

@@ -1,6 +1,7 @@
 import { incompleteTls } from "../common-settings.ts";
 import { loadConfig, type LoadedConfig } from "../load.ts";
 import type { ConfigLayer, ConfigProblem, ConfigSources } from "../sources.ts";
+import { BFD_PORTS } from "./routing-ports.ts";
 import { clusterRoutesDefault } from "./calico-version.ts";
 import { FELIX_TABLE, type FelixConfig } from "./table.ts";
 import { countBits } from "./types.ts";
@@ -14,7 +15,16 @@ const NOT_SETTINGS = /^(CalicoVersion|ClusterGUID|Variant|(IpInIp|IPv[46]VXLAN)T
 /** Loads the agent's settings and checks the rules that span several of them. See {@link loadConfig}. */
 export function loadFelixConfig(sources: ConfigSources): LoadedConfig<FelixConfig> {
   const loaded = loadConfig(FELIX_TABLE, { ...sources, prefix: "FELIX_", rules: missingDependencies });
-  return { ...loaded, warnings: [...loaded.warnings, ...wireguardConflicts(loaded.values)] };
+  const values = loaded.values.NetworkingMode === "BGP" ? withBfdFailsafes(loaded) : loaded.values;
+  return { ...loaded, values, warnings: [...loaded.warnings, ...wireguardConflicts(values)] };
+}
+
+/** Adds BFD to the failsafe lists that have their default. A policy that blocked BFD would withdraw the node's routes. */
+function withBfdFailsafes({ values, origins }: LoadedConfig<FelixConfig>): FelixConfig {
+  const extended = { ...values };
+  for (const name of ["FailsafeInboundHostPorts", "FailsafeOutboundHostPorts"] as const)
+    if (!origins.has(name)) extended[name] = [...values[name], ...BFD_PORTS];
+  return extended;
 }
 
 /**

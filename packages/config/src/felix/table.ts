@@ -83,7 +83,17 @@ const STARTUP = settings(
     },
     NetworkingEnabled: {
       type: bool(),
-      doc: "Provide the pod network with the standard CNI plugins and VXLAN. Includes the gate. Requires `CNIConfDir`, the Kubernetes datastore, and `USE_POD_CIDR=true` on Typha and the agent.",
+      doc: "Provide the pod network with the standard CNI plugins. Includes the gate. Requires `CNIConfDir`, the Kubernetes datastore, and `USE_POD_CIDR=true` on Typha and the agent.",
+    },
+    NetworkingMode: {
+      type: oneOf(["VXLAN", "BGP"]),
+      default: "VXLAN",
+      doc: "`BGP` builds no tunnel, leaves the routes between nodes to `bulrush-bgp`, and adds BFD to the default failsafe ports.",
+    },
+    NetworkingMTU: {
+      type: int({ min: 0, max: 65_535 }),
+      default: 0,
+      doc: "MTU of pods in the mode `BGP`; 0 uses that of the node's network.",
     },
     NetworkingVXLANMode: {
       type: oneOf(["Always", "CrossSubnet"]),

@@ -11,7 +11,7 @@ import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-rules.ts";
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
-import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
+import { BIRD_PROTOCOL, hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
 import { isOwnTable } from "../kernel/nftables/tables.ts";
 import { deleteTables } from "./hand-over.ts";
@@ -111,8 +111,10 @@ function* routes(kernel: RouteConnection, config: DataplaneConfig): Iterable<Rem
     // datastore.
     return via === undefined && link !== undefined && (link.kind === "veth" || isWorkload(link, config));
   };
+  // BIRD leaves its routes in place when it stops. In other modes, a BIRD on this host is not Bulrush's.
+  const isOfOwnBird = ({ protocol }: Route): boolean => protocol === BIRD_PROTOCOL && config.NetworkingMode === "BGP";
   for (const route of kernel.routes({ table: "all" }))
-    if (hasOwnProtocol(route, config) && !leadsToLocalPod(route))
+    if (isOfOwnBird(route) || (hasOwnProtocol(route, config) && !leadsToLocalPod(route)))
       yield [`${route.type ?? "unicast"} route ${route.destination}`, { kind: "delete-route", route }];
 }
 

@@ -39,7 +39,7 @@ export const STATUS_ANNOTATION = "bulrush.io/status";
 
 /**
  * Marks a Node's address annotations as written by Bulrush's networking. Calico uses the same keys, and cleanup must not
- * remove its values. The value is "CrossSubnet" if that is the node's VXLAN mode, and otherwise "true".
+ * remove its values. The value is "BGP" or "CrossSubnet" if that is the node's mode, and otherwise "true".
  */
 export const NETWORKING_ANNOTATION = "projectcalico.org/BulrushNetworking";
 

@@ -1,5 +1,6 @@
 /** The rules that the agent programs around policy. Failsafe ports are in `failsafe.ts`. */
 import type { DataplaneState } from "@bulrush/calc";
+import { routingPorts } from "@bulrush/config";
 import { LINK_LOCAL_TYPES, standardTunnels } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { SideVerdict } from "./flow.ts";
@@ -21,7 +22,7 @@ const NEIGHBOR_DISCOVERY: ReadonlySet<number | undefined> = new Set([130, 131, 1
 
 export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops: readonly Hop[]): BuiltInVerdicts {
   for (const hop of hops) {
-    const packets = tunnelDrop(state, hop) ?? serviceLoop(state, hop);
+    const packets = tunnelDrop(state, hop) ?? routingDrop(state, hop, flow) ?? serviceLoop(state, hop);
     if (packets === undefined) continue;
     return { [hop.from === "workload" ? "egress" : "ingress"]: builtIn("deny", `a built-in rule drops ${packets}`) };
   }
@@ -59,12 +60,14 @@ export function builtInMatches(state: DataplaneState, nodes: Iterable<NodeSettin
   return [
     ...networks(serviceCidrs(state)),
     ...[...new Set(nodes)].flatMap((settings) => [
-      ...[...settings.FailsafeInboundHostPorts, ...settings.FailsafeOutboundHostPorts].flatMap(
-        ({ protocol, port, net }) => [
-          traffic(protocolNumber(protocol) ?? 0, port),
-          ...networks(net === undefined ? [] : [net]),
-        ],
-      ),
+      ...[
+        ...settings.FailsafeInboundHostPorts,
+        ...settings.FailsafeOutboundHostPorts,
+        ...routingPorts(settings, state.globalBgpConfig?.listen_port),
+      ].flatMap(({ protocol, port, net }) => [
+        traffic(protocolNumber(protocol) ?? 0, port),
+        ...networks(net === undefined ? [] : [net]),
+      ]),
       ...LINK_LOCAL_TYPES.map((type) => rule({ icmp: { type } })),
       ...standardTunnels(settings).map(({ protocol, port }) => traffic(protocol, port)),
       ...[settings.WireguardListeningPort, settings.WireguardListeningPortV6].map((port) => traffic(17, port)),
@@ -107,6 +110,16 @@ export function hostService(hop: Hop, orchestrator: string | undefined): string 
   const [client, server] = ipVersion === 4 ? [68, 67] : [546, 547];
   if (sourcePort === client && port === server) return "DHCP";
   return port === 53 ? "DNS" : undefined;
+}
+
+function routingDrop(state: DataplaneState, hop: Hop, flow: ResolvedFlow): string | undefined {
+  const { from, to, packet, settings } = hop;
+  if (from === "host" || to !== "network" || (from !== "workload" && !hop.translates)) return undefined;
+  if (flow.destination.workload && packet.destination === flow.packet.destination) return undefined;
+  const isRouting = routingPorts(settings, state.globalBgpConfig?.listen_port).some(
+    ({ protocol, port }) => port === packet.port && protocolNumber(protocol) === packet.protocol,
+  );
+  return isRouting ? "BGP and BFD packets that leave the pod network" : undefined;
 }
 
 function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {

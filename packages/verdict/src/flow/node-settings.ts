@@ -1,6 +1,6 @@
-import { probeSettings } from "@bulrush/calc";
+import { isBgpNode, probeSettings } from "@bulrush/calc";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
-import type { Update } from "@bulrush/model";
+import type { NodeResource, Update } from "@bulrush/model";
 
 /** The settings of a node's agent. The action is undefined if only the agent's environment could set it. */
 export interface NodeSettings extends Omit<FelixConfig, "DefaultEndpointToHostAction"> {
@@ -11,7 +11,9 @@ export interface NodeSettings extends Omit<FelixConfig, "DefaultEndpointToHostAc
 
 /** Returns the settings that these configuration updates give a node, by the agent's own rules of precedence. */
 export function nodeSettings(updates: Iterable<Update> = [], node = ""): NodeSettings {
-  const { values: configured, origins } = loadFelixConfig({ layers: probeSettings(updates, node).layers });
+  const { inputs, layers } = probeSettings(updates, node);
+  const env = inputs.some((update) => announcesBgp(update, node)) ? { FELIX_NETWORKINGMODE: "BGP" } : {};
+  const { values: configured, origins } = loadFelixConfig({ env, layers });
   const assumedFailsafes = {
     ingress: !origins.has("FailsafeInboundHostPorts"),
     egress: !origins.has("FailsafeOutboundHostPorts"),
@@ -20,13 +22,15 @@ export function nodeSettings(updates: Iterable<Update> = [], node = ""): NodeSet
   return origins.has("DefaultEndpointToHostAction") ? values : { ...values, DefaultEndpointToHostAction: undefined };
 }
 
+const BGP_NODES = Symbol("BGP nodes");
+
 /** Tracks the FelixConfigurations of a cluster: the global one, those with a node selector, and those of one node. */
 export class SettingsDirectory {
   readonly #overrides: Partial<NodeSettings>;
   readonly #shared = new Map<string, Update>();
   /** The Node and the HostConfig keys of each node, by path. */
   readonly #byNode = new Map<string, Map<string, Update>>();
-  readonly #cache = new Map<string, NodeSettings>();
+  readonly #cache = new Map<string | symbol, NodeSettings>();
 
   constructor(overrides: Partial<NodeSettings>) {
     this.#overrides = overrides;
@@ -47,8 +51,11 @@ export class SettingsDirectory {
     if (settings !== undefined) return settings;
     const updates = [...this.#shared.values(), ...(this.#byNode.get(node)?.values() ?? [])];
     const isSpecific = updates.some(({ key }) => key.type === "HostConfig" || isKind(key, "FelixConfiguration"));
-    settings = isSpecific || node === "" ? { ...nodeSettings(updates, node), ...this.#overrides } : this.settingsOf("");
-    this.#cache.set(node, settings);
+    // Nodes with equal settings share one object, by which callers group them.
+    const isBgp = updates.some((update) => announcesBgp(update, node));
+    const group = isSpecific ? node : isBgp ? BGP_NODES : "";
+    settings = this.#cache.get(group) ?? { ...nodeSettings(updates, node), ...this.#overrides };
+    this.#cache.set(group, settings).set(node, settings);
     return settings;
   }
 
@@ -59,6 +66,11 @@ export class SettingsDirectory {
     if (!this.#byNode.has(node)) this.#byNode.set(node, new Map());
     return this.#byNode.get(node);
   }
+}
+
+/** The networking mode is in the agent's environment, so the datastore shows it only on the Node. */
+function announcesBgp({ key, value }: Update, node: string): boolean {
+  return key.type === "Resource" && key.kind === "Node" && key.name === node && isBgpNode(value as NodeResource);
 }
 
 function isKind(key: Update["key"], kind: string): boolean {

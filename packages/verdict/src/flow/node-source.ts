@@ -1,5 +1,5 @@
 import type { DataplaneState } from "@bulrush/calc";
-import { podNetworks } from "@bulrush/calc/pod-cidr-pools";
+import { joinedCidrs, podNetworks } from "@bulrush/calc/pod-cidr-pools";
 import { type Address, containsAddress, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   type NodeAddresses,
@@ -115,7 +115,7 @@ function podNetworkOf(
   return {
     cidr,
     gateway: podNetworkAddresses(node).find((own) => contains(cidr, own) && formatAddress(own) !== tunnelAddress),
-    isJoined: [node.spec?.ipv4VXLANTunnelAddr, node.spec?.ipv6VXLANTunnelAddr].includes(tunnelAddress),
+    isJoined: joinedCidrs(node).includes(cidr),
   };
 }
 

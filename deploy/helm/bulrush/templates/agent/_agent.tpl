@@ -2,7 +2,7 @@
 
 {{/* Non-empty if the agent installs CNI plugins. */}}
 {{- define "bulrush.agent.installsCni" -}}
-{{ if or .Values.networking.enabled .Values.cniGate.enabled }}true{{ end }}
+{{ if or (include "bulrush.networking" .) .Values.cniGate.enabled }}true{{ end }}
 {{- end }}
 
 {{/* The labels of the nodes that run the agent, as YAML. */}}
@@ -71,10 +71,15 @@ resources:
 - {name: FELIX_CNIBINDIR, value: {{ print "/host" .Values.cni.binDir | quote }}}
 - {name: FELIX_CNIGATEENABLED, value: "true"}
 {{- end }}
-{{- if .Values.networking.enabled }}
+{{- if include "bulrush.networking" . }}
 - {name: FELIX_NETWORKINGENABLED, value: "true"}
-- {name: FELIX_NETWORKINGVXLANMODE, value: {{ .Values.networking.vxlanMode }}}
 - {name: FELIX_NETWORKINGNATOUTGOING, value: {{ .Values.networking.natOutgoing | quote }}}
+{{- end }}
+{{- if include "bulrush.bgp" . }}
+- {name: FELIX_NETWORKINGMODE, value: BGP}
+- {name: FELIX_NETWORKINGMTU, value: {{ quote .Values.networking.mtu }}}
+{{- else if .Values.networking.enabled }}
+- {name: FELIX_NETWORKINGVXLANMODE, value: {{ .Values.networking.vxlanMode }}}
 {{- with .Values.networking.mtu }}
 - {name: FELIX_VXLANMTU, value: {{ quote . }}}
 - {name: FELIX_VXLANMTUV6, value: {{ quote . }}}
@@ -192,7 +197,7 @@ resources:
 
 {{- define "bulrush.agent.clusterRules" -}}
 {{- $ipam := or .Values.agent.tunnelAddresses .Values.agent.wireguard }}
-{{- if or $ipam .Values.networking.enabled }}
+{{- if or $ipam (include "bulrush.networking" .) }}
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get]

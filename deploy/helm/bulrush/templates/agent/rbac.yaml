@@ -1,2 +1,3 @@
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-agent"
-  "Role" (include "bulrush.agent.rules" .) "ClusterRole" (include "bulrush.agent.clusterRules" .)) }}
+  "Role" (print (include "bulrush.agent.rules" .) (include "bulrush.bgp.rules" .))
+  "ClusterRole" (print (include "bulrush.agent.clusterRules" .) (include "bulrush.bgp.clusterRules" .))) }}

@@ -66,7 +66,7 @@ data:
             nodeAffinity:
               {{- toYaml . | nindent 14 }}
             {{- end }}
-            # The scheduler holds this pod back until the node's agent has exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -74,7 +74,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]
@@ -88,6 +88,9 @@ data:
                 {{- include "bulrush.mergeEnv" (list (include "bulrush.agent.nodeEnv" .) $extraEnv) | nindent 16 }}
               volumeMounts:
                 {{- include "bulrush.agent.volumeMounts" . | nindent 16 }}
+                {{- if include "bulrush.bgp" . }}
+                - {name: run, mountPath: /run/bulrush}
+                {{- end }}
           # The pod becomes ready once the node is clean.
           containers:
             - name: done
@@ -95,6 +98,10 @@ data:
               {{- include "bulrush.agent.container" . | nindent 14 }}
           volumes:
             {{- include "bulrush.agent.volumes" . | nindent 12 }}
+            {{- if include "bulrush.bgp" . }}
+            - name: run
+              hostPath: {path: /run/bulrush, type: DirectoryOrCreate}
+            {{- end }}
 ---
 apiVersion: batch/v1
 kind: Job

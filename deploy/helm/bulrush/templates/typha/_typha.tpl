@@ -81,6 +81,9 @@ The Deployment then has no count, so that applying it does not scale Typha down.
 - {name: TYPHA_K8SSERVICENAME, value: calico-typha}
 - {name: TYPHA_K8SPORTNAME, value: calico-typha}
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
+{{- if include "bulrush.bgp" . }}
+- {name: TYPHA_BGPREQUIRED, value: "true"}
+{{- end }}
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
 {{- if include "bulrush.nodeIdentity" . }}

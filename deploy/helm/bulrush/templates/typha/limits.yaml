@@ -30,7 +30,8 @@
       {{- $nodes = add1 $nodes }}
     {{- end }}
   {{- end }}
-  {{- if lt (mul $replicas $upper) (int64 $nodes) }}
+  {{- /* bulrush-bgp opens two streams besides the agent's. */}}
+  {{- if lt (mul $replicas $upper) (mul $nodes (empty (include "bulrush.bgp" .) | ternary 1 3)) }}
     {{- fail (printf "typha.connectionLimit.upper: %d replicas that accept %d connections each cannot hold %d nodes; raise it, add replicas, or set typha.connectionLimit.force=true" $replicas $upper $nodes) }}
   {{- end }}
 {{- end -}}

@@ -15,7 +15,7 @@ export type TunnelType = "VXLAN" | "IPIP" | "WireGuard";
 /** MTU assumed for a host without a known uplink. It fits the common cloud networks. */
 const FALLBACK_MTU = 1460;
 /** The lowest MTU of a link (RFC 791, RFC 8200). Below it, the kernel removes the family's addresses from a device. */
-const MIN_MTU = { 4: 68, 6: 1280 } as const;
+export const MIN_MTU = { 4: 68, 6: 1280 } as const;
 const MAX_PACKET_BYTES = 65_535;
 
 /**

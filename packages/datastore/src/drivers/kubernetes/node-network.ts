@@ -17,8 +17,8 @@ export interface NodeNetwork {
   readonly addresses: readonly { family: 4 | 6; nodeAddress: string; tunnelAddress: string }[];
   /** Whether to set the Node condition `NetworkUnavailable=False`. If false, the condition is left unchanged. */
   readonly available: boolean;
-  /** Whether the node sends pod traffic to the nodes in its subnet without encapsulation. */
-  readonly isCrossSubnet?: boolean;
+  /** The VXLAN mode, by default "Always", or "BGP", with which the tunnel addresses are not published. */
+  readonly mode?: "Always" | "CrossSubnet" | "BGP";
 }
 
 interface NodeTarget {
@@ -93,13 +93,13 @@ export async function runtimeNetworkError(target: NodeTarget): Promise<string | 
   return error;
 }
 
-function annotationsOf({ addresses, isCrossSubnet }: Omit<NodeNetwork, "available">): NodeChange["annotations"] {
-  const mode = isCrossSubnet ? "CrossSubnet" : "true";
-  const annotations: Record<string, string | null> = { [NETWORKING_ANNOTATION]: addresses.length > 0 ? mode : null };
+function annotationsOf({ addresses, mode = "Always" }: Omit<NodeNetwork, "available">): NodeChange["annotations"] {
+  const value = mode === "Always" ? "true" : mode;
+  const annotations: Record<string, string | null> = { [NETWORKING_ANNOTATION]: addresses.length > 0 ? value : null };
   for (const family of [4, 6]) {
     const entry = addresses.find((address) => address.family === family);
     annotations[`projectcalico.org/IPv${family}Address`] = entry?.nodeAddress ?? null;
-    annotations[`projectcalico.org/IPv${family}VXLANTunnelAddr`] = entry?.tunnelAddress ?? null;
+    annotations[`projectcalico.org/IPv${family}VXLANTunnelAddr`] = entry && mode !== "BGP" ? entry.tunnelAddress : null;
   }
   return annotations;
 }

@@ -106,6 +106,7 @@ export class FixedChainsManager implements Manager {
     switch (message.msg) {
       case "GlobalBGPConfigUpdate":
         this.#setTopology({
+          bgpPort: message.listen_port,
           serviceCidrs: [
             ...message.service_cluster_cidrs,
             ...message.service_external_cidrs,

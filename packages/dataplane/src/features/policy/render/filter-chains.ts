@@ -30,7 +30,7 @@ import {
   withoutFlow,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
+import { checkRoutingTransit, checkTunnelInput, checkTunnelTransit } from "./tunnel-guard.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
 import { allow, deny, denyImmediately, dropMarked, REJECT, rejectMarked } from "./verdicts.ts";
 import { isPodBridge, type PacketSide, workloadMatches } from "./workload-match.ts";
@@ -94,7 +94,11 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
 /** Renders `cali-FORWARD`, which applies workload and apply-on-forward policy to forwarded packets. */
 export function forwardChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { drop, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [rule(clearMark(pass + drop + scratch0 + scratch1)), checkTunnelTransit(family)];
+  const rules: RuleState[] = [
+    rule(clearMark(pass + drop + scratch0 + scratch1)),
+    checkTunnelTransit(family),
+    ...checkRoutingTransit(config, topology),
+  ];
   if (topology.podBridges && family === 6)
     rules.push(
       commented(
@@ -116,6 +120,7 @@ export function relayChain(config: DataplaneConfig, topology: Topology, family: 
   const { pass, relay, scratch0, scratch1 } = config.marks;
   return chain(LAYER, CHAIN.relay, [
     checkTunnelTransit(family),
+    ...checkRoutingTransit(config, topology),
     rule(clearMark(pass + relay + scratch0 + scratch1)),
     ...transitRules(config, topology, family, dropMarked(config), []),
   ]);

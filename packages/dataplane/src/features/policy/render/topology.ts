@@ -14,6 +14,8 @@ export interface Topology {
   readonly connectionLimits: boolean;
   /** IPv4 and IPv6 Service CIDRs that are subject to routing loop prevention. */
   readonly serviceCidrs: readonly string[];
+  /** The `listenPort` of the default BGPConfiguration. */
+  readonly bgpPort?: number | undefined;
   /** At least one IP pool uses IPIP. */
   readonly ipip: boolean;
   /** Whether any IP pool uses VXLAN, by IP family. */

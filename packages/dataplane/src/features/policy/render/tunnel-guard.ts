@@ -8,6 +8,7 @@
  *     tunnel port, after DNAT and before SNAT        to an address that senders guard     packets and unmarked packets
  */
 import { must } from "@bulrush/base";
+import { routingPorts } from "@bulrush/config";
 import type { Family } from "@bulrush/ip";
 import { isOpenToWorkloads, standardTunnels, type TunnelTraffic } from "@bulrush/model";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
@@ -49,6 +50,7 @@ import { workloadMatches } from "./workload-match.ts";
 const LAYER = "filter";
 const FROM_WORKLOAD = "cali-tunnel-from-wl";
 const NOT_FROM_PEER = "cali-tunnel-not-peer";
+const ROUTING = "cali-routing-transit";
 
 const SETS = {
   nodes: "cali-tunnel-nodes",
@@ -107,6 +109,30 @@ interface Endpoint {
 /** Renders the rule that sends packets which this host passes on to `cali-tunnel-transit`. */
 export function checkTunnelTransit(family: Family): RuleState {
   return rule(inSet(address("dst", family), SETS.hosts), jump(layered(LAYER, CHAIN.tunnelTransit)));
+}
+
+/** Renders the rules that send the BGP and BFD packets which this host passes on to `cali-routing-transit`. */
+export function checkRoutingTransit(config: DataplaneConfig, topology: Topology): RuleState[] {
+  return routingPorts(config, topology.bgpPort).map(({ protocol, port }) =>
+    rule(isProtocol(protocol), isPort("dst", port), jump(layered(LAYER, ROUTING))),
+  );
+}
+
+/** A BGP or BFD peer also trusts this node's address, which masquerading would lend to a pod or a Service's client. */
+function routingTransit(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
+  const destination = address("dst", family);
+  const origins = [
+    ...workloadMatches("in", config, topology, family),
+    [destinationTranslated()],
+    [marked(config.marks.relay)],
+  ];
+  return chain(LAYER, ROUTING, [
+    rule(inDirection("reply"), verdict(RETURN)),
+    rule(inSet(destination, SETS.pods), notInSet(destination, SETS.nodes), verdict(RETURN)),
+    ...origins.map((from) =>
+      commented("Drop BGP and BFD packets that leave the pod network", ...from, COUNTER, verdict(DROP)),
+    ),
+  ]);
 }
 
 /** Renders the rule that sends packets for this host to `cali-tunnel-peers` or `cali-tunnel-input`. */
@@ -190,8 +216,11 @@ export function tunnelGuard(
     elements: setElements(withoutOverlaps(cidrs), family),
   });
   const pods = cidrSet(SETS.pods, inputs.podCidrs);
+  const isBgp = config.NetworkingMode === "BGP";
+  if (isBgp) chains.push(routingTransit(config, topology, family));
+  if (isBgp || local.length > 0) sets.push(pods);
   if (local.length > 0)
-    sets.push(pods, cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.unmasqueraded, inputs.unmasqueradedCidrs));
+    sets.push(cidrSet(SETS.direct, inputs.directCidrs), cidrSet(SETS.unmasqueraded, inputs.unmasqueradedCidrs));
   const checksSources = local.length > 0 && pods.elements.length > 0 && inputs.uplinks.length > 0;
   return { chains, sourceCheck: checksSources ? sourceCheck(inputs.uplinks, external, family) : undefined, sets };
 }
