@@ -21,8 +21,6 @@ export type PayloadField =
   | "icmp type-code"
   /** Target address of a neighbor solicitation or advertisement (RFC 4861). Printed as @th,64,128 for nft 1.0.6. */
   | "icmpv6 taddr"
-  | "ip dscp"
-  | "ip6 dscp"
   | "arp operation"
   | "arp saddr ip";
 
@@ -100,7 +98,6 @@ export type Verdict =
 
 /** One statement of a rule. Statements run in order, and a failed match skips the rest of the rule. */
 export type Statement =
-  /** Compares an operand. For a bit field such as `ip dscp`, the neighboring bits are masked out. */
   | { readonly kind: "match"; readonly left: Operand; readonly op: "==" | "!="; readonly right: Right }
   /**
    * Matches UDP packets to a port with the iptables `udp` extension. Use it only in tables that iptables-nft also
@@ -146,7 +143,7 @@ export type Statement =
   /** Matches while the rule has at most `count` live connections, or more than `count` if `over` is set. */
   | { readonly kind: "connlimit"; readonly count: number; readonly over: boolean }
   /** Drops the packet and notifies the sender. "tcp-reset" requires an earlier TCP match in the same rule. */
-  | { readonly kind: "reject"; readonly with: "tcp-reset" | "icmpx-port-unreachable" | "icmpx-admin-prohibited" }
+  | { readonly kind: "reject"; readonly with: "tcp-reset" | "icmpx-port-unreachable" }
   /** Disables connection tracking for the packet. Effective only in chains that run before conntrack. */
   | { readonly kind: "notrack" }
   /** Applies SNAT to the outgoing interface's address. `ports` is an optional inclusive source port range. */

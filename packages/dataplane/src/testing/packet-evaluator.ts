@@ -292,8 +292,6 @@ function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet
     case "ether daddr":
     case "ether type":
     case "icmpv6 taddr":
-    case "ip dscp":
-    case "ip6 dscp":
     case "arp operation":
     case "arp saddr ip":
       return undefined;

@@ -6,7 +6,7 @@ import { bigEndian, littleEndian } from "../wire/bytes.ts";
 import { REG_1 } from "../wire/register.ts";
 import { anonymousIntervals, anonymousSet, isSingle } from "./anonymous-set.ts";
 import { loadOperand, type RuleBuilder } from "./rule-builder.ts";
-import { type OperandShape, operandParts, operandShape } from "./operand-shape.ts";
+import { type OperandShape, operandShape } from "./operand-shape.ts";
 
 type Match = Extract<Statement, { kind: "match" }>;
 type SingleOperand = Exclude<Operand, { kind: "concat" }>;
@@ -17,8 +17,6 @@ export const ANONYMOUS_SET_NAME = "__set%d";
 export function compileMatch(builder: RuleBuilder, match: Match): void {
   const { left, right, op } = match;
   if (right.kind === "set") {
-    if (operandParts(left).some((part) => operandShape(part).field !== undefined))
-      throw invalid("set lookup: a bit field cannot be looked up in set", right.name);
     loadOperand(builder, left);
     builder.expressions.push({ name: "lookup", sreg: REG_1, set: right.name, map: false, inverted: op === "!=" });
     return;
@@ -39,7 +37,7 @@ export function compileMatch(builder: RuleBuilder, match: Match): void {
       compileMasked(builder, left, right, negated);
       return;
     case "range": {
-      const shape = loadWholeOperand(builder, left);
+      const shape = loadSingle(builder, left);
       if (shape.order !== "big") throw invalid("range on a host-byte-order field, starting at", right.first);
       const [first, last] = [shape.encode(right.first), shape.encode(right.last)];
       if (right.first > right.last) throw invalid("range", `${right.first}-${right.last}`);
@@ -54,13 +52,9 @@ export function compileMatch(builder: RuleBuilder, match: Match): void {
   }
 }
 
-/** Loads an operand that occupies whole bytes. Throws NFT_INVALID for a bit field such as DSCP. */
-function loadWholeOperand(builder: RuleBuilder, left: SingleOperand): OperandShape {
-  const shape = operandShape(left);
-  if (shape.field !== undefined)
-    throw invalid("match: a bit field supports only single values; operand kind", left.kind);
+function loadSingle(builder: RuleBuilder, left: SingleOperand): OperandShape {
   loadOperand(builder, left);
-  return shape;
+  return operandShape(left);
 }
 
 function compare(builder: RuleBuilder, data: Uint8Array, negated: boolean): void {
@@ -88,19 +82,10 @@ function compareRange(builder: RuleBuilder, first: Uint8Array, last: Uint8Array,
 }
 
 function compileValue(builder: RuleBuilder, left: SingleOperand, value: string | number, negated: boolean): void {
-  const shape = operandShape(left);
-  loadOperand(builder, left);
-  if (shape.field === undefined) {
-    const data = shape.encode(value);
-    compare(builder, data, negated);
-    if (!negated) recordProtocol(builder, left, data[0] ?? 0);
-    if (!negated && left.kind === "payload" && left.field === "ether type") builder.etherType = value;
-    return;
-  }
-  const number = Number(value);
-  if (!Number.isInteger(number) || number < 0 || number > 63) throw invalid("DSCP", value);
-  mask(builder, shape.field.mask);
-  compare(builder, bigEndian(number << shape.field.shift, shape.bytes), negated);
+  const data = loadSingle(builder, left).encode(value);
+  compare(builder, data, negated);
+  if (!negated) recordProtocol(builder, left, data[0] ?? 0);
+  if (!negated && left.kind === "payload" && left.field === "ether type") builder.etherType = value;
 }
 
 /** Records a matched protocol, so that later statements in the rule do not add an implicit protocol match. */
@@ -134,7 +119,7 @@ function compileCidr(builder: RuleBuilder, left: SingleOperand, text: string, ne
 }
 
 function compilePrefix(builder: RuleBuilder, left: SingleOperand, prefix: string, negated: boolean): void {
-  const shape = loadWholeOperand(builder, left);
+  const shape = loadSingle(builder, left);
   const bytes = Buffer.from(prefix, "utf8");
   if (shape.bytes !== 16 || shape.order !== "host" || bytes.length === 0 || bytes.length > 15)
     throw invalid("interface prefix", prefix);
@@ -147,7 +132,7 @@ function compileMasked(
   right: { readonly mask: number; readonly value: number },
   negated: boolean,
 ): void {
-  const shape = loadWholeOperand(builder, left);
+  const shape = loadSingle(builder, left);
   const encode = (value: number): Uint8Array =>
     shape.order === "big" ? bigEndian(value >>> 0, shape.bytes) : littleEndian(value >>> 0, shape.bytes);
   if (shape.bytes > 4 || (shape.bytes < 4 && right.mask >>> (shape.bytes * 8) !== 0))
@@ -162,7 +147,7 @@ function compileAnonymous(
   elements: Extract<Match["right"], { kind: "anonymous" }>["elements"],
   negated: boolean,
 ): void {
-  const shape = loadWholeOperand(builder, left);
+  const shape = loadSingle(builder, left);
   const intervals = anonymousIntervals(shape, elements);
   const [only] = intervals;
   // A set with a single element compiles to a plain comparison, as in nft.

@@ -72,10 +72,6 @@ const INVALID_RULES: readonly {
     name: "a concatenation compared with a value",
     statements: [match({ kind: "concat", parts: [SOURCE, PORT] }, { kind: "value", value: 1 })],
   },
-  {
-    name: "a set lookup of DSCP",
-    statements: [match({ kind: "payload", field: "ip dscp" }, { kind: "set", name: "s" })],
-  },
 ];
 
 for (const { name, family, statements } of INVALID_RULES)

@@ -17,8 +17,6 @@ export interface OperandShape {
   readonly bytes: number;
   readonly order: "big" | "host";
   readonly datatype: number;
-  /** For a bit field, the mask of its bits and the left shift that aligns a value with them. */
-  readonly field?: { readonly mask: Uint8Array; readonly shift: number };
   /** For a constant, the bytes that replace the loaded value. */
   readonly constant?: Uint8Array;
   /** Encodes a literal in the operand's size and byte order. Throws NFT_INVALID for an invalid value. */
@@ -81,7 +79,7 @@ function payload(
   offset: number,
   bytes: number,
   datatype: number,
-  overrides: Partial<Pick<OperandShape, "encode" | "field" | "network" | "transport">> = {},
+  overrides: Partial<Pick<OperandShape, "encode" | "network" | "transport">> = {},
 ): OperandShape {
   return {
     load: (register) => ({ name: "payload", direction: "load", register, base, offset, length: bytes }),
@@ -112,11 +110,6 @@ const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
   "icmpv6 type": payload("transport", 0, 1, DATATYPE.icmpv6_type, { transport: ICMPV6 }),
   "icmp type-code": payload("transport", 0, 2, DATATYPE.integer),
   "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: addressEncoder(6) }),
-  "ip dscp": payload("network", 1, 1, DATATYPE.dscp, { network: 4, field: { mask: Uint8Array.of(0xfc), shift: 2 } }),
-  "ip6 dscp": payload("network", 0, 2, DATATYPE.dscp, {
-    network: 6,
-    field: { mask: Uint8Array.of(0x0f, 0xc0), shift: 6 },
-  }),
   "arp operation": payload("network", 6, 2, DATATYPE.arp_op, {
     encode: enumEncoder("ARP operation", { request: 1, reply: 2 }, 2, "big"),
   }),

@@ -32,8 +32,6 @@ export function formatLiteral(operand: Operand, value: Literal): string {
     case "payload":
       if (operand.field === "icmpv6 taddr") return hex(operandShape(operand).encode(value));
       if (operand.field === "icmp type-code") return `0x${Number(value).toString(16).padStart(4, "0")}`;
-      if (operand.field === "ip dscp" || operand.field === "ip6 dscp")
-        return `0x${Number(value).toString(16).padStart(2, "0")}`;
       return String(value);
     case "raw":
     case "constant":

@@ -8,7 +8,6 @@ import {
   IP6,
   IPS,
   is,
-  isNot,
   meta,
   payload,
   range,
@@ -68,22 +67,10 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
   ),
   entry(IP, [{ kind: "reject", with: "icmpx-port-unreachable" }], "reject with icmp port-unreachable", "reject icmp 3"),
   entry(
-    IP,
-    [{ kind: "reject", with: "icmpx-admin-prohibited" }],
-    "reject with icmp admin-prohibited",
-    "reject icmp 13",
-  ),
-  entry(
     IP6,
     [{ kind: "reject", with: "icmpx-port-unreachable" }],
     "reject with icmpv6 port-unreachable",
     "reject icmp 4",
-  ),
-  entry(
-    IP6,
-    [{ kind: "reject", with: "icmpx-admin-prohibited" }],
-    "reject with icmpv6 admin-prohibited",
-    "reject icmp 1",
   ),
   entry(
     INET,
@@ -110,18 +97,6 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
     [{ kind: "set-dscp", family: 6, dscp: 23 }],
     "ip6 dscp set 0x17",
     "payload load 1 network 0 2; bitwise 1 1 0xf03f 0x05c0; payload write 1 network 0 2",
-  ),
-  entry(
-    IP,
-    [is(payload("ip dscp"), value(10))],
-    "ip dscp 0x0a",
-    "payload load 1 network 1 1; bitwise 1 1 0xfc 0x00; cmp eq 1 0x28",
-  ),
-  entry(
-    IP6,
-    [isNot(payload("ip6 dscp"), value(10))],
-    "ip6 dscp != 0x0a",
-    "payload load 1 network 0 2; bitwise 1 1 0x0fc0 0x0000; cmp neq 1 0x0280",
   ),
   // NAT statements.
   entry(["ip", "ip6"], [{ kind: "masquerade", fullyRandom: false }], "masquerade", "masq 0", "nat-postrouting"),

@@ -20,7 +20,6 @@ export const DATATYPE = {
   ct_dir: 27,
   ct_status: 28,
   icmpv6_type: 29,
-  dscp: 36,
   fib_addrtype: 38,
   ifname: 41,
 } as const;
