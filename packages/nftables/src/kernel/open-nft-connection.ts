@@ -13,8 +13,8 @@ import {
 } from "@bulrush/netlink";
 import type { NftConnection } from "../connection.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
-import { describeOperation } from "../operation.ts";
-import type { CountedRule, FlowtableReadback, KnownElements, TableReadback } from "../readback.ts";
+import { describeOperation, type TableRef } from "../operation.ts";
+import type { KnownElements, TableReadback } from "../readback.ts";
 import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
@@ -87,59 +87,21 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   }
 
   function readTable(family: TableFamily, name: string, known?: KnownElements): TableReadback | undefined {
-    const op = `Read table ${family} ${name}`;
-    try {
-      // A concurrent ruleset change can silently corrupt a table dump. Accept the dump only if the nftables generation
-      // ID is the same before and after it.
-      for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
-        const before = generation();
-        const table = tryRead({ family, name }, before, known);
-        if (table !== "changed" && generation() === before) return table;
-      }
-    } catch (error) {
-      if (!(error instanceof NetlinkError)) throw error;
-      throw new NftError(`Failed to read nftables table ${family} ${name}: ${error.message}`, {
-        code: NFT_ERROR_CODES.readFailed,
-        op,
-        cause: error,
-      });
+    // A concurrent ruleset change can silently corrupt a table dump. Accept the dump only if the nftables generation
+    // ID is the same before and after it.
+    for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
+      const before = generation();
+      const table = tryRead({ family, name }, before, known);
+      if (table !== "changed" && generation() === before) return table;
     }
     throw new NftError(`Failed to read nftables table ${family} ${name}: the ruleset changed during every attempt`, {
       code: NFT_ERROR_CODES.unstable,
-      op,
+      op: `Read table ${family} ${name}`,
     });
   }
 
-  function rules(family: TableFamily, name: string): CountedRule[] {
-    try {
-      return listCountedRules(socket, { family, name });
-    } catch (error) {
-      if (!(error instanceof NetlinkError)) throw error;
-      const op = `Read rules of ${family} ${name}`;
-      throw new NftError(`Failed to read the rules of nftables table ${family} ${name}: ${error.message}`, {
-        code: NFT_ERROR_CODES.readFailed,
-        op,
-        cause: error,
-      });
-    }
-  }
-
-  function flowtables(family: TableFamily, name: string): FlowtableReadback[] {
-    try {
-      return listFlowtables(socket, { family, name });
-    } catch (error) {
-      if (!(error instanceof NetlinkError)) throw error;
-      const op = `Read flowtables of ${family} ${name}`;
-      throw new NftError(`Failed to read the flowtables of nftables table ${family} ${name}: ${error.message}`, {
-        code: NFT_ERROR_CODES.readFailed,
-        op,
-        cause: error,
-      });
-    }
-  }
-
   function tryRead(
-    table: { family: TableFamily; name: string },
+    table: TableRef,
     before: number,
     known: KnownElements | undefined,
   ): TableReadback | undefined | "changed" {
@@ -157,14 +119,30 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   return {
     generation,
     run,
-    readTable,
-    rules,
-    flowtables,
+    readTable: (family, name, known) => read("table", { family, name }, () => readTable(family, name, known)),
+    rules: (family, name) => read("rules", { family, name }, (table) => listCountedRules(socket, table)),
+    flowtables: (family, name) => read("flowtables", { family, name }, (table) => listFlowtables(socket, table)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),
     close: () => socket.close(),
   };
+}
+
+/** Reads a table or a part of it. Throws NFT_READ_FAILED in place of a NetlinkError. */
+function read<T>(part: "table" | "rules" | "flowtables", table: TableRef, list: (table: TableRef) => T): T {
+  try {
+    return list(table);
+  } catch (error) {
+    if (!(error instanceof NetlinkError)) throw error;
+    const name = `${table.family} ${table.name}`;
+    const subject = part === "table" ? "nftables table" : `the ${part} of nftables table`;
+    throw new NftError(`Failed to read ${subject} ${name}: ${error.message}`, {
+      code: NFT_ERROR_CODES.readFailed,
+      op: part === "table" ? `Read table ${name}` : `Read ${part} of ${name}`,
+      cause: error,
+    });
+  }
 }
 
 function rejectionError(

@@ -49,10 +49,8 @@ export function planTable(
   deleteObjects(transaction, table, desired, current, sets, maps);
   for (const chain of chains)
     if (chain.action === "delete" || chain.action === "recreate") transaction.deleteChain(table, chain.name);
-  for (const chain of chains) {
-    if (chain.action === "recreate") transaction.addChain(table, chain.name, chain.base);
-    else if (chain.action === "update-policy") transaction.addChain(table, chain.name, chain.base);
-  }
+  for (const { action, base, name } of chains)
+    if (action === "recreate" || action === "update-policy") transaction.addChain(table, name, base);
   for (const set of sets) if (set.create || set.recreate) transaction.addSet(table, set.shape);
   for (const map of maps) if (map.create || map.recreate) transaction.addMap(table, map.shape);
   for (const name of flowtables.added) transaction.addFlowtable(table, { name, devices: [] });
