@@ -8,6 +8,7 @@ import { deviceDrift } from "../../kernel/device-drift.ts";
 import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
+import { planLink } from "../../kernel/plan-device.ts";
 import { isOwnIpipAddress } from "../policy/render/tunnel-rules.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
 import type { Underlay } from "./underlay.ts";
@@ -123,9 +124,7 @@ export class IpipDevice implements Reconciler {
       link = find();
     }
     if (link === undefined) return;
-    const operations: RouteOperation[] = [];
-    if (this.#enabled === true && (link.mtu !== mtu || !link.up))
-      operations.push({ kind: "change-link", link: link.index, change: { mtu, up: true } });
+    const operations = this.#enabled === true ? planLink(link, mtu) : [];
     const desired = new Set(this.#enabled === true ? this.#addresses : []);
     const stale: RouteOperation[] = [];
     for (const existing of access.addresses())

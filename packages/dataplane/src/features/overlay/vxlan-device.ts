@@ -1,6 +1,7 @@
 import { pushAll } from "@bulrush/base";
-import { type Family, parseCidr } from "@bulrush/ip";
+import type { Family } from "@bulrush/ip";
 import type { InterfaceAddress, Link, RouteOperation, VxlanLink } from "@bulrush/netlink";
+import { planAddresses } from "../../kernel/plan-device.ts";
 
 /** The desired state of a VXLAN device, including this node's tunnel address. */
 export interface VxlanDevice extends VxlanLink {
@@ -43,19 +44,7 @@ export function planVxlanDevice(
   const up = link.up ? {} : { up: true };
   if (link.mtu !== desired.mtu || !link.up)
     operations.push({ kind: "change-link", link: link.index, change: { ...mtu, ...up } });
-  const hostCidr = `${address}/${family === 4 ? 32 : 128}`;
-  let present = false;
-  const stale: RouteOperation[] = [];
-  for (const existing of addresses) {
-    if (existing.device !== link.index || parseCidr(existing.address)?.family !== family) continue;
-    if (existing.address === hostCidr) present = true;
-    // Keep the kernel's link-local address, which IPv6 needs.
-    else if (!existing.address.startsWith("fe80:")) stale.push({ kind: "delete-address", address: existing });
-  }
-  if (!present)
-    operations.push({ kind: "replace-address", address: { device: link.index, address: hostCidr, noDad: true } });
-  // Delete stale addresses last: the kernel drops a device's routes when its last IPv4 address is removed.
-  pushAll(operations, stale);
+  pushAll(operations, planAddresses(link.index, address, addresses, family));
   return { kind: "adjust", operations, index: link.index };
 }
 

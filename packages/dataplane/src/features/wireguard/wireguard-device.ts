@@ -15,6 +15,7 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess, WireguardAccess } from "../../kernel/kernel.ts";
+import { planAddresses, planLink } from "../../kernel/plan-device.ts";
 import type { TunnelFault, TunnelState } from "../overlay/tunnel-check.ts";
 import type { Underlay } from "../overlay/underlay.ts";
 import {
@@ -22,10 +23,8 @@ import {
   isOwnRoute,
   isSameRule,
   wireguardRule,
-  planAddresses,
   planDevice,
   planLeftovers,
-  planLink,
   planRoutes,
   planRules,
   type WireguardSettings,
