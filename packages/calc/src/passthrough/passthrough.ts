@@ -13,36 +13,11 @@ import type {
   WireguardEndpointUpdate,
   WireguardEndpointV6Update,
 } from "@bulrush/proto";
-import type { RemoveOf, UpdateOf } from "../graph/message.ts";
-import type { EventSequencer, TableOf } from "../sequencer/event-sequencer.ts";
+import type { EventSequencer } from "../sequencer/event-sequencer.ts";
+import { Forwarder } from "../sequencer/forwarder.ts";
 import { globalBgpMessage } from "./bgp-config-message.ts";
 import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
-
-/**
- * Queues dataplane messages for one kind of object. Skips an update that equals the object's previous update.
- *
- * Invariant: `#last` contains the most recently queued update of each existing object.
- */
-class Forwarder<Kind extends string> {
-  readonly #table: TableOf<Kind>;
-  readonly #last = new Map<string, UpdateOf<Kind>>();
-
-  constructor(table: TableOf<Kind>) {
-    this.#table = table;
-  }
-
-  set(id: string, message: UpdateOf<Kind> | undefined, remove: RemoveOf<Kind>): void {
-    const last = this.#last.get(id);
-    if (message === undefined) {
-      if (!this.#last.delete(id)) return;
-      this.#table.remove(id, remove);
-    } else if (last === undefined || !sameValue(last, message)) {
-      this.#last.set(id, message);
-      this.#table.update(id, message);
-    }
-  }
-}
 
 /**
  * Forwards data that needs no calculation: IP pools, node addresses, namespaces, services, WireGuard keys and default

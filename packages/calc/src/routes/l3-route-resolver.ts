@@ -11,6 +11,7 @@ import {
 } from "@bulrush/model";
 import type { RouteType, RouteUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
+import { Forwarder } from "../sequencer/forwarder.ts";
 import { blockRoutes } from "./block-routes.ts";
 import { withChange, poolInfo, RouteInfo, type RefKind } from "./route-info.ts";
 
@@ -44,7 +45,7 @@ const TYPES: readonly RouteType[] = [
  * - `#dirty` contains every CIDR whose route may have changed since the last flush.
  */
 export class L3RouteResolver {
-  readonly #sequencer: EventSequencer;
+  readonly #sent: Forwarder<"Route">;
   readonly #hostname: string;
   readonly #trie4 = new CidrTrie<RouteInfo>();
   readonly #trie6 = new CidrTrie<RouteInfo>();
@@ -54,12 +55,11 @@ export class L3RouteResolver {
   /** The sorted CIDRs of each node's claims. Their routes are recomputed when the node's address changes. */
   readonly #networksOfNode = new Map<string, readonly string[]>();
   readonly #dirty = new Map<string, Cidr>();
-  readonly #sent = new Map<string, RouteUpdate>();
   /** The distinct values of `types` and `tunnel_type`, of which there are at most 72. All routes share them. */
   readonly #shared = new Map<string, object>();
 
   constructor(sequencer: EventSequencer, hostname: string) {
-    this.#sequencer = sequencer;
+    this.#sent = new Forwarder(sequencer.routes);
     this.#hostname = hostname;
   }
 
@@ -121,15 +121,7 @@ export class L3RouteResolver {
   flush(): void {
     for (const [text, cidr] of this.#dirty) {
       const route = this.#trie(cidr).get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
-      const sent = this.#sent.get(text);
-      if (route === undefined) {
-        if (sent === undefined) continue;
-        this.#sent.delete(text);
-        this.#sequencer.routes.remove(text, { msg: "RouteRemove", dst: text });
-      } else if (sent === undefined || !sameValue(sent, route)) {
-        this.#sent.set(text, route);
-        this.#sequencer.routes.update(text, route);
-      }
+      this.#sent.set(text, route, { msg: "RouteRemove", dst: text });
     }
     this.#dirty.clear();
   }

@@ -1,6 +1,7 @@
-import { derivedVtepMac, nodeAddresses, type NodeResource, sameValue } from "@bulrush/model";
+import { derivedVtepMac, nodeAddresses, type NodeResource } from "@bulrush/model";
 import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
+import { Forwarder } from "../sequencer/forwarder.ts";
 
 /** The per-host settings that define a node's VXLAN tunnel endpoint. */
 const SETTINGS = ["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"] as const;
@@ -19,13 +20,12 @@ interface Node {
  * Invariant: `#sent` contains the VTEPs last queued in the sequencer.
  */
 export class VxlanResolver {
-  readonly #sequencer: EventSequencer;
+  readonly #sent: Forwarder<"VXLANTunnelEndpoint">;
   readonly #nodes = new Map<string, Node>();
   readonly #dirty = new Set<string>();
-  readonly #sent = new Map<string, VXLANTunnelEndpointUpdate>();
 
   constructor(sequencer: EventSequencer) {
-    this.#sequencer = sequencer;
+    this.#sent = new Forwarder(sequencer.vteps);
   }
 
   setNode(name: string, resource: NodeResource | undefined): void {
@@ -51,15 +51,7 @@ export class VxlanResolver {
       const vtep = node && endpointOf(name, node);
       if (node !== undefined && node.ipv4 === "" && node.ipv6 === "" && !Object.values(node.settings).some(Boolean))
         this.#nodes.delete(name);
-      const sent = this.#sent.get(name);
-      if (vtep === undefined) {
-        if (sent === undefined) continue;
-        this.#sent.delete(name);
-        this.#sequencer.vteps.remove(name, { msg: "VXLANTunnelEndpointRemove", node: name });
-      } else if (sent === undefined || !sameValue(sent, vtep)) {
-        this.#sent.set(name, vtep);
-        this.#sequencer.vteps.update(name, vtep);
-      }
+      this.#sent.set(name, vtep, { msg: "VXLANTunnelEndpointRemove", node: name });
     }
     this.#dirty.clear();
   }
