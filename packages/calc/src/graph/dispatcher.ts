@@ -10,13 +10,10 @@ type Handler = (update: Update) => void;
 export class Dispatcher {
   readonly #handlers = new Map<KeyType, Handler[]>();
 
-  on<T extends KeyType>(
-    type: T,
-    handler: (key: KeyOf<T>, value: ValueOf[T] | undefined, path: string, update: Update) => void,
-  ): void {
+  on<T extends KeyType>(type: T, handler: (key: KeyOf<T>, value: ValueOf[T] | undefined, path: string) => void): void {
     const list = this.#handlers.get(type) ?? [];
     // The casts are safe because handlers are selected by key type.
-    list.push((update) => handler(update.key as KeyOf<T>, update.value as ValueOf[T] | undefined, update.path, update));
+    list.push((update) => handler(update.key as KeyOf<T>, update.value as ValueOf[T] | undefined, update.path));
     this.#handlers.set(type, list);
   }
 

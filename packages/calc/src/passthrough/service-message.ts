@@ -1,16 +1,11 @@
 import type { ServiceResource } from "@bulrush/model";
 import type { ServiceUpdate } from "@bulrush/proto";
 
-interface LoadBalancerStatus {
-  readonly loadBalancer?: { readonly ingress?: readonly { readonly ip?: string }[] };
-}
-
 export function serviceMessage(namespace: string, name: string, service: ServiceResource): ServiceUpdate {
   const spec = service.spec ?? {};
   const clusterIPs = spec.clusterIPs ?? (spec.clusterIP ? [spec.clusterIP] : []);
-  const status = service.status as LoadBalancerStatus | undefined;
   const ingress: string[] = [];
-  for (const { ip } of status?.loadBalancer?.ingress ?? []) if (ip) ingress.push(ip);
+  for (const { ip } of service.status?.loadBalancer?.ingress ?? []) if (ip) ingress.push(ip);
   return {
     msg: "ServiceUpdate",
     name,

@@ -12,10 +12,6 @@ export type IpSetSpec = SelectorSetSpec | NamedPortSetSpec | ServiceSetSpec | No
 export interface SelectorSetSpec {
   readonly kind: "selector";
   readonly id: string;
-  /**
-   * The IP set type; defaults to NET. Use IP only for selectors that match just workloads, which have single addresses.
-   */
-  readonly type?: "IP";
   readonly selector: Selector;
   /** Set by {@link localSet}. */
   readonly isLocal?: true;
@@ -81,8 +77,7 @@ export function nodeSet(selector: Selector): NodeSetSpec {
 }
 
 export function ipSetType(spec: IpSetSpec): IPSetType {
-  if (spec.kind === "selector") return spec.type ?? "NET";
-  if (spec.kind === "node") return "NET";
+  if (spec.kind === "selector" || spec.kind === "node") return "NET";
   if (spec.kind === "named-port") return "IP_AND_PORT";
   return spec.withPorts ? "IP_AND_PORT" : "NET";
 }
