@@ -1,5 +1,5 @@
 import { compareStrings, setOrDelete } from "@bulrush/base";
-import { Dispatcher, type StateWorkload, policyIdText, workloadIdText } from "@bulrush/calc";
+import { compareOrders, Dispatcher, isStaged, policyIdText, type StateWorkload, workloadIdText } from "@bulrush/calc";
 import {
   type LabelMap,
   NAMESPACE_LABEL,
@@ -55,7 +55,7 @@ export class LabelDirectory {
         });
     });
     this.#dispatcher.on("Resource", (key, value) => {
-      if (key.kind === "Node") this.#setNode(key.name, value as NodeResource | undefined);
+      if (key.kind === "Node") setOrDelete(this.#nodes, key.name, value as NodeResource | undefined);
       if (key.kind !== "Profile") return;
       const labels = (value as ProfileResource | undefined)?.spec?.labelsToApply;
       if (labels === undefined) this.#profiles.delete(key.name);
@@ -86,7 +86,7 @@ export class LabelDirectory {
     const out: (UnselectedPolicy & { readonly order: number })[] = [];
     for (const { key, value } of this.#policies.values()) {
       if (key.namespace !== "" && key.namespace !== labels.get(NAMESPACE_LABEL)) continue;
-      if (key.kind.startsWith("Staged") || value.untracked === true || value.pre_dnat === true) continue;
+      if (isStaged(key) || value.untracked === true || value.pre_dnat === true) continue;
       const types = (value.types ?? []).map((type) => type.toLowerCase());
       if (types.length > 0 && !types.includes(direction)) continue;
       const policy = policyIdText(key);
@@ -103,10 +103,7 @@ export class LabelDirectory {
       });
     }
     out.sort(
-      (a, b) =>
-        compareStrings(a.tier, b.tier) ||
-        (a.order === b.order ? 0 : a.order - b.order) ||
-        compareStrings(a.policy, b.policy),
+      (a, b) => compareStrings(a.tier, b.tier) || compareOrders(a.order, b.order) || compareStrings(a.policy, b.policy),
     );
     return out.slice(0, MAX_UNSELECTED).map(({ tier, policy, why }) => ({ tier, policy, why }));
   }
@@ -116,9 +113,5 @@ export class LabelDirectory {
     return {
       get: (name) => labels.get(name) ?? parents.find((map) => map.has(name))?.get(name),
     };
-  }
-
-  #setNode(name: string, node: NodeResource | undefined): void {
-    setOrDelete(this.#nodes, name, node);
   }
 }
