@@ -3,3 +3,10 @@ export function setOrDelete<K, V>(map: Map<K, V>, key: K, value: V | undefined):
   if (value === undefined) map.delete(key);
   else map.set(key, value);
 }
+
+/** Adds `change` to a count, and returns the result. A count of zero has no entry. */
+export function addCount<K>(counts: Map<K, number>, key: K, change: number): number {
+  const next = (counts.get(key) ?? 0) + change;
+  setOrDelete(counts, key, next || undefined);
+  return next;
+}

@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { addCount } from "@bulrush/base";
 
 /** The account that is charged for the space that a flow takes. */
 export interface Account {
@@ -38,8 +38,7 @@ export class Quota {
   /** Charges regardless of the limits. A negative weight releases space. */
   charge(account: Account, weight: number): void {
     this.#free -= weight;
-    for (const counter of countersOf(account))
-      setOrDelete(this.#used, counter, (this.#used.get(counter) ?? 0) + weight || undefined);
+    for (const counter of countersOf(account)) addCount(this.#used, counter, weight);
   }
 }
 

@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { addCount, setOrDelete } from "@bulrush/base";
 import { canonicalCidr, CidrTrie, parseCidr } from "@bulrush/ip";
 import { addressOf, NO_NETS } from "../sets/nets.ts";
 
@@ -55,7 +55,7 @@ export class PodAddresses {
       const cidr = parseCidr(net);
       if (cidr === undefined || this.#networks[cidr.family].lookup(cidr) !== undefined) continue;
       const address = addressOf(net);
-      setOrDelete(this.#counts, address, (this.#counts.get(address) ?? 0) + change || undefined);
+      addCount(this.#counts, address, change);
       this.#onChanged(address);
     }
   }

@@ -1,4 +1,4 @@
-import { copyString, putRecent, setOrDelete } from "@bulrush/base";
+import { addCount, copyString, putRecent } from "@bulrush/base";
 import { parseKey, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { type AddressChange, type AddressesReleased, ANY_ADDRESS } from "@bulrush/proto";
 import { addressOf, hostNets, NO_NETS, workloadNets } from "../sets/nets.ts";
@@ -66,7 +66,7 @@ export class AddressReleases {
     if (hostname === this.#hostname) {
       const held = this.#heldLocally;
       for (const net of nets) held.set(net, (held.get(net) ?? 0) + 1);
-      for (const net of oldNets) setOrDelete(held, net, (held.get(net) ?? 0) - 1 || undefined);
+      for (const net of oldNets) addCount(held, net, -1);
     }
     for (const net of oldNets) {
       const bucket = this.#bucketOf(net);

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { must, setOrDelete } from "@bulrush/base";
 import {
   formatKey,
   hasDisputedAddresses,
@@ -77,7 +77,7 @@ export class LocalSandboxes {
       else this.#endpoints.set(path, { value, nets: workloadNets(value), isPending: usable === undefined, isPod });
       this.#isDirty ||= this.#sandboxes.length > 0;
       if (this.#isDirty) return;
-      this.#record(path, usable);
+      setOrDelete(this.#forwarded, path, usable);
     }
     this.#forward(usable === value ? update : { ...update, value: undefined });
   }
@@ -153,14 +153,9 @@ export class LocalSandboxes {
     for (const path of new Set([...this.#forwarded.keys(), ...desired.keys()])) {
       const value = desired.get(path);
       if (sameValue(this.#forwarded.get(path), value)) continue;
-      this.#record(path, value);
+      setOrDelete(this.#forwarded, path, value);
       this.#forward({ key: must(parseKey(path), path), path, value, revision: "", type: "unknown" });
     }
-  }
-
-  #record(path: string, value: WorkloadEndpoint | undefined): void {
-    if (value === undefined) this.#forwarded.delete(path);
-    else this.#forwarded.set(path, value);
   }
 
   #pathOf({ workload }: Sandbox): string {

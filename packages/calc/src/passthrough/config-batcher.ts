@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, setOrDelete } from "@bulrush/base";
 import { type FelixConfigurationResource, type LabelMap, sameValue } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
@@ -46,8 +46,7 @@ export class ConfigBatcher {
 
   /** Sets a FelixConfiguration that has a node selector; `undefined` deletes it. */
   setScoped(name: string, resource: FelixConfigurationResource | undefined): void {
-    if (resource === undefined) this.#scoped.delete(name);
-    else this.#scoped.set(name, resource);
+    setOrDelete(this.#scoped, name, resource);
     this.#reselect();
   }
 
@@ -74,8 +73,7 @@ export class ConfigBatcher {
 
   #set(map: Map<string, string>, name: string, value: string | undefined): void {
     if (map.get(name) === value) return;
-    if (value === undefined) map.delete(name);
-    else map.set(name, value);
+    setOrDelete(map, name, value);
     this.#dirty = true;
   }
 

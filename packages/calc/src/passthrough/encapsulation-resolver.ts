@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import { type IPPool, sameValue } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import type { CalcGraphConfig } from "../graph/config.ts";
@@ -19,8 +20,7 @@ export class EncapsulationResolver {
   }
 
   setPool(cidr: string, pool: IPPool | undefined): void {
-    if (pool === undefined) this.#pools.delete(cidr);
-    else this.#pools.set(cidr, pool);
+    setOrDelete(this.#pools, cidr, pool);
     this.#dirty = true;
   }
 

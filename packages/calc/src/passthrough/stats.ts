@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { addCount, setOrDelete } from "@bulrush/base";
 import type { ClusterCounts } from "@bulrush/model";
 
 export type GraphStats = ClusterCounts;
@@ -27,13 +27,13 @@ export class StatsCollector {
   /** Records that a workload endpoint was added (1) or removed (-1). */
   onWorkload(hostname: string, change: 1 | -1): void {
     this.#workloads += change;
-    this.#onHost(hostname, change);
+    addCount(this.#hosts, hostname, change);
   }
 
   /** Records that a host endpoint was added (1) or removed (-1). */
   onHostEndpoint(hostname: string, change: 1 | -1): void {
     this.#hostEndpoints += change;
-    this.#onHost(hostname, change);
+    addCount(this.#hosts, hostname, change);
   }
 
   setNode(hostname: string, present: boolean): void {
@@ -67,14 +67,8 @@ export class StatsCollector {
   }
 
   #setHost(hosts: Set<string>, hostname: string, present: boolean): void {
-    if (hosts.has(hostname) !== present) this.#onHost(hostname, present ? 1 : -1);
+    if (hosts.has(hostname) !== present) addCount(this.#hosts, hostname, present ? 1 : -1);
     toggle(hosts, hostname, present);
-  }
-
-  #onHost(hostname: string, change: 1 | -1): void {
-    const count = (this.#hosts.get(hostname) ?? 0) + change;
-    if (count === 0) this.#hosts.delete(hostname);
-    else this.#hosts.set(hostname, count);
   }
 }
 

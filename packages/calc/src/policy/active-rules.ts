@@ -1,4 +1,4 @@
-import { assert, messageOf, weakCache } from "@bulrush/base";
+import { assert, messageOf, setOrDelete, weakCache } from "@bulrush/base";
 import {
   type HostEndpoint,
   type Policy,
@@ -189,8 +189,7 @@ export class ActiveRules {
   setProfileRules(name: string, input: ProfileRules | undefined): void {
     const rules = input !== undefined && isEmpty(input) ? NO_RULES : input;
     if (sameValue(this.#profileRules.get(name), rules)) return;
-    if (rules === undefined) this.#profileRules.delete(name);
-    else this.#profileRules.set(name, rules);
+    setOrDelete(this.#profileRules, name, rules);
     const profile = this.#profiles.get(name);
     if (profile !== undefined) this.#dirtyProfiles.add(profile);
   }

@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import type { HostEndpoint, Tier, WorkloadEndpoint } from "@bulrush/model";
 import { sameValue } from "@bulrush/model";
 import { forEachIn } from "../labels/bag.ts";
@@ -56,8 +57,7 @@ export class PolicyResolver implements PlacementListener {
   setTier(name: string, tier: Tier | undefined): void {
     const old = this.#tiers.get(name);
     if (old === tier || (old !== undefined && sameValue(old, tier))) return;
-    if (tier === undefined) this.#tiers.delete(name);
-    else this.#tiers.set(name, tier);
+    setOrDelete(this.#tiers, name, tier);
     this.#tiersDirty = true;
   }
 

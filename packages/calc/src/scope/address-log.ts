@@ -1,10 +1,9 @@
-import { copyString, putRecent } from "@bulrush/base";
+import { addCount, copyString, putRecent } from "@bulrush/base";
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import { type AddressChange, ANY_ADDRESS, type KV } from "@bulrush/proto";
 import { isSameUid } from "../graph/address-releases.ts";
 import { addressOf, workloadNets } from "../sets/nets.ts";
 import { nodeOf } from "./peer-grouper.ts";
-import { count } from "./topics.ts";
 
 /** Maximum number of addresses whose last change is kept for nodes that reconnect. */
 const MAX_LOGGED_ADDRESSES = 32_768;
@@ -43,8 +42,8 @@ export class AddressLog {
   /** Records the change of a workload endpoint. Without `nowMs`, as during the initial sync, it only counts the holders. */
   onWorkload(old: KV | undefined, next: KV, nowMs: number | undefined): void {
     const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
-    for (const net of after) count(this.#holders, net, 1);
-    for (const net of before) count(this.#holders, net, -1);
+    for (const net of after) addCount(this.#holders, net, 1);
+    for (const net of before) addCount(this.#holders, net, -1);
     if (nowMs === undefined) return;
     for (const net of new Set([...before, ...after])) {
       const had = old !== undefined && before.includes(net);

@@ -1,4 +1,4 @@
-import { compareStrings, must } from "@bulrush/base";
+import { addCount, compareStrings, must } from "@bulrush/base";
 import {
   formatKey,
   hasUnconfirmedAddresses,
@@ -9,7 +9,6 @@ import {
 } from "@bulrush/model";
 import { hashValue, type KV } from "@bulrush/proto";
 import { workloadNets } from "../sets/nets.ts";
-import { count } from "./topics.ts";
 
 /** Maximum number of workloads in a peer group. A change to one workload resends its whole group. */
 const MAX_GROUP_SIZE = 32;
@@ -95,7 +94,7 @@ export class PeerGrouper {
     let path = formatKey({ type: "PeerGroup", name: `${hash}.` });
     let depth = 0;
     for (; (this.#splitSizes.get(path) ?? 0) + change > this.#maxSize; path += bitOf(workload, depth++))
-      count(this.#splitSizes, path, change);
+      addCount(this.#splitSizes, path, change);
     const others = take(path).filter((each) => each.path !== workload.path);
     put(path, depth, change > 0 ? others.concat(workload) : others);
   }

@@ -1,3 +1,4 @@
+import { addCount } from "@bulrush/base";
 import { type LabelMap, NAME_LABEL, NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX } from "@bulrush/model";
 import { compareLabel, Op, Selector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
@@ -5,7 +6,7 @@ import { LabelIndex } from "../labels/label-index.ts";
 import { makeLabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
-import { count, type Dependency, type Topic, type Topics, type TopicSpec } from "./topics.ts";
+import { type Dependency, type Topic, type Topics, type TopicSpec } from "./topics.ts";
 
 /** A selector counts as one more for every so many conditions, and for every so many peers that it matches at first. */
 const TERMS_PER_SELECTOR = 8;
@@ -126,9 +127,9 @@ export class PeerIndex {
       this.#index.addSelector(selector);
       this.#includeStarted();
       const cost = scanCost + Math.floor(selector.matchCount / MATCHES_PER_SELECTOR);
-      count(this.#costs, namespace, cost);
+      addCount(this.#costs, namespace, cost);
       return () => {
-        count(this.#costs, namespace, -cost);
+        addCount(this.#costs, namespace, -cost);
         this.#index.removeSelector(selector);
       };
     };

@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { addCount, setOrDelete } from "@bulrush/base";
 import type { Policy } from "@bulrush/model";
 import { type Selector, tryParseSelector } from "@bulrush/selector";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
@@ -9,7 +9,7 @@ import { FREE_TERMS } from "../policy/policy-state.ts";
 import { ALL_SELECTOR } from "../sets/ip-set-spec.ts";
 import { type Selectable, widen } from "./peer-index.ts";
 import { TAGS, versionsOf } from "./tags.ts";
-import { count, type Topic, type Topics, type TopicSpec } from "./topics.ts";
+import { type Topic, type Topics, type TopicSpec } from "./topics.ts";
 
 /** A policy selector, and the tag of the policies that a node needs if one of its endpoints matches. */
 class Target extends IndexedSelector {
@@ -90,7 +90,7 @@ export class PolicyIndex {
     for (const target of old) {
       if (--target.policies > 0) continue;
       this.#targets.delete(target.id);
-      count(this.#costs, namespace, -target.cost);
+      addCount(this.#costs, namespace, -target.cost);
       this.#index.removeSelector(target);
     }
   }
@@ -100,7 +100,7 @@ export class PolicyIndex {
     const target = this.#targets.get(id) ?? this.#create(namespace, id, text);
     if (target.policies++ > 0) return target;
     this.#targets.set(target.id, target);
-    count(this.#costs, namespace, target.cost);
+    addCount(this.#costs, namespace, target.cost);
     this.#index.addSelector(target);
     return target;
   }

@@ -1,4 +1,4 @@
-import { setOrDelete } from "@bulrush/base";
+import { addCount, setOrDelete } from "@bulrush/base";
 import { NAMESPACE_LABEL, type PeerGroup, sameValue } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import type { Claims } from "../domains/claims.ts";
@@ -6,7 +6,6 @@ import { PodAddresses } from "../domains/pod-addresses.ts";
 import { termsOf, termText } from "../domains/service-backends.ts";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { addressOf } from "../sets/nets.ts";
-import { count } from "./topics.ts";
 
 /**
  * Reduces peer groups to what rules with domain names need. A reduced group has only its namespace and the labels that
@@ -60,7 +59,7 @@ export class ReducedGroups {
 
   /** Returns true for the first use and for the end of the last one. */
   #count(key: string, change: 1 | -1): boolean {
-    return count(this.#uses, key, change) === Math.max(change, 0);
+    return addCount(this.#uses, key, change) === Math.max(change, 0);
   }
 
   #reduce(group: PeerGroup): PeerGroup | undefined {

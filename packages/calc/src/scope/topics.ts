@@ -1,4 +1,4 @@
-import { compareStrings, must, setOrDelete } from "@bulrush/base";
+import { addCount, compareStrings, must } from "@bulrush/base";
 import { formatKey } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
 import { addToBag, type Bag, forEachIn, removeFromBag } from "../labels/bag.ts";
@@ -168,7 +168,7 @@ export class Topics {
       this.#byName.set(spec.name, (child = new Topic(spec.name)));
       child.onClose = spec.open(child);
     }
-    if (count(parent.children, child, 1) > 1) return;
+    if (addCount(parent.children, child, 1) > 1) return;
     child.parents++;
     for (const subscriber of parent.subscribers.keys()) this.#subscribe(subscriber, child);
   }
@@ -177,7 +177,7 @@ export class Topics {
     this.#removals.push(() => {
       const child = this.#byName.get(spec.name);
       // A parent that has closed in the meantime has no children.
-      if (child === undefined || !parent.children.has(child) || count(parent.children, child, -1) > 0) return;
+      if (child === undefined || !parent.children.has(child) || addCount(parent.children, child, -1) > 0) return;
       for (const subscriber of parent.subscribers.keys()) this.#leave(subscriber, child);
       child.parents--;
       this.#closeIfUnused(child);
@@ -226,7 +226,7 @@ export class Topics {
   }
 
   #addPath(topic: Topic, path: string): void {
-    if (count(topic.paths, path, 1) > 1) return;
+    if (addCount(topic.paths, path, 1) > 1) return;
     topic.kvs = undefined;
     const kv = topic.subscribers.size === 0 ? undefined : this.#sendable(path);
     if (kv !== undefined)
@@ -235,7 +235,7 @@ export class Topics {
   }
 
   #removePath(topic: Topic, path: string): void {
-    if (count(topic.paths, path, -1) > 0) return;
+    if (addCount(topic.paths, path, -1) > 0) return;
     topic.kvs = undefined;
     removeFromBag(this.#byPath, path, topic);
     if (this.#sendable(path) === undefined) return;
@@ -266,7 +266,7 @@ export class Topics {
       if (missing === undefined || missing.length > Math.max(LARGE_TOPIC, kvs.length / 2)) subscriber(kvs);
       else for (const kv of missing) subscriber(kv);
     }
-    count(topic.subscribers, subscriber, 1);
+    addCount(topic.subscribers, subscriber, 1);
   }
 
   /** Deleting a large topic from every node at once would delay other updates, and unneeded keys have no effect. */
@@ -283,7 +283,7 @@ export class Topics {
   }
 
   #unsubscribe(subscriber: Subscriber, topic: Topic, isDisconnected: boolean): void {
-    if (count(topic.subscribers, subscriber, -1) > 0) return;
+    if (addCount(topic.subscribers, subscriber, -1) > 0) return;
     if (!isDisconnected)
       for (const { path } of this.#kvsOf(topic).toReversed())
         if (!this.#has(subscriber, path)) subscriber(this.#deletionOf(path));
@@ -304,13 +304,6 @@ export class Topics {
     topic.children.clear();
     topic.onClose?.();
   }
-}
-
-/** Adds `change` to a count, and returns the result. A count of zero has no entry. */
-export function count<K>(counts: Map<K, number>, key: K, change: number): number {
-  const next = (counts.get(key) ?? 0) + change;
-  setOrDelete(counts, key, next || undefined);
-  return next;
 }
 
 function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {

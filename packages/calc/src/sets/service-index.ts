@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, setOrDelete } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
 import {
   type EndpointSliceResource,
@@ -56,8 +56,7 @@ export class ServiceIndex {
   setSlice(name: string, resource: EndpointSliceResource | undefined): void {
     const old = this.#slices.get(name);
     const next = resource && readSlice(resource);
-    if (next === undefined) this.#slices.delete(name);
-    else this.#slices.set(name, next);
+    setOrDelete(this.#slices, name, next);
     if (next !== undefined) this.#count(next, 1);
     if (old !== undefined) this.#count(old, -1);
   }

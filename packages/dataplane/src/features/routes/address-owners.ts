@@ -1,3 +1,4 @@
+import { setOrDelete } from "@bulrush/base";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteCandidates, RouteKey } from "./route-candidates.ts";
 
@@ -35,8 +36,7 @@ export class AddressOwners {
 
   /** Records the interface index of the workload that owns a route destination. `undefined` clears the owner. */
   setOwner(destination: string, device: number | undefined): void {
-    if (device === undefined) this.#devices.delete(destination);
-    else this.#devices.set(destination, device);
+    setOrDelete(this.#devices, destination, device);
   }
 }
 
