@@ -755,6 +755,9 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
       '@bulrush/kube':
         specifier: workspace:*
         version: link:../kube

@@ -92,6 +92,7 @@ export * as gob from "./sync/gob.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
+export { BGP_INFO, bgpReport, type BgpState } from "./sync/bgp-report.ts";
 export { NODE_REPORT_LIMITS, type NodeReport } from "./sync/reports.ts";
 export {
   type AgedLookup,

@@ -21,3 +21,11 @@ test("add() evicts the oldest item of the largest peer", () => {
   const evicted = ["b1", "a1", "a2", "a3", "c1", "d1"].map((item) => pool.add(item.charAt(0), item));
   assert.deepEqual(evicted, [undefined, undefined, undefined, "a1", "a2", "b1"]);
 });
+
+test("a peer's expendable items do not keep its own essential item out of a full pool", () => {
+  const pool = new FairPool<string>(2, (item) => item !== "felix");
+  const evicted = ["bgp", "node-status", "felix", "bgp"].map((item) => pool.offer("node", item));
+  assert.deepEqual(evicted, [undefined, undefined, "bgp", "bgp"]);
+  assert.equal(pool.size, 2);
+  assert.ok(pool.delete("felix"));
+});

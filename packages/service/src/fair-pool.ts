@@ -51,12 +51,20 @@ export class FairPool<Item> {
 
   /**
    * Adds a peer's long-lived item, such as a connection. A full pool makes room only if another peer holds at least two
-   * more items than `peer`. This keeps two peers from repeatedly evicting each other's items.
+   * more items than `peer`. This keeps two peers from repeatedly evicting each other's items. Otherwise, an item
+   * that is not expendable replaces an expendable one of the same peer.
    *
    * @returns The evicted item, `item` itself if it was refused, or undefined if the pool had room.
    */
   offer(peer: string, item: Item): Item | undefined {
-    return this.size < this.capacity || this.countOf(peer) + 1 < this.#highestCount ? this.add(peer, item) : item;
+    if (this.size < this.capacity || this.countOf(peer) + 1 < this.#highestCount) return this.add(peer, item);
+    const items = this.#itemsOf.get(peer);
+    if (items === undefined || this.#isExpendable === undefined || this.#isExpendable(item)) return item;
+    const replaced = items.values().find(this.#isExpendable);
+    if (replaced === undefined) return item;
+    items.add(item).delete(replaced);
+    this.#peerOf.set(item, peer).delete(replaced);
+    return replaced;
   }
 
   /** Frees the pool slot that `item` holds. Returns false if the item is not in the pool. */

@@ -23,6 +23,8 @@ import {
   type Ping,
   revisionNumber,
   type Welcome,
+  bgpReport,
+  type BgpState,
   type ProtectionReport,
   type NodeReport,
   type ScopeRequest,
@@ -200,6 +202,11 @@ class Client implements SyncClient {
 
   reportProtection(report: ProtectionReport): void {
     this.#acks.reportProtection(report);
+  }
+
+  reportBgp(state: BgpState): void {
+    const bgp = bgpReport(state);
+    this.reportNode({ type: "node-report", flowLogs: false, unprotectedPods: 0, rejected: [], omitted: 0, bgp });
   }
 
   reportNode(report: NodeReport): void {

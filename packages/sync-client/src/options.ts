@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { AddressChange, ProtectionReport, ScopeRequest, SyncerType, NodeReport } from "@bulrush/proto";
+import type { AddressChange, BgpState, ProtectionReport, ScopeRequest, SyncerType, NodeReport } from "@bulrush/proto";
 import type { FlowName, FlowQuery, FlowRecord, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
@@ -156,6 +156,8 @@ export interface SyncClient {
   reportProtection(report: ProtectionReport): void;
   /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server that accepts reports receives it. */
   reportNode(report: NodeReport): void;
+  /** Sets the BGP state that `status` and the console show. It is truncated, and sent at most once per second. */
+  reportBgp(state: BgpState): void;
   /**
    * Asks the server for names, and resolves with one result per lookup. Never rejects. A result is undefined if the
    * caller should ask again later: the name has not settled, or no server with protocol version 2 has answered.

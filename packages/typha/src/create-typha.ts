@@ -4,13 +4,14 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock, must } from "@bulrush/base";
 import type { LoadedConfig } from "@bulrush/config";
 import { createSyncers, type DatastoreConfig, type DatastoreWriter } from "@bulrush/datastore";
-import { SYNCER_TYPES } from "@bulrush/proto";
+import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
 import { createFleet } from "./admin/create-fleet.ts";
 import { TyphaHealth } from "./admin/health.ts";
 import { adminViews } from "./admin/views.ts";
 import { type AuthDependencies, createAuth } from "./auth/create-auth.ts";
+import { BgpFeed } from "./bgp/bgp-feed.ts";
 import { LiveLimits } from "./config/live-limits.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-table.ts";
@@ -213,10 +214,9 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       }),
   );
   registerKindMetrics(metrics, pipelines);
-  const felix = must(
-    pipelines.find(({ type }) => type === "felix"),
-    "the felix pipeline",
-  );
+  const pipelineOf = (type: SyncerType) => must(pipelines[SYNCER_TYPES.indexOf(type)], `the ${type} pipeline`);
+  const felix = pipelineOf("felix");
+  const bgp = new BgpFeed(pipelineOf("bgp").consumer.callbacks);
   const unsubscribe = felix.cache.onPublish(() => {
     if (!felix.cache.wasInSync) return;
     unsubscribe();
@@ -230,9 +230,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     isUninitialized: () => pipelines.some(({ lacksReadyFlag }) => lacksReadyFlag),
     onProblemChanged: () => health.report(),
     onOpen(driver) {
-      const consumers = pipelines.map(({ consumer }) =>
-        consumer.type === "felix" ? { ...consumer, callbacks: nodes.wrap(consumer.callbacks) } : consumer,
-      );
+      const consumers = pipelines.map(({ consumer }) => {
+        if (consumer.type === "felix") return { ...consumer, callbacks: bgp.wrap(nodes.wrap(consumer.callbacks)) };
+        return consumer.type === "bgp" ? { ...consumer, callbacks: bgp } : consumer;
+      });
       const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
       for (const [i, pipeline] of pipelines.entries()) pipeline.start(must(syncers[i], "the pipeline's syncer"));
     },
@@ -265,7 +266,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     acceptsClients: () => !stopping.aborted && deps.health.summary().ready,
   });
 
-  const components = { ...deps, settings, datastore, pipelines, server, nodes, balancer, limits, stopping };
+  const components = { ...deps, settings, datastore, pipelines, server, nodes, bgp, balancer, limits, stopping };
   const views = adminViews(components);
   const tlsFiles = (): TlsMaterial | undefined => listener.tlsMaterial();
   const fleet = createFleet({ ...components, config, instance, views, history, service, tlsFiles });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BGP_INFO, bgpReport } from "../sync/bgp-report.ts";
 import { SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
 import type { PeerState, ReplicaReport } from "./fleet-schemas.ts";
@@ -312,4 +313,14 @@ test("assessFleet() warns about a pending change, and is unhealthy once the chan
   assert.deepEqual(at(5000), ["error ChangeExpired"]);
   assert.deepEqual(at(5000, waitingFor(policy)), ["error ChangeExpired"]);
   assert.deepEqual(at(5000, waitingFor("GlobalNetworkPolicy other")), ["warning ChangeExpired"]);
+});
+
+test("a missing BGP process or mesh session fails the installation test, but not a policy's rollout", () => {
+  const sessions = ["Established", "Active"].map((state) => ({ address: "::1", source: "mesh", state, error: "" }));
+  const bgp = agent("a", { syncer: "bgp", info: BGP_INFO, bgp: bgpReport({ sessions, problems: [] }) });
+  for (const [kind, client] of Object.entries({ BGPSessionDown: bgp, BGPMissing: { ...bgp, hostname: "a/tool" } })) {
+    const replicas = [matching(replica({ clients: [agent("a"), client], requiresBgp: true }))];
+    assert.partialDeepStrictEqual(assess(replicas, {}, INSTALLATION), { healthy: false, problems: [{ kind }] });
+    assert.partialDeepStrictEqual(assess(replicas, {}, OWN), { healthy: true, problems: [{ kind }] });
+  }
 });

@@ -3,8 +3,10 @@ import { compareStrings, formatList, pluralize, printable } from "@bulrush/base"
 import { describeRollback } from "@bulrush/model";
 import { isToolClient, SHADOW_AGENT_INFO } from "../sync/message.ts";
 import { NODE_REPORT_LIMITS, type NodeReport } from "../sync/reports.ts";
+import { assessBgp } from "./assess-bgp.ts";
 import type { FleetProblem, FleetState, FleetView, PeerState, ReplicaReport } from "./fleet-schemas.ts";
 import type { ClientView } from "./schemas.ts";
+import { usageOf } from "./usage.ts";
 
 type Replica = FleetState["replicas"][number] & {
   /** The scope's manifests that the replica lacks, and the sequence number at which it first had all of them. */
@@ -86,6 +88,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
   const { cluster = NO_CLUSTER } = facts;
   const missing = new Set(isComplete ? absent : []);
   const rejected = rejectedHosts(states).filter(isSelected);
+  const bgp = assessBgp(states, isComplete ? [...expected] : [], isSelected);
   const all = [
     ...discoveryProblems(facts),
     ...replicas.flatMap(replicaProblems),
@@ -103,6 +106,8 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
     ...lagging.map(laggingAgent),
     ...[...byNode].flatMap(([node, connections]) => duplicateAgent(node, connections)),
     ...processes.flatMap(agentProblems),
+    // Routing does not decide whether manifests are enforced.
+    ...(bgp?.problems ?? []).map((problem) => (scope.manifests ? withinScope(problem, scope) : problem)),
     ...clusterProblems(cluster, scope, (node) => isSelected(node) && !missing.has(node)),
     ...[
       ...processes.flatMap(noticeProblems),
@@ -135,6 +140,8 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
       running: sum(agents, ({ protection }) => protection?.workloads ?? 0),
       unprotected: sum(agents, unprotectedPods),
     },
+    ...(bgp && { bgp: bgp.totals }),
+    usage: usageOf(states, clients),
     rejectedObjects: new Set(objects.flatMap(({ severity, subject }) => (severity === "error" ? subject : []))).size,
     ...(rejected.length > 0 && { rejectedClients: rejected.length }),
     problems,

@@ -45,6 +45,21 @@ const fleetProblem = v.object({
 });
 export type FleetProblem = Infer<typeof fleetProblem>;
 
+const clusterSize = v.object({
+  nodes: count,
+  pods: doc(count, "Workload endpoints. A pod on the host's network has none."),
+  services: count,
+  hostEndpoints: count,
+  policies: count,
+  tiers: count,
+});
+
+const usage = v.object({
+  size: doc(v.nullable(clusterSize), "Null if no replica reports it. The features are then incomplete."),
+  versions: v.array(v.object({ program: v.string(), version: v.string(), count })),
+  features: v.array(v.string()),
+});
+
 export const fleet = v.object({
   healthy: v.boolean(),
   typhas: v.array(
@@ -76,6 +91,13 @@ export const fleet = v.object({
     unknown: v.exactOptional(doc(count, "Nodes whose agent may be connected to a replica that does not respond.")),
   }),
   pods: v.object({ running: count, unprotected: count }),
+  bgp: v.exactOptional(
+    doc(
+      v.object({ nodes: count, missing: count, sessions: count, established: count }),
+      "Absent unless BGP is in use. A session between two nodes counts on both.",
+    ),
+  ),
+  usage: v.exactOptional(usage),
   rejectedObjects: count,
   rejectedClients: v.exactOptional(
     doc(count, "Clients that were recently rejected at the upper limit and are not connected."),
@@ -110,6 +132,8 @@ export const peerState = v.object({
       "The 1,000 unconfirmed policy changes with the earliest deadlines, in Unix milliseconds.",
     ),
   ),
+  usage: v.exactOptional(v.object({ size: clusterSize, features: v.array(v.string()) })),
+  requiresBgp: v.exactOptional(doc(v.boolean(), "The BGPRequired setting.")),
   staleMs: doc(v.nullable(count), "Time since the last datastore response, if it exceeds StaleAfterSecs."),
 });
 export type PeerState = Infer<typeof peerState>;

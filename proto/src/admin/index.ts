@@ -1,3 +1,4 @@
+export { bgpReports } from "./assess-bgp.ts";
 export {
   ANY_NAMESPACE,
   assessFleet,

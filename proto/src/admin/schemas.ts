@@ -44,6 +44,17 @@ const nodeReport = v.object({
   ),
 });
 
+const bgpReport = v.object({
+  sessions: doc(
+    v.array(v.object({ address: v.string(), source: v.string(), state: v.string(), error: v.string() })),
+    "Up to 32 sessions. Those that are not established come first.",
+  ),
+  problems: doc(v.array(v.string()), "Up to 10 problems."),
+  sessionCount: count,
+  establishedCount: count,
+  problemCount: count,
+});
+
 export const client = v.object({
   connectionId: doc(v.string(), "Appears in the logs of both sides."),
   hostname: v.string(),
@@ -63,6 +74,7 @@ export const client = v.object({
   appliedSequence: doc(v.nullable(count), "Last sequence that the client acknowledged."),
   protection: v.exactOptional(doc(protection, "From the last acknowledgment. Only agents report it.")),
   nodeReport: v.exactOptional(doc(nodeReport, "Only agents report it.")),
+  bgp: v.exactOptional(doc(bgpReport, "Only bulrush-bgp reports it.")),
   unappliedMs: v.exactOptional(
     doc(count, "Age of the oldest change not yet acknowledged, or of the connection before its first acknowledgment."),
   ),

@@ -1,3 +1,4 @@
+import type { BgpReport } from "./bgp-report.ts";
 import type { ReportedProblem } from "./protection-report.ts";
 
 /**
@@ -23,6 +24,8 @@ export interface NodeReport {
     /** Number of BlockedPod notices that did not fit in `listed`. */
     readonly omitted: number;
   };
+  /** Only `bulrush-bgp` sends this field, and it leaves the others empty. */
+  readonly bgp?: BgpReport;
 }
 
 /** The denied flows of a version 1 agent. A server ignores the message and its fields. */

@@ -25,6 +25,7 @@ import {
   type SyncMessage,
 } from "./message.ts";
 import { type ProtectionReport, REPORT_LIMITS, type ReportedProblem } from "./protection-report.ts";
+import { BGP_REPORT_LIMITS, type BgpReport } from "./bgp-report.ts";
 import { NODE_REPORT_LIMITS } from "./reports.ts";
 
 /**
@@ -55,6 +56,18 @@ function ascii(max: number): FieldType<string> {
     (raw) => typeof raw === "string" && raw.length <= max && /^[ -~]*$/.test(raw),
   );
 }
+
+const sessionField = ascii(BGP_REPORT_LIMITS.sessionField);
+const bgp = group<BgpReport>({
+  sessions: list(
+    group({ address: sessionField, source: sessionField, state: sessionField, error: sessionField }),
+    BGP_REPORT_LIMITS.sessions,
+  ),
+  problems: list(ascii(BGP_REPORT_LIMITS.problem), BGP_REPORT_LIMITS.problems),
+  sessionCount: uint(0, 1_000_000),
+  establishedCount: uint(0, 1_000_000),
+  problemCount: uint(0, 1_000_000),
+});
 
 const lookup = group<AgedLookup>({
   address: ascii(45),
@@ -135,6 +148,7 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       ),
       omitted: uint(0, 1_000_000),
       notices: optional(group({ listed: list(problem, NODE_REPORT_LIMITS.notices), omitted: uint(0, 1_000_000) })),
+      bgp: optional(bgp),
     },
   },
   "flow-report": {

@@ -1,4 +1,4 @@
-import { assessFleet, type FleetState, isAgent, isEnforcingAgent } from "@bulrush/proto/admin";
+import { assessFleet, bgpReports, type FleetState, isAgent, isEnforcingAgent } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Pending } from "../components/pending.tsx";
@@ -14,7 +14,7 @@ import { FlowsPage } from "./flows-page.tsx";
 
 const MAX_POLICIES = 5;
 
-/** Renders the agent, problems, pods and flows of the node in the URL parameter `name`. */
+/** Renders the agent, problems, BGP sessions, pods and flows of the node in the URL parameter `name`. */
 export function NodePage({ query }: { readonly query: URLSearchParams }): JSX.Element {
   const node = query.get("name");
   const state = usePolled<FleetState>("/api/v1/fleet/state");
@@ -23,6 +23,7 @@ export function NodePage({ query }: { readonly query: URLSearchParams }): JSX.El
     <>
       <Pending polled={state} what="the agent's state" />
       {state.value !== undefined && <Agent node={node} state={state.value} />}
+      {state.value !== undefined && <BgpSessions node={node} state={state.value} />}
       <Pods node={node} />
       <h2>Flows</h2>
       <FlowsPage key={node} query={query} node={node} />
@@ -70,6 +71,36 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
         omittedProblems={(agent?.protection?.omitted ?? 0) + (agent?.nodeReport?.omitted ?? 0)}
       />
     </>
+  );
+}
+
+function BgpSessions({ node, state }: { readonly node: string; readonly state: FleetState }): JSX.Element | null {
+  const report = bgpReports(state.replicas.flatMap(({ value }) => value ?? [])).get(node);
+  if (report === undefined) return null;
+  const { sessions, sessionCount, establishedCount } = report;
+  return (
+    <section>
+      <h2>
+        BGP sessions ({formatCount(establishedCount)} of {formatCount(sessionCount)} established)
+      </h2>
+      {sessions.length > 0 && (
+        <Table label="BGP sessions" columns={["Peer", "Configured by", "State", "Last error"]} items={sessions}>
+          {(session) => (
+            <tr key={`${session.address} ${session.source}`}>
+              <td>{session.address}</td>
+              <td>{session.source}</td>
+              <td>
+                <span class={session.state === "Established" ? "tag good" : "tag bad"}>{session.state}</span>
+              </td>
+              <td>{session.error}</td>
+            </tr>
+          )}
+        </Table>
+      )}
+      {sessionCount > sessions.length && (
+        <p class="dim">Showing {sessions.length} sessions, starting with those that are down.</p>
+      )}
+    </section>
   );
 }
 

@@ -37,7 +37,7 @@ import {
   podEndpointName,
 } from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
-import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
+import { readyNodesOf, trimEndpointSlice, trimService } from "../kubernetes/service.ts";
 import { attachRollback } from "../rollback/attach.ts";
 import { isUnscoped } from "../v1/config.ts";
 
@@ -124,6 +124,7 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
     if (value && tooLarge) [value, found] = [placeholderOf(kind, value), [tooLarge, ...found]];
     const issues = boundedIssues(found.concat(converted.issues ?? []));
     const item = { kind, namespace, name, subject, value, issues };
+    if (usable?.kind === "EndpointSlice") return { ...item, readyNodes: readyNodesOf(usable) };
     const finalAddresses = usable?.kind === "Pod" ? finalAddressesOf(usable as PodResource) : undefined;
     if (finalAddresses !== undefined) return { ...item, finalAddresses };
     return attachRollback(item, resource, (previous) => toItem(previous, options));

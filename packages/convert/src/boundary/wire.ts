@@ -93,7 +93,7 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   // The presence of these keys has a meaning. Without Scope, the agent would assume that it has every policy.
   if (key.type === "Scope") return { namespaces: [] };
   if (key.type === "Regrouping") return true;
-  if (key.type === "ClusterCounts") return undefined;
+  if (key.type === "ClusterCounts" || key.type === "ServiceAddress") return undefined;
   // Leave a setting to the configuration loader. Without the key, the agent would silently use the default.
   if (kindOf(key) === "FelixConfiguration" && typeof value !== "string") return JSON.stringify(value);
   const repaired = key.type === "NetworkSet" && isObject(value) ? repairNetworkSet(value) : value;
@@ -154,6 +154,8 @@ function kindOf(key: Exclude<Key, { type: "PeerGroup" | "Regrouping" | "Scope" |
       return "ClusterInformation";
     case "Wireguard":
       return "Node";
+    case "ServiceAddress":
+      return "KubernetesService";
     case "Block":
       return "IPAMBlock";
     default:

@@ -46,7 +46,7 @@ interface Version {
 
 interface Entry {
   /** The item without its value. */
-  readonly item: ConvertedItem;
+  item: ConvertedItem;
   /** The serialized value, from which the item is rebuilt when it starts or stops fitting. */
   packed: string;
   readonly versions: readonly Version[];
@@ -114,8 +114,7 @@ export class BudgetLedger {
     const versions = this.#versionsOf(item);
     // An object that can never fit is not retained in full.
     for (const version of versions) version.rejectedBy = version.exceeds;
-    const packed = pack(this.#outcome(item, versions).value);
-    this.#replace(item, { item: { ...item, value: undefined }, packed, versions, owner });
+    this.#replace(item, { ...this.#retained(item, versions), versions, owner });
     return this.#outcome(item, versions);
   }
 
@@ -180,10 +179,16 @@ export class BudgetLedger {
     for (const version of [...added, ...retention.replace(removed, added)])
       if (!version.isDiscarded && retention.rejects(version)) {
         version.isDiscarded = true;
-        entryOf(version).packed = pack(this.#outcome(unpack(entryOf(version)), [version]).value);
+        Object.assign(entryOf(version), this.#retained(unpack(entryOf(version)), [version]));
       }
     for (const other of changed)
       if (other !== entry) other.owner.onChange(this.#outcome(unpack(other), other.versions));
+  }
+
+  /** Returns what an entry keeps of `item`, which excludes the contents of the rejected `versions`. */
+  #retained(item: ConvertedItem, versions: readonly Version[]): Pick<Entry, "item" | "packed"> {
+    const { value, readyNodes } = this.#outcome(item, versions);
+    return { item: { ...item, value: undefined, ...(readyNodes && { readyNodes }) }, packed: pack(value) };
   }
 
   /** Returns `item` with a placeholder and an error for each of its rejected versions. */
@@ -199,7 +204,7 @@ export class BudgetLedger {
       const subject = isPrevious ? "The previous version's" : "This object's";
       const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${item.namespace}, which is ${formatUse(count, this.budget[count])} for all its objects`;
       const issues = [overBudgetIssue(count, cause), ...(result.issues ?? [])];
-      return { ...result, value: next as RollbackResource, issues };
+      return { ...result, value: next as RollbackResource, issues, ...(result.readyNodes && { readyNodes: [] }) };
     }, item);
   }
 }

@@ -26,6 +26,8 @@ export interface ConvertedItem extends ItemKey {
   readonly isLastGood?: true;
   /** The addresses in the status of a finished pod. It no longer has them, but they name its last flows. */
   readonly finalAddresses?: readonly string[];
+  /** The nodes of an EndpointSlice's ready endpoints. They are not in `value`, so that readiness wakes no agent. */
+  readonly readyNodes?: readonly string[];
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

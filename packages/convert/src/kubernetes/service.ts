@@ -1,4 +1,5 @@
 /** Services and EndpointSlices can reach every agent, so they are reduced to the fields that verdicts depend on. */
+import { memoize } from "@bulrush/base";
 import {
   type EndpointSliceResource,
   OVER_BUDGET_LABEL,
@@ -40,6 +41,15 @@ export function trimEndpointSlice(slice: EndpointSliceResource): EndpointSliceRe
     ...(endpoints && { endpoints: endpoints.map((endpoint) => pick(endpoint, "addresses", "hostname")) }),
     ...(ports && { ports: ports.map((port) => pick(port, "name", "protocol", "port")) }),
   };
+}
+
+/** Sharing the names saves a string for every pod behind a Service. */
+const internNodeName = memoize(16_384, (name: string) => name);
+
+/** Returns the distinct nodes of the ready endpoints, with "" for no node. An endpoint is ready unless it says otherwise. */
+export function readyNodesOf({ endpoints = [] }: EndpointSliceResource): string[] {
+  const ready = endpoints.filter(({ conditions }) => conditions?.ready !== false);
+  return [...new Set(ready.map(({ nodeName }) => internNodeName(nodeName ?? "")))];
 }
 
 /**

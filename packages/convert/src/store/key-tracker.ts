@@ -118,7 +118,8 @@ export class KeyTracker {
     const updates = this.#replace(id, pairs, revision, lifetimeOf(item) ?? rejectionOf(item, issues));
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
-    const { finalAddresses } = item;
+    const { finalAddresses, readyNodes } = item;
+    if (readyNodes !== undefined) return updates.map((update) => ({ ...update, readyNodes }));
     return finalAddresses === undefined ? updates : updates.map((update) => ({ ...update, finalAddresses }));
   }
 

@@ -34,7 +34,7 @@ const ROOT = "bulrush-diagnostics";
 export const diagnostics: Command = {
   usage: ["diagnostics [FILE] [-n NAMESPACE] [--node NAME]... [--max-nodes N]"],
   description: [
-    "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the fleet's status, versions, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
+    "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the fleet's status, size, versions and features in use, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
     "The command reads no Secrets, and redacts keys, tokens and passwords. The archive does contain addresses and the names of nodes, pods and policies. Collection failures are listed in summary.json and do not affect the exit code.",
   ],
   options: [

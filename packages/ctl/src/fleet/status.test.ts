@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BGP_INFO } from "@bulrush/proto";
 import type { FleetView } from "@bulrush/proto/admin";
+import { addressServers } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 import { waitFor } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 import { runTypha } from "../testing/running-typha.ts";
@@ -62,4 +65,48 @@ test("without options, status uses the local Typha unless a cluster is named", a
   const { code, err } = await runCli(["status"], "", { TYPHA_ADMINPORT: "1" });
   assert.equal(code, 1);
   assert.match(err, /there is no kubeconfig .* nothing listens at http:\/\/localhost:1\./);
+});
+
+test("in BGP mode, status needs each node's report, and shows its sessions and problems", async (t) => {
+  const typha = await runTypha(t, { "node.json": manifest("Node", "node-a") }, { TYPHA_BGPREQUIRED: "true" });
+  const expect = (pattern: RegExp) =>
+    waitFor(String(pattern), async () => assert.match((await runCli(["status", "--admin", typha.admin])).out, pattern));
+  typha.connectAgent("node-a");
+  const bgp = startTestClient({
+    servers: addressServers(typha.addr),
+    hostname: "node-a",
+    syncer: "bgp",
+    info: BGP_INFO,
+  });
+  t.after(() => bgp.stop());
+  await expect(/is unhealthy.*error: BGPMissing: .*node-a/s);
+  const up = { address: "10.0.0.2", source: "mesh", state: "Established", error: "" };
+  const down = { address: "10.0.0.1", source: "BGPPeer tor", state: "Active", error: "Bad peer AS" };
+  bgp.reportBgp({ sessions: [...Array.from({ length: 999 }, () => up), down], problems: [] });
+  await expect(/is healthy.*999 of 1000 sessions.*warning: BGPSessionDown: .*10.0.0.1 \(BGPPeer tor: Bad peer AS\)/s);
+  const long = "\u20ac".repeat(5000);
+  bgp.reportBgp({
+    sessions: Array.from({ length: 99 }, () => ({ address: long, source: long, state: long, error: long })),
+    problems: Array.from({ length: 99 }, (_, i) => `Secret ${i} ${long}`),
+  });
+  await expect(/is unhealthy.*error: BGPProblem: On node-a: Secret 0 .*error: BGPSessionDown/s);
+  await bgp.stop();
+  await expect(/error: BGPMissing/);
+});
+
+test("status shows the cluster's size, its versions and the features that are in use now", async (t) => {
+  const egress = [{ action: "Allow", destination: { domains: ["example.com"] } }];
+  const typha = await runTypha(t, {
+    "node.json": manifest("Node", "node-a"),
+    "pool.json": manifest("IPPool", "pool", { cidr: "10.0.0.0/16", vxlanMode: "Always", ipipMode: "Never" }),
+    "policy.json": manifest("GlobalNetworkPolicy", "names", { egress }),
+  });
+  typha.connectAgent("node-a");
+  const expect = (pattern: RegExp) =>
+    waitFor(String(pattern), async () => assert.match((await runCli(["status", "--admin", typha.admin])).out, pattern));
+  await expect(
+    /1 node, 0 pods, 0 Services, 1 policy\nVersions: +typha \S+ \(1\), agent \S+ \(1\)\nFeatures: +domain names, VXLAN\n/,
+  );
+  typha.write("policy.json", manifest("GlobalNetworkPolicy", "names"));
+  await expect(/Features: +VXLAN\n/);
 });

@@ -1,4 +1,4 @@
-import { compareStrings, messageOf, printable } from "@bulrush/base";
+import { compareStrings, messageOf, pluralize, printable } from "@bulrush/base";
 import type { FleetClientsView, FleetProblem, FleetView } from "@bulrush/proto/admin";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -27,7 +27,7 @@ const DAY_MS = 86_400_000;
 export const status: Command = withOutputFormat({
   usage: ["status [-n NAMESPACE] [--clients] [--wait] [--timeout DURATION] [-o FORMAT]"],
   description: [
-    "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects and certificate expiry. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
+    "Show the Typhas with their connections and limits, missing or lagging agents, unprotected or blocked pods, rejected objects, BGP sessions and certificate expiry, and the cluster's size, versions and features in use. Each problem has a remedy. -o wide lists every problem instead of the first few of each kind.",
     "Exits with 1 if any problem is an error, if no Typha responds, or if no agent is connected. Warnings do not affect the exit code.",
     "On a standalone host, show the local agent's endpoints, failsafe ports and problems instead. A kubeconfig takes precedence, unless you set --socket or DATASTORE_TYPE=file.",
   ],
@@ -127,7 +127,10 @@ async function probe(
   return messages.map((message) => ({ severity: "error", kind: "ProbeFailed", subject: "probe", message, remedy }));
 }
 
-async function printTotals({ typhas, agents, pods, rejectedObjects }: FleetView, out: Output): Promise<void> {
+async function printTotals(
+  { typhas, agents, pods, rejectedObjects, bgp, usage }: FleetView,
+  out: Output,
+): Promise<void> {
   const { expected, connected, missing, lagging, unknown, unexpected = 0 } = agents;
   const counts = [
     expected ? `${connected - unexpected} of ${expected} connected` : `${connected} connected`,
@@ -143,8 +146,12 @@ async function printTotals({ typhas, agents, pods, rejectedObjects }: FleetView,
     Typhas: `${typhas.filter(({ report }) => report?.status.ready).length} of ${typhas.length} ready`,
     Agents: counts.join(", "),
     Pods: `${pods.running} on connected nodes, ${pods.unprotected} unprotected`,
+    ...(bgp && {
+      BGP: `${bgp.established} of ${pluralize(bgp.sessions, "session")} established, ${pluralize(bgp.nodes, "node")} reporting, ${bgp.missing} missing`,
+    }),
     Objects: `${rejectedObjects} rejected`,
     Certificates: first === undefined ? "none; TLS is disabled" : `earliest expiry ${expiry}`,
+    ...(usage && usageTotals(usage)),
   };
   const lines = Object.entries(totals).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
   await out.write(`\n${lines.join("")}\n`);
@@ -163,6 +170,20 @@ async function printTotals({ typhas, agents, pods, rejectedObjects }: FleetView,
     ];
   });
   await printRows(out, ["TYPHA", "STATE", "CONNECTIONS", "LIMIT", "PROPAGATION P99", "VERSION"], rows);
+}
+
+function usageTotals({ size, versions, features }: NonNullable<FleetView["usage"]>): Record<string, string> {
+  const counts = size && [
+    pluralize(size.nodes, "node"),
+    pluralize(size.pods, "pod"),
+    pluralize(size.services, "Service"),
+    pluralize(size.policies, "policy", "policies"),
+  ];
+  return {
+    Cluster: counts?.join(", ") ?? "unknown",
+    Versions: versions.map(({ program, version, count }) => `${program} ${version} (${count})`).join(", ") || "unknown",
+    Features: size === null ? "unknown" : features.join(", ") || "none",
+  };
 }
 
 async function printClients(clients: FleetClientsView["clients"], out: Output): Promise<void> {

@@ -18,6 +18,7 @@ export type Key =
   | ReadyFlagKey
   | WireguardKey
   | ResourceKey
+  | ServiceAddressKey
   | PeerGroupKey
   | RegroupingKey
   | ScopeKey
@@ -164,6 +165,13 @@ export interface ResourceKey {
   /** The resource's namespace. Empty for cluster-scoped kinds. */
   readonly namespace: string;
   readonly name: string;
+}
+
+/** Identifies a Service address that nodes advertise as a host route. Only the `bgp` stream has these. */
+interface ServiceAddressKey {
+  readonly type: "ServiceAddress";
+  /** A canonical /32 or /128. */
+  readonly cidr: string;
 }
 
 /** Identifies a group of equivalent workloads. A scoped stream has these instead of other hosts' workload endpoints. */

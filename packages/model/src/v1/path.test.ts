@@ -36,6 +36,7 @@ const KEYS: readonly (readonly [path: string, key: Key])[] = [
   ["/bulrush/v1/peers/aZ_-9.0", { type: "PeerGroup", name: "aZ_-9.0" }],
   ["/bulrush/v1/regrouping", { type: "Regrouping" }],
   ["/bulrush/v1/scope", { type: "Scope" }],
+  ["/bulrush/v1/service-addresses/fd00::1-128", { type: "ServiceAddress", cidr: "fd00::1/128" }],
   ["/bulrush/v1/counts", { type: "ClusterCounts" }],
   ["/calico/v1/Ready", { type: "ReadyFlag" }],
   ["/calico/v1/host/h/wireguard", { type: "Wireguard", hostname: "h" }],
@@ -75,6 +76,7 @@ describe("formatKey() and parseKey()", () => {
       Regrouping: true,
       Scope: true,
       ClusterCounts: true,
+      ServiceAddress: true,
     };
     assert.deepEqual([...new Set(KEYS.map(([, key]) => key.type))].sort(), Object.keys(types).sort());
   });

@@ -83,6 +83,8 @@ export function formatKey(key: Key): string {
       const name = key.namespace === "" ? key.name : `${key.namespace}/${key.name}`;
       return `/calico/resources/v3/projectcalico.org/${plural}/${name}`;
     }
+    case "ServiceAddress":
+      return `/bulrush/v1/service-addresses/${key.cidr.replace("/", "-")}`;
     case "PeerGroup":
       return `/bulrush/v1/peers/${key.name}`;
     case "Regrouping":
@@ -178,8 +180,10 @@ function parseResource(parts: readonly string[]): Key | undefined {
 
 const SCOPED_SINGLETONS: readonly Key[] = [{ type: "Regrouping" }, { type: "Scope" }, { type: "ClusterCounts" }];
 
-/** Parses the path of a key that only scoped streams have. */
-function parseScoped(path: string): Key | undefined {
+/** Parses the path of a key that Calico does not have. */
+function parseExtension(path: string): Key | undefined {
+  const cidr = /^\/bulrush\/v1\/service-addresses\/([\d.]+-32|[\da-f:]+-128)$/.exec(path)?.[1]?.replace("-", "/");
+  if (cidr !== undefined) return parseCidr(cidr) && { type: "ServiceAddress", cidr };
   const name = /^\/bulrush\/v1\/peers\/([\w.-]+)$/.exec(path)?.[1];
   return name === undefined ? SCOPED_SINGLETONS.find((key) => formatKey(key) === path) : { type: "PeerGroup", name };
 }
@@ -189,7 +193,7 @@ function parseScoped(path: string): Key | undefined {
  * may be empty. As in Calico, the leading slash is optional except in v3 resource paths and the ready flag.
  */
 export function parseKey(path: string): Key | undefined {
-  if (path.startsWith("/bulrush/")) return parseScoped(path);
+  if (path.startsWith("/bulrush/")) return parseExtension(path);
   // The only key path segment that may be empty is the namespace of a global policy.
   if (path.endsWith("/") || (path.indexOf("//") >= 0 && !/^\/?calico\/v1\/policy\/[A-Z][A-Za-z]+\/\/[^/]+$/.test(path)))
     return undefined;

@@ -24,6 +24,8 @@ export interface Update {
   readonly isTerminating?: boolean;
   /** If a pod's endpoint is deleted because the pod has finished, the addresses in its status. Not sent to agents. */
   readonly finalAddresses?: readonly string[];
+  /** For an EndpointSlice, the nodes of its ready endpoints; "" stands for no node. Not sent to agents. */
+  readonly readyNodes?: readonly string[];
   /** Why `value` is a policy's fallback rather than the policy as written. It is not sent to agents. */
   readonly rejection?: string;
   /** The invalid value that an agent received, if `value` is its fallback. */

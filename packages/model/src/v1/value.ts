@@ -247,6 +247,11 @@ const wireguard = object({
 });
 export type Wireguard = Infer<typeof wireguard>;
 
+const serviceAddress = object({
+  /** The sorted names of the nodes that advertise the address. Absent if every node does. */
+  nodes: list(string(nonEmpty)),
+});
+
 const peerGroup = object(
   {
     labels: expected(labelMap),
@@ -318,6 +323,7 @@ export const V1_VALUE_SCHEMAS = {
   ReadyFlag: boolean,
   Wireguard: wireguard,
   Resource: anyResource,
+  ServiceAddress: serviceAddress,
   PeerGroup: peerGroup,
   Regrouping: boolean,
   Scope: scope,

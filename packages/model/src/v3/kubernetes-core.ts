@@ -119,7 +119,7 @@ export const endpointSliceFields = {
   endpoints: list(
     object({
       addresses: list(string()),
-      /** Validated but not used: policy rules match the endpoints of a Service whether or not they are ready. */
+      /** Used only for BGP: policy rules match the endpoints of a Service whether or not they are ready. */
       conditions: object({ ready: boolean, serving: boolean, terminating: boolean }),
       hostname: string(),
       nodeName: string(),

@@ -7,11 +7,12 @@ import type { TyphaConfig } from "../config/typha-table.ts";
 import { certificateViews } from "../fleet/certificates.ts";
 import { Fleet } from "../fleet/fleet.ts";
 import type { History } from "../fleet/history.ts";
+import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { TyphaService } from "../rebalance/typha-service.ts";
 import { staticReplicas, type TyphaReplica } from "../rebalance/typha-endpoints.ts";
 import type { TlsFiles } from "../server/tls-material.ts";
 import type { AdminViews } from "./admin-api.ts";
-import { type Components, loadView } from "./views.ts";
+import { type Components, loadView, storedProblems } from "./views.ts";
 
 interface FleetComponents extends Components {
   readonly config: TyphaConfig;
@@ -42,10 +43,9 @@ export function createFleet(components: FleetComponents) {
         report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },
         clients: views.clients().clients,
         rejected: server.rejectedClients(),
-        objects: objectViews([
-          ...components.datastore.manifestProblems,
-          ...pipelines.flatMap((each) => each.problems()),
-        ]),
+        objects: objectViews(storedProblems(components)),
+        ...(felix.cache.wasInSync && { usage: storedUsage(felix, nodes.count ?? 0) }),
+        ...(config.BGPRequired && { requiresBgp: true }),
         unconfirmed: unconfirmedViews(pipelines.flatMap((each) => [...each.unconfirmed.values()])),
         staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
       };
@@ -91,6 +91,12 @@ async function listReplicas(
   const hasService = isInCluster === true || config.ConnectionRebalancingMode === "kubernetes";
   if (config.Peers.length === 0 && hasService) return service.list(signal);
   return staticReplicas(config.Peers);
+}
+
+function storedUsage(felix: Pipeline, nodes: number): NonNullable<PeerState["usage"]> {
+  const { workloadEndpoints: pods, hostEndpoints, policies, tiers } = must(felix.stream.scopes, "scopes").counts;
+  const services = felix.kinds().find(({ kind }) => kind === "KubernetesService")?.keys ?? 0;
+  return { size: { nodes, pods, services, hostEndpoints, policies, tiers }, features: felix.features.list() };
 }
 
 const MAX_UNCONFIRMED = 1000;

@@ -2,6 +2,7 @@ import { type Clock, compareStrings } from "@bulrush/base";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
 import { type HealthAggregator, programVersion } from "@bulrush/service";
+import type { BgpFeed } from "../bgp/bgp-feed.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { LiveLimits } from "../config/live-limits.ts";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
@@ -25,6 +26,7 @@ export interface Components {
   readonly pipelines: readonly Pipeline[];
   readonly server: SyncServer;
   readonly nodes: NodeCounter;
+  readonly bgp: BgpFeed;
   readonly balancer: Balancer | undefined;
   readonly limits: LiveLimits;
   readonly stopping: AbortSignal;
@@ -55,9 +57,8 @@ export function adminViews(components: Components): AdminViews {
 }
 
 function statusView(components: Components, startedAt: string): StatusView {
-  const { health, settings, datastore, pipelines, limits, stopping } = components;
+  const { health, settings, datastore, limits, stopping } = components;
   const { live, ready, text } = health.summary();
-  const problems = [...datastore.manifestProblems, ...pipelines.flatMap((pipeline) => pipeline.problems())];
   const startupState = datastore.problem === undefined ? "running" : "starting";
   return {
     name: settings.serverName,
@@ -70,8 +71,13 @@ function statusView(components: Components, startedAt: string): StatusView {
     ...loadView(components),
     limits: limits.view(),
     // Remove duplicates, because syncers that watch the same resource kind report the same problems.
-    problems: [...new Set(problems.map(problemLine))],
+    problems: [...new Set(storedProblems(components).map(problemLine))],
   };
+}
+
+/** Returns the current problems with stored resources. */
+export function storedProblems({ datastore, pipelines, bgp }: Components): Problem[] {
+  return [...datastore.manifestProblems, ...[...pipelines, bgp].flatMap((each) => each.problems())];
 }
 
 /** Returns the part of the status that describes the connections and their limit. */
@@ -135,15 +141,17 @@ function clientView(
     sentSequence: progress.sentSequence,
     appliedSequence: progress.appliedSequence ?? null,
     ...(progress.protection && { protection: progress.protection }),
-    ...(nodeReport && {
-      nodeReport: {
-        flowLogs: nodeReport.flowLogs,
-        unprotectedPods: nodeReport.unprotectedPods,
-        rejected: nodeReport.rejected,
-        omitted: nodeReport.omitted,
-        ...(nodeReport.notices && { notices: nodeReport.notices }),
-      },
-    }),
+    ...(nodeReport?.bgp && { bgp: nodeReport.bgp }),
+    ...(nodeReport &&
+      !nodeReport.bgp && {
+        nodeReport: {
+          flowLogs: nodeReport.flowLogs,
+          unprotectedPods: nodeReport.unprotectedPods,
+          rejected: nodeReport.rejected,
+          omitted: nodeReport.omitted,
+          ...(nodeReport.notices && { notices: nodeReport.notices }),
+        },
+      }),
     unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),
     lagMs: Math.round(progress.lagMs),
     bytesSent: progress.bytesSent,

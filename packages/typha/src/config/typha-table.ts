@@ -131,6 +131,11 @@ export const TYPHA_TABLE = {
     type: text("path"),
     doc: "File with the secret that callers must present in the path `/validate/TOKEN`. Without this file, the webhook accepts any caller and checks each object alone, without the cluster's state.",
   },
+  BGPRequired: {
+    type: bool(),
+    default: false,
+    doc: "Whether every node that should run an agent must also run `bulrush-bgp` for the fleet to be healthy. The chart sets it in BGP mode.",
+  },
   AgentNodeSelector: {
     type: text(),
     default: "kubernetes.io/os != 'windows'",

@@ -8,6 +8,7 @@ import { AddressHistory } from "@bulrush/verdict/history";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
+import { FeaturesInUse } from "../fleet/features-in-use.ts";
 import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
@@ -54,6 +55,8 @@ export class Pipeline {
   readonly consumer: SyncerConsumer;
   /** The policies with a pending or expired change, by key path. */
   readonly unconfirmed: Map<string, Update> = new Map();
+  /** Empty unless this is the Felix stream. */
+  readonly features: FeaturesInUse = new FeaturesInUse();
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #startedAtMs: number;
@@ -106,6 +109,7 @@ export class Pipeline {
       callbacks: {
         onUpdates: (updates) => {
           for (const update of updates) {
+            if (type === "felix") this.features.onUpdate(update);
             if (rollbackOf(update)) this.unconfirmed.set(update.path, update);
             else if (update.key.type === "Policy") this.unconfirmed.delete(update.path);
           }

@@ -203,6 +203,10 @@ export class ScopedStreams {
       this.#scheduleTick();
   }
 
+  get counts(): ScopeIndex["stats"] {
+    return this.#index.stats;
+  }
+
   get #hasNews(): boolean {
     return this.#wasInSync && (this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats));
   }

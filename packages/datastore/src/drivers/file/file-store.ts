@@ -134,7 +134,7 @@ export class FileStore {
   #digestOf(item: Packed<ConvertedItem>): Digest {
     const cached = this.#digests.get(item);
     if (cached !== undefined) return cached;
-    const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood]);
+    const text = JSON.stringify([item.packed ?? item.value ?? null, item.issues, item.isLastGood, item.readyNodes]);
     const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
     this.#digests.set(item, digest);
     return digest;
