@@ -10,7 +10,14 @@ import {
   startPrometheus,
 } from "../harness/real-cluster/health.ts";
 import { expectHelmTestToObserve } from "../harness/real-cluster/helm-test.ts";
-import { addNodes, install, type Network, skipWithoutRoot, waitForRollout } from "../harness/real-cluster/install.ts";
+import {
+  addNodes,
+  install,
+  isBuiltIn,
+  type Network,
+  skipWithoutRoot,
+  waitForRollout,
+} from "../harness/real-cluster/install.ts";
 import {
   drainTyphaNode,
   enforce,
@@ -61,7 +68,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   if (network === "ptp") await survivesWrongPluginDirectory(cluster);
   // `cniGate` keeps pods from starting after a reboot until policy is enforced. Enable it explicitly only for
   // third-party CNI plugins, to verify that Bulrush networking turns it on by default.
-  const gate = network === "bulrush" ? "" : ",cniGate.enabled=true";
+  const gate = isBuiltIn(network) ? "" : ",cniGate.enabled=true";
   const rolloutConnections = await reconfigureUnderTraffic(cluster, `monitoring.enabled=true${gate}`);
   await startPrometheus(cluster);
   paths += await checkPolicies(cluster, "nftables");

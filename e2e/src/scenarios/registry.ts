@@ -2,6 +2,7 @@ import { adopt } from "./adopt/scenario.ts";
 import { agentChaos } from "./agent-chaos/scenario.ts";
 import { agentKill } from "./agent-kill.ts";
 import { bareHost } from "./bare-host.ts";
+import { bgp } from "./bgp/scenario.ts";
 import { cluster } from "./cluster.ts";
 import { coldStart } from "./cold-start.ts";
 import { conformance } from "./conformance.ts";
@@ -76,6 +77,7 @@ export const SCENARIOS: readonly Scenario[] = [
   hostileNode,
   mistakes,
   adopt,
+  bgp,
   fleet,
   guides,
   release,

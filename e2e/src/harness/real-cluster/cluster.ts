@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import { CACHE, progress } from "./cache.ts";
 import { Cgroup } from "./cgroups.ts";
 import { type CniNetwork, type Member, POD_NETWORKS, type PodNetwork } from "./cni.ts";
@@ -44,6 +45,7 @@ export class Cluster {
   });
   readonly #environment: Record<string, string>;
   readonly #imageStore: string;
+  readonly #otherHosts: Sandbox[] = [];
   #nodesAdded = 0;
   /** Each node's third-party pod network. Empty until `installCni()` has run. */
   readonly #cni = new Map<ClusterNode, { readonly network: PodNetwork; readonly member: Member }>();
@@ -70,10 +72,20 @@ export class Cluster {
 
   /** Ends all processes and removes all cgroups and files. */
   async stop(): Promise<void> {
-    await Promise.all([this.controlPlane, ...this.nodes.map((node) => node.sandbox)].map((sandbox) => sandbox.stop()));
+    const sandboxes = [this.controlPlane, ...this.#otherHosts, ...this.nodes.map((node) => node.sandbox)];
+    await Promise.all(sandboxes.map((sandbox) => sandbox.stop()));
     this.#janitor.stdin.end();
     await once(this.#janitor, "exit");
     assert.equal(this.#janitor.exitCode, 0, `Failed to remove ${this.directory} or its cgroups`);
+  }
+
+  /** Starts a machine that is not a node. Its `eth0` is down, and is linked to a device called `name` on `neighbor`. */
+  async addHost(name: string, neighbor: Sandbox): Promise<Sandbox> {
+    const host = new Sandbox(join(this.directory, name), this.#environment);
+    this.#otherHosts.push(host);
+    await host.start(this.#cgroup.child(name));
+    await execa`nsenter --net --target ${neighbor.pid} ip link add ${name} up type veth peer name eth0 netns ${host.pid}`;
+    return host;
   }
 
   /** Adds nodes named `node-1`, `node-2` and so on, and waits until they have registered. */
@@ -90,7 +102,7 @@ export class Cluster {
     progress(`Starting ${node.name}`);
     await node.provision(this.#imageStore);
     await node.boot(this.#cgroup, "");
-    await this.#podCidrs(node);
+    await this.podCidrs(node);
   }
 
   /** Powers off a node, and deletes its pods and its Node. Its name is not used again. */
@@ -123,7 +135,7 @@ export class Cluster {
     const network = POD_NETWORKS[name];
     const binaries = quote(join(await runtimePackages(), "usr/lib/cni"));
     for (const node of this.nodes.filter((candidate) => !this.#cni.has(candidate))) {
-      const member = { addresses: node.addresses, podCidrs: await this.#podCidrs(node) };
+      const member = { addresses: node.addresses, podCidrs: await this.podCidrs(node) };
       this.#cni.set(node, { network, member });
       node.sandbox.write("10-lab.conflist", network.configuration(member));
       await node.sandbox.shell(`
@@ -148,7 +160,8 @@ export class Cluster {
     await this.wait(`jsonpath={.status.readyReplicas}=${replicas}`, "--namespace=kube-system", "deployment/coredns");
   }
 
-  #podCidrs({ name }: ClusterNode): Promise<string[]> {
+  /** Waits until the node has registered, and returns its IPv4 and IPv6 pod CIDR. */
+  podCidrs({ name }: ClusterNode): Promise<string[]> {
     return waitFor(
       `${name} to register`,
       async () => {

@@ -5,7 +5,7 @@ import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
-import { BULRUSH_PODS, type Network } from "./install.ts";
+import { BULRUSH_PODS, isBuiltIn, type Network } from "./install.ts";
 import { REPOSITORY } from "../paths.ts";
 
 /** Fails if a current Typha or agent pod has restarted or has logged anything but an info line. */
@@ -22,7 +22,7 @@ export async function expectQuietLogs(cluster: Cluster): Promise<void> {
  */
 export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
   // Bit numbers from linux/capability.h.
-  const agent = (1 << 12) | (network === "bulrush" ? 1 << 1 : 0);
+  const agent = (1 << 12) | (isBuiltIn(network) ? 1 << 1 : 0);
   for (const [workload, mask] of Object.entries({ "deployment/calico-typha": 0, "daemonset/bulrush-agent": agent })) {
     const status = await cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "cat", "/proc/1/status");
     for (const set of ["CapEff", "CapBnd"]) assert.match(status, new RegExp(`^${set}:\\s0*${mask.toString(16)}$`, "m"));

@@ -231,14 +231,14 @@ async function pruneCaches(builder: string): Promise<void> {
 }
 
 /**
- * Returns a containerd data directory with BusyBox, CoreDNS and, if `withBulrush`, the images of Typha and the agent.
- * `withBgp` adds the BGP image. The directory is cached by the hash of the build context.
+ * Returns a containerd data directory with BusyBox, CoreDNS and, if `withBulrush`, Bulrush's images. It is cached by
+ * the hash of the build context.
  */
-export async function buildImageStore(withBulrush: boolean, withBgp: boolean): Promise<string> {
+export async function buildImageStore(withBulrush: boolean): Promise<string> {
   const builder = await builderDirectory();
   const files = withBulrush ? readBuildContext() : new Map<string, Buffer>();
-  const targets = withBulrush ? ["typha", "agent", ...(withBgp ? ["bgp"] : [])] : [];
-  if (targets.includes("bgp")) await buildAptImage(builder);
+  const targets = withBulrush ? ["typha", "agent", "bgp"] : [];
+  if (withBulrush) await buildAptImage(builder);
   const coredns = await corednsBinary();
   const inputs = [builder, coredns, REGISTRY, BUSYBOX_IMAGE, COREDNS_IMAGE, TAG, ...targets, ...[...files].flat()];
   const store = await cached(withBulrush ? "images" : "third-party-images", inputs, (directory) =>

@@ -3,10 +3,15 @@ import { CNI_NETWORKS, type CniNetwork } from "./cni.ts";
 import { DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
 
-/** The pod network provider: an existing CNI plugin, or Bulrush with `networking.enabled`. */
-export type Network = CniNetwork | "bulrush";
+/** The pod network provider: an existing CNI plugin, or Bulrush with VXLAN (`bulrush`) or with BGP. */
+export type Network = CniNetwork | "bulrush" | "bgp";
 
-export const NETWORKS: readonly Network[] = [...CNI_NETWORKS, "bulrush"];
+export const NETWORKS: readonly Network[] = [...CNI_NETWORKS, "bulrush", "bgp"];
+
+/** Returns whether Bulrush provides the pod network. */
+export function isBuiltIn(network: Network): network is Exclude<Network, CniNetwork> {
+  return network === "bulrush" || network === "bgp";
+}
 
 /** kubectl arguments that select Typha's and the agents' pods. */
 export const BULRUSH_PODS: readonly string[] = [
@@ -22,19 +27,32 @@ export function skipWithoutRoot(): string | false {
 /** Adds nodes to the cluster. Also configures a third-party CNI plugin, unless Bulrush provides the pod network. */
 export async function addNodes(cluster: Cluster, network: Network, count: number): Promise<void> {
   await cluster.addNodes(count);
-  if (network !== "bulrush") await cluster.installCni(network);
+  if (!isBuiltIn(network)) await cluster.installCni(network);
+}
+
+/** Runs the guides' `helm install` command for the network, with additional `flags`. */
+export async function installChart(cluster: Cluster, network: Network, flags = ""): Promise<void> {
+  if (network === "bgp") await followGuide(cluster, "install-bgp", { flags });
+  else await followGuide(cluster, network === "bulrush" ? "install-networking" : "install", { flags });
 }
 
 /** Installs Bulrush and runs `helm test`, as the install guide describes. Then waits for the cluster's DNS. */
 export async function install(cluster: Cluster, network: Network): Promise<void> {
-  await followGuide(cluster, network === "bulrush" ? "install-networking" : "install");
+  await installChart(cluster, network);
   await followGuide(cluster, "verify");
   await cluster.wait("condition=Ready", "nodes", "--all");
   await cluster.waitForDns();
 }
 
-/** Waits until every Typha and agent pod is up to date and available. */
+/** Waits until every Typha, agent and BGP pod is up to date and available. */
 export async function waitForRollout(cluster: Cluster): Promise<void> {
-  for (const workload of ["deployment/calico-typha", "daemonset/bulrush-agent"])
+  const bgp = await cluster.kubectl(
+    "get",
+    "--namespace=kube-system",
+    "daemonset/bulrush-bgp",
+    "--ignore-not-found",
+    "--output=name",
+  );
+  for (const workload of ["deployment/calico-typha", "daemonset/bulrush-agent", ...(bgp === "" ? [] : [bgp])])
     await cluster.kubectl("rollout", "status", "--namespace=kube-system", `--timeout=${DEADLINE_SECONDS}s`, workload);
 }

@@ -11,7 +11,7 @@ import type { Cluster } from "./cluster.ts";
 import { DNS_PODS } from "./coredns.ts";
 import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
-import { BULRUSH_PODS, type Network, waitForRollout } from "./install.ts";
+import { BULRUSH_PODS, isBuiltIn, type Network, waitForRollout } from "./install.ts";
 import { assertOutcomes, expectTraffic, listPaths, probePaths } from "./traffic.ts";
 import { createPods, isolate, type Policy, pod, setPolicy } from "./workloads.ts";
 
@@ -148,7 +148,8 @@ const NODE_INVENTORY = `
 export async function uninstall(cluster: Cluster, network: Network): Promise<void> {
   await enforce(cluster, "deny");
   await followGuide(cluster, "uninstall");
-  const ours = network === "bulrush" ? /cali|bulrush|proto 80|\/cni\// : /cali|bulrush|proto 80/;
+  // The agent's routes have protocol 80, and BIRD's have protocol 12.
+  const ours = isBuiltIn(network) ? /cali|bulrush|proto (80|12)|\/cni\// : /cali|bulrush|proto 80/;
   for (const node of cluster.nodes) {
     const left = (await node.sandbox.shell(NODE_INVENTORY)).split("\n").filter((line) => ours.test(line));
     assert(left.length === 0, `The uninstall left on ${node.name}:\n${left.join("\n")}`);
@@ -169,7 +170,7 @@ export async function uninstall(cluster: Cluster, network: Network): Promise<voi
   );
 
   progress("Checking new pods after the uninstall");
-  if (network === "bulrush") await cluster.installCni("ptp");
+  if (isBuiltIn(network)) await cluster.installCni("ptp");
   else await expectTraffic(cluster, "none");
   await cluster.kubectl("delete", "pods", "--all");
   // After a change of network, the old CoreDNS pods have addresses that the new network considers free.

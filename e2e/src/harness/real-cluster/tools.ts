@@ -119,6 +119,11 @@ export function runtimePackages(): Promise<string> {
   return unpackedDebianPackages("runtime", packages);
 }
 
+/** Returns the root directory of the unpacked FRR and its libraries. Installing the package would start FRR. */
+export function frrPackages(): Promise<string> {
+  return unpackedDebianPackages("frr", ["frr", "libc-ares2", "libjson-c5", "libreadline8", "libyang2"]);
+}
+
 function unpackedDebianPackages(name: string, packages: readonly string[]): Promise<string> {
   return cached(name, packages, (directory) => unpackDebianPackages(directory, packages));
 }

@@ -18,8 +18,8 @@ import { CLUSTER_IPS, HOST_PORT, NODE_PORT, ALLOWED_EXTERNAL_HOST, type Policy, 
  */
 type Expectation = Partial<Record<Policy, "open" | "dropped">>;
 
-const ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "open" };
-const NOT_ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "dropped" };
+export const ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "open" };
+export const NOT_ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "dropped" };
 const ALWAYS_OPEN: Expectation = { none: "open", deny: "open", allow: "open" };
 
 /** A pod or host from which connections originate. */
@@ -39,7 +39,7 @@ export interface Path {
   readonly expected: Expectation;
 }
 
-type Destination = readonly [name: string, addresses: readonly string[], port: number];
+export type Destination = readonly [name: string, addresses: readonly string[], port: number];
 
 interface Pod {
   readonly metadata: { name: string };
@@ -62,7 +62,8 @@ export async function enterPod(cluster: Cluster, name: string): Promise<readonly
   return podSource(cluster, await cluster.get<Pod>("pod", name)).enter;
 }
 
-function between(source: Source, destinations: readonly Destination[], expected: Expectation): Path[] {
+/** Returns the IPv4 and the IPv6 path from `source` to each destination. */
+export function between(source: Source, destinations: readonly Destination[], expected: Expectation): Path[] {
   return destinations.flatMap(([name, addresses, port]) =>
     ([0, 1] as const).map((family) => {
       const host = addresses[family] ?? assert.fail(`${name} is not dual-stack`);
@@ -130,9 +131,16 @@ interface PathResult {
   readonly outcomes: Outcomes;
 }
 
-/** Probes all network paths in parallel: once, or ten times a second for as long as `action` runs. */
-export async function probePaths(paths: readonly Path[], action?: () => Promise<unknown>): Promise<PathResult[]> {
-  const prober = [process.execPath, join(import.meta.dirname, "prober.ts"), action === undefined ? "once" : "repeat"];
+/**
+ * Probes all network paths in parallel: once, or ten times a second for as long as `action` runs. `script` selects
+ * another prober and its first arguments.
+ */
+export async function probePaths(
+  paths: readonly Path[],
+  action?: () => Promise<unknown>,
+  script: readonly string[] = [join(import.meta.dirname, "prober.ts"), action === undefined ? "once" : "repeat"],
+): Promise<PathResult[]> {
+  const prober = [process.execPath, ...script];
   const probers = [...Map.groupBy(paths, (path) => path.source)].map(([source, group]) => {
     const child = execa({
       reject: false,

@@ -87,7 +87,8 @@ export type Policy = "none" | "deny" | "allow";
 
 /** Returns a NetworkPolicy peer that selects the pods of `app`. */
 export const appPeer = (app: string): object => ({ podSelector: { matchLabels: { app } } });
-const hostPeers = ([ipv4, ipv6]: DualStack): object[] =>
+/** Returns the NetworkPolicy peers that match a host's addresses. */
+export const hostPeers = ([ipv4, ipv6]: DualStack): object[] =>
   [`${ipv4}/32`, `${ipv6}/128`].map((cidr) => ({ ipBlock: { cidr } }));
 
 const allowRules = (port: string | number): object => ({

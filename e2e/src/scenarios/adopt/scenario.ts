@@ -8,6 +8,8 @@ import { followGuide } from "../../harness/real-cluster/guide.ts";
 import {
   addNodes,
   BULRUSH_PODS,
+  installChart,
+  isBuiltIn,
   type Network,
   skipWithoutRoot,
   waitForRollout,
@@ -49,11 +51,11 @@ async function waitForFleet(cluster: Cluster): Promise<void> {
 
 /** Records the application's traffic, and checks that the record survives a restart of every Typha and agent. */
 async function observe(cluster: Cluster, application: Application, network: Network): Promise<void> {
-  if (network === "bulrush") await followGuide(cluster, "install-networking");
+  if (isBuiltIn(network)) await installChart(cluster, network);
   await application.start();
   await application.whileConnected(async () => {
     // On another CNI plugin's network, the pods and the long-lived connection are older than Bulrush.
-    if (network !== "bulrush") await followGuide(cluster, "install");
+    if (!isBuiltIn(network)) await installChart(cluster, network);
     await waitForFleet(cluster);
     progress("Observing the traffic, and a scheduled run of the CronJob");
     await application.expect("refused", [UNANSWERED], CALL_TIMEOUT);

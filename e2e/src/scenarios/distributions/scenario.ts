@@ -5,7 +5,7 @@ import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { type HostLayout, STANDARD_LAYOUT } from "../../harness/real-cluster/host-layout.ts";
-import { type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { isBuiltIn, type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import type { ClusterNode } from "../../harness/real-cluster/node.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "../scenario.ts";
@@ -99,7 +99,7 @@ export const distributions: Scenario = {
         progress(`Stage: ${name}`);
         await cluster.addNodes(1, stage.layout);
         const node = cluster.nodes[0] ?? assert.fail();
-        if (stage.network !== "bulrush") await cluster.installCni(stage.network);
+        if (!isBuiltIn(stage.network)) await cluster.installCni(stage.network);
         await node.sandbox.shell(stage.prepare ?? "");
         await expectLayout(node);
         await (name === "gitops" ? deployWithRenders(cluster, node) : installValues(cluster, node, name, stage));

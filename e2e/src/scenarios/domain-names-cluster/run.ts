@@ -5,8 +5,7 @@ import { CLUSTER_DNS, CONTROL_PLANE } from "../../harness/real-cluster/addresses
 import { progress } from "../../harness/real-cluster/cache.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
-import { followGuide } from "../../harness/real-cluster/guide.ts";
-import { addNodes, type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { addNodes, installChart, type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { NODE_LOCAL_DNS, nodeLocalCorefile, nodeLocalScript } from "../../harness/real-cluster/node-local-dns.ts";
 import { type ProxyMode, skipWithoutIpvs } from "../../harness/real-cluster/node.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
@@ -169,7 +168,7 @@ async function setUp(cluster: Cluster, network: Network, names: number): Promise
   await addNodes(cluster, network, 2);
   const extraEnv = JSON.stringify([{ name: "FELIX_DNSTRUSTEDSERVERS", value: TRUSTED_SERVERS.join() }]);
   const flags = `--set-json 'agent.extraEnv=${extraEnv}'`;
-  await followGuide(cluster, network === "bulrush" ? "install-networking" : "install", { flags });
+  await installChart(cluster, network, flags);
   await cluster.waitForDns();
   const closedPaths = await deploy(cluster, names);
   await cluster.apply(POLICY);

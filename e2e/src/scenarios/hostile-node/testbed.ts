@@ -7,8 +7,7 @@ import { waitFor } from "@bulrush/testkit";
 import type { DualStack } from "../../harness/real-cluster/addresses.ts";
 import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
-import { followGuide } from "../../harness/real-cluster/guide.ts";
-import { addNodes, BULRUSH_PODS, type Network } from "../../harness/real-cluster/install.ts";
+import { addNodes, BULRUSH_PODS, installChart, isBuiltIn, type Network } from "../../harness/real-cluster/install.ts";
 import { CLUSTER_IPS, NODE_PORT, pod } from "../../harness/real-cluster/workloads.ts";
 import { familyOf, Host, type Link } from "./host.ts";
 import { assertNone, type Probe, Probes } from "./probes.ts";
@@ -86,9 +85,8 @@ async function install(cluster: Cluster, network: Network): Promise<void> {
   }
   const values = ["typha.replicas=1", String.raw`typha.nodeSelector.kubernetes\.io/hostname=node-2`];
   // This gives agents the widest permissions that the chart has.
-  if (network !== "bulrush") values.push("agent.tunnelAddresses=true");
-  const step = network === "bulrush" ? "install-networking" : "install";
-  await followGuide(cluster, step, { flags: `--set '${values.join()}'` });
+  if (!isBuiltIn(network)) values.push("agent.tunnelAddresses=true");
+  await installChart(cluster, network, `--set '${values.join()}'`);
   await cluster.wait("condition=Ready", "nodes", "--all");
   await cluster.apply(...Object.entries(PODS).map(([name, node]) => pod(name, node)), {
     apiVersion: "v1",

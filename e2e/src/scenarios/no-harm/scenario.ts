@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { progress } from "../../harness/real-cluster/cache.ts";
-import { addNodes, install, NETWORKS, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { addNodes, install, isBuiltIn, NETWORKS, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "../scenario.ts";
 import { MODES, type Mode } from "./policies.ts";
@@ -50,10 +50,10 @@ export const noHarm: Scenario = {
     const figures: Record<string, number> = {};
     // Bulrush's network does not exist without Bulrush. It uses the ptp plugin, so it is compared with that network.
     let ptpBaseline: Observation[] | undefined;
-    for (const network of selected === undefined ? NETWORKS : [selected]) {
+    for (const network of selected === undefined ? NETWORKS.filter((name) => name !== "bgp") : [selected]) {
       progress(`Network: ${network}`);
       let targets: Target[];
-      if (network === "bulrush") {
+      if (isBuiltIn(network)) {
         const baseline =
           ptpBaseline ??
           (await withCluster(async (cluster) => {

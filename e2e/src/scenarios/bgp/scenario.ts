@@ -1,0 +1,66 @@
+import { progress } from "../../harness/real-cluster/cache.ts";
+import type { Cluster } from "../../harness/real-cluster/cluster.ts";
+import { followGuide } from "../../harness/real-cluster/guide.ts";
+import { installChart, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
+import { enforce, uninstall } from "../../harness/real-cluster/lifecycle.ts";
+import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
+import { deployWorkloads } from "../../harness/real-cluster/workloads.ts";
+import { LimitError, type Scenario, type ScenarioFigures } from "../scenario.ts";
+import { expectTopology, joinNode, loseNode, REFLECTOR, refuseCapturingRoutes, refusePodsAsPeers } from "./peering.ts";
+import { expectNodeStatus, expectStatus, reportMissingSecret } from "./reports.ts";
+import { PASSWORD, ROUTER, Router } from "./router.ts";
+import { advertiseServices, deployWeb, expectOutsideTraffic, moveEndpoints } from "./services.ts";
+import { upgradeUnderTraffic } from "./upgrade.ts";
+
+const LIMITS = { newNodeMs: 2000, endpointMs: 2000, deadNodeMs: 1000 };
+
+async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigures> {
+  const [router] = await Promise.all([Router.start(cluster), cluster.addNodes(3)]);
+  await installChart(cluster, "bgp");
+  await followGuide(cluster, "bgp-router", { variables: { ROUTER: ROUTER[0], ROUTER_V6: ROUTER[1], PASSWORD } });
+  await advertiseServices(cluster);
+  await deployWeb(cluster);
+  await deployWorkloads(cluster);
+
+  await expectTopology(cluster, router, "mesh");
+  await refuseCapturingRoutes(cluster, router);
+  await refusePodsAsPeers(cluster);
+  let paths = await expectOutsideTraffic(cluster, router);
+  paths += await enforce(cluster, "none");
+  await expectNodeStatus(cluster);
+  // Three nodes have three peers each, in two IP families.
+  await reportMissingSecret(cluster, 18);
+
+  await followGuide(cluster, "bgp-reflector", { node: REFLECTOR });
+  await expectTopology(cluster, router, "reflector");
+  const endpointMs = await moveEndpoints(cluster, router);
+  const joined = await joinNode(cluster, router);
+  await expectTopology(cluster, router, "reflector");
+  const deadNodeMs = await loseNode(cluster, router);
+  const times = { endpointMs, ...joined, deadNodeMs };
+  progress(`Times: ${JSON.stringify(times)}`);
+
+  await expectTopology(cluster, router, "reflector");
+  await expectStatus(cluster, / 14 of 14 sessions established/, /exit 0$/);
+  paths += await expectOutsideTraffic(cluster, router);
+  paths += await enforce(cluster, "allow");
+  const upgradePackets = await upgradeUnderTraffic(cluster, router, quick ? 500 : 10_000);
+  if (!quick) await followGuide(cluster, "verify");
+  await uninstall(cluster, "bgp");
+  return { paths, ...times, upgradePackets };
+}
+
+export const bgp: Scenario = {
+  name: "bgp",
+  summary: "BGP on a real cluster with an FRR router: mesh, reflector, Services, BFD and an upgrade without loss",
+  outsideLab: true,
+  skip: skipWithoutRoot,
+  async run({ quick }) {
+    const figures = await withCluster((cluster) => checkBgp(cluster, quick));
+    // The short form also runs on busy machines, so it only prints the times.
+    for (const [name, limit] of quick ? [] : Object.entries(LIMITS))
+      if (!(Number(figures[name]) <= limit))
+        throw new LimitError(`${name} is ${figures[name]}, above the limit of ${limit}`, figures);
+    return figures;
+  },
+};
