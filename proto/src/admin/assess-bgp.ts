@@ -64,7 +64,7 @@ function reportedProblems(reports: ReadonlyMap<string, BgpReport>): FleetProblem
       severity: "error",
       kind: "BGPProblem",
       subject: nodes[0] ?? "",
-      message: `On ${formatList(nodes)}: ${text}`,
+      message: `On ${nodes.length > 1 ? "nodes" : "node"} ${formatList(nodes)}: ${text}`,
       remedy: "Correct the object that the message names, or read the logs of the node's bulrush-bgp pod",
     };
   });

@@ -40,7 +40,21 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     isClean: true,
     protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
   }),
-  "node-report-notices": roundTrip({
+  "node-report-bgp": roundTrip({
+    type: "node-report",
+    flowLogs: false,
+    unprotectedPods: 0,
+    rejected: [],
+    omitted: 0,
+    bgp: {
+      sessions: [{ address: "a", source: "m", state: "s", error: "" }],
+      problems: ["p"],
+      sessionCount: 3,
+      establishedCount: 2,
+      problemCount: 1,
+    },
+  }),
+  "node-report-notices": decodeOnly({
     type: "node-report",
     flowLogs: false,
     unprotectedPods: 0,

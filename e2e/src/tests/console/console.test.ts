@@ -144,6 +144,19 @@ test("markup in names and URLs is shown as text", { skip }, async (t) => {
   }
 });
 
+test("the node page shows the BGP sessions and problems that another Typha received", { skip }, async (t) => {
+  const client = fixture.connect("elm", "bulrush-bgp", "bgp");
+  t.after(() => client.stop());
+  const sessions = [
+    { address: "fd00::2", source: "mesh", state: "Established", error: "" },
+    { address: "192.0.2.1", source: "BGPPeer rack-1", state: "Active", error: HOSTILE },
+  ];
+  client.reportBgp({ sessions, problems: ["BGPPeer rack-2: Secret bgp does not exist"] });
+  await openPage("#/node?name=elm");
+  await waitForText(page, /Secret bgp does not exist[\s\S]*BGP sessions \(1 of 2 established\)/);
+  assert.deepEqual(await rowsOf(page, "BGP sessions"), sessions.toReversed().map(Object.values));
+});
+
 test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", {
   skip,
 }, async () => {

@@ -24,7 +24,7 @@ export interface ConsoleFixture {
   /** Adds objects to the datastore, replacing those that were last written under `name`. */
   write(name: string, objects: readonly object[]): void;
   /** Connects a client to the last Typha. It stops with the fixture at the latest. */
-  connect(hostname: string, info: string): SyncClient;
+  connect(hostname: string, info: string, syncer?: "felix" | "bgp"): SyncClient;
   /** Replaces the records with which the demo's nodes answer flow queries. At first they have `shopTraffic`. */
   record(flows: readonly RecordedFlow[], gaps?: readonly FlowGap[]): void;
   /** Stops the last Typha and removes it from the Service. */
@@ -115,8 +115,8 @@ export async function startConsoleFixture({
   return {
     urls: typhas.map(({ adminPort }) => `http://localhost:${adminPort}/`),
     write: (name, objects) => write(directory, name, objects),
-    connect(hostname, info) {
-      const client = startTestClient({ servers: servers.slice(-1), hostname, info });
+    connect(hostname, info, syncer = "felix") {
+      const client = startTestClient({ servers: servers.slice(-1), hostname, info, syncer });
       clients.push(client);
       return client;
     },

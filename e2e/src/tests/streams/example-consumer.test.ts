@@ -60,7 +60,8 @@ test("each stream has exactly the documented keys", async (t) => {
   const { port } = await startTypha(t, [
     calico("IPPool", "x", { cidr: "10.65.0.0/16" }),
     calico("Node", "x", {}),
-    calico("BGPConfiguration", "default", {}),
+    calico("BGPConfiguration", "default", { serviceClusterIPs: [{ cidr: "10.96.0.1/32" }] }),
+    { apiVersion: "v1", kind: "Service", metadata: { name: "x" }, spec: { clusterIP: "10.96.0.1" } },
     calico("BGPPeer", "x", PEER),
     calico("BGPFilter", "x", {}),
     calico("BlockAffinity", "x-10-65-0-0-16", { node: "x", cidr: "10.65.0.0/16", state: "confirmed" }),
@@ -82,6 +83,7 @@ test("each stream has exactly the documented keys", async (t) => {
         path
           .replace("V3", "/calico/resources/v3/projectcalico.org")
           .replace(/NAME|NODE/, "x")
+          .replace("ADDRESS", "10.96.0.1")
           .replace("CIDR", "10.65.0.0-16"),
       );
     assert.deepEqual(paths.sort(), documented.sort(), syncer);

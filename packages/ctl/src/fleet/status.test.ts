@@ -89,7 +89,7 @@ test("in BGP mode, status needs each node's report, and shows its sessions and p
     sessions: Array.from({ length: 99 }, () => ({ address: long, source: long, state: long, error: long })),
     problems: Array.from({ length: 99 }, (_, i) => `Secret ${i} ${long}`),
   });
-  await expect(/is unhealthy.*error: BGPProblem: On node-a: Secret 0 .*error: BGPSessionDown/s);
+  await expect(/is unhealthy.*error: BGPProblem: On node node-a: Secret 0 .*error: BGPSessionDown/s);
   await bgp.stop();
   await expect(/error: BGPMissing/);
 });

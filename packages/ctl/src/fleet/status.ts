@@ -177,7 +177,7 @@ function usageTotals({ size, versions, features }: NonNullable<FleetView["usage"
     pluralize(size.nodes, "node"),
     pluralize(size.pods, "pod"),
     pluralize(size.services, "Service"),
-    pluralize(size.policies, "policy", "policies"),
+    `${size.policies} ${size.policies === 1 ? "policy" : "policies"}`,
   ];
   return {
     Cluster: counts?.join(", ") ?? "unknown",

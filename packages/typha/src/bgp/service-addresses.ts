@@ -57,7 +57,7 @@ export class ServiceAddresses {
   readonly #problems = new Map<string, readonly Problem[]>();
   #ranges: readonly { readonly source: Source; readonly range: Cidr }[] = [];
   #aggregatesLoadBalancers = true;
-  /** An index of `#nodeNets`. Undefined while it is out of date. */
+  /** An index of `#nodeNets`. Undefined while it is out of date within the advertised ranges. */
   #nodeByNet: Record<4 | 6, CidrTrie<string>> | undefined;
   #staleServices = new Set<string>();
 
@@ -72,8 +72,8 @@ export class ServiceAddresses {
 
   /** Returns the changes since the previous call. */
   flush(): Update[] {
-    if (this.#staleServices.size === 0 && (this.#nodeByNet !== undefined || this.#claimsTo.size === 0)) return [];
-    const stale = new Set(this.#nodeByNet === undefined ? this.#claimsTo.keys() : []);
+    if (this.#staleServices.size === 0) return [];
+    const stale = new Set<string>();
     for (const id of this.#staleServices) {
       const [before, after] = [this.#claimsOf.get(id) ?? [], this.#findClaims(id)];
       setOrDelete(this.#claimsOf, id, after.length > 0 ? after : undefined);
@@ -121,7 +121,7 @@ export class ServiceAddresses {
     }
     const service = value && serviceOfSlice(value);
     if (service === undefined || readyNodes.length === 0) return;
-    const slice = { service, addressType: value?.addressType, readyNodes };
+    const slice: Slice = { service, addressType: value?.addressType, readyNodes };
     this.#slices.set(path, slice);
     this.#slicesOf.set(service, [slice].concat(this.#slicesOf.get(service) ?? []));
     this.#invalidate(service);
@@ -132,9 +132,17 @@ export class ServiceAddresses {
     const nets = [...addresses.map(({ address }) => address), bgp?.ipv4Address, bgp?.ipv6Address]
       .flatMap((address) => address?.split("/", 1) ?? [])
       .concat(node?.status?.podCIDRs ?? []);
-    if (sameValue(this.#nodeNets.get(name), nets) && node !== undefined) return;
+    const changed = new Set(nets).symmetricDifference(new Set(this.#nodeNets.get(name)));
     setOrDelete(this.#nodeNets, name, node && nets);
+    const advertised = parseAll([...changed]).filter((net) =>
+      this.#ranges.some(({ range }) => containsCidr(range, net) || containsCidr(net, range)),
+    );
+    if (advertised.length === 0) return;
     this.#nodeByNet = undefined;
+    for (const net of advertised) {
+      const candidates = isHostCidr(net) ? this.#claimsTo.get(formatCidr(net)) : [...this.#claimsOf.values()].flat();
+      for (const { id, address } of candidates ?? []) if (containsCidr(net, address)) this.#invalidate(id);
+    }
   }
 
   #configure(configuration: BGPConfigurationResource | undefined): void {
@@ -143,6 +151,7 @@ export class ServiceAddresses {
     this.#ranges = SOURCES.flatMap((source) =>
       parseAll(spec[source]?.map(({ cidr }) => cidr)).map((range) => ({ source, range })),
     );
+    this.#nodeByNet = undefined;
     for (const id of this.#claimsOf.keys()) this.#staleServices.add(id);
     for (const id of this.#services.keys()) this.#invalidate(id);
   }

@@ -184,6 +184,7 @@ const ROWS: readonly Row[] = [
   ],
   ["ConnectionRebalanceBelowLimit", BOOL, true],
   ["ConnectionDropIntervalSecs", SECONDS, 1],
+  ["BGPRequired", BOOL, false],
   ["LimitsConfigMapEnabled", BOOL, false],
   ["ShutdownTimeoutSecs", SECONDS, 300],
   ["ShutdownConnectionDropIntervalMaxSecs", SECONDS, 1],
