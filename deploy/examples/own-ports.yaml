@@ -51,7 +51,7 @@ spec:
         ports:
           - 5473
           - 5475
-    # Allow scrapers to reach the metrics ports of Typha and the agent.
+    # Allow scrapers to reach the metrics ports of Typha, the agent and bulrush-bgp.
     - action: Allow
       protocol: TCP
       source:
@@ -60,6 +60,7 @@ spec:
         ports:
           - 9093
           - 9091
+          - 9088
     # Deny all other access. Health checks and the admin API use loopback, where policy does not apply.
     - action: Deny
       protocol: TCP
@@ -67,6 +68,7 @@ spec:
         ports:
           - 5473
           - 5475
+          - 9088:9089
           - 9091
           - 9093
           - 9097:9099

@@ -75,7 +75,7 @@ data:
             seccompProfile:
               type: RuntimeDefault
           affinity:
-            # The scheduler holds this pod back until the node's agent has exited. It never runs next to
+            # The scheduler holds this pod back until the node's agent and BIRD have exited. It never runs next to
             # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -83,7 +83,7 @@ data:
                   namespaceSelector: {}
                   labelSelector:
                     matchExpressions:
-                      - {key: k8s-app, operator: In, values: [bulrush-agent, calico-node, canal]}
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, bulrush-bgp, calico-node, canal]}
           initContainers:
             - name: cleanup
               command: [bulrush-agent, cleanup]

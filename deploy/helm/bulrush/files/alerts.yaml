@@ -288,3 +288,35 @@ groups:
           description: >-
             Memory usage grows with the number of endpoints and policies in the cluster.
           runbook_url: docs/reference/runbooks.md#agenthighmemoryusage
+  - name: bulrush-bgp
+    rules:
+      - alert: BGPSessionDown
+        expr: count by (peer) (bulrush_bgp_session_up == 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} node(s) have no BGP session with {{ $labels.peer }}."
+          description: >-
+            Run "bulrushctl status" for the nodes and the last error of each session.
+          runbook_url: docs/reference/runbooks.md#bgpsessiondown
+      - alert: BGPDaemonDown
+        expr: bulrush_bgp_bird_up == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: BIRD on {{ $labels.instance }} does not answer.
+          description: >-
+            Peers withdraw the routes to the node's pods. Read the logs of the node's bulrush-bgp pod.
+          runbook_url: docs/reference/runbooks.md#bgpdaemondown
+      - alert: BGPConfigurationNotApplied
+        expr: bulrush_bgp_problems > 0 or bulrush_bgp_typha_connected == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Part of the BGP configuration is not in effect on {{ $labels.instance }}.
+          description: >-
+            Run "bulrushctl status" for the resource or Secret at fault.
+          runbook_url: docs/reference/runbooks.md#bgpconfigurationnotapplied

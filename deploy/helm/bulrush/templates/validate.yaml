@@ -26,7 +26,7 @@
   {{- if ne $mode "bgp" }}
     {{- fail "networking.bgp.secrets requires networking.mode=bgp" }}
   {{- else if or (hasPrefix "typha-" .) (hasPrefix "sh.helm." .) }}
-    {{- fail (printf "networking.bgp.secrets: every node could read %s, and such names are reserved for Typha's keys" .) }}
+    {{- fail (printf "networking.bgp.secrets: every node could read %s, and such names are reserved for Typha and Helm" .) }}
   {{- end }}
 {{- end }}
 {{- range $field := list "policyOnly" "tunnelAddresses" "wireguard" }}

@@ -1,6 +1,6 @@
 /**
  * Checks on a real API server, in both API groups, that the chart's RBAC and admission policies for
- * agent.tunnelAddresses admit the agent's writes and no writes to other nodes' IPAM records.
+ * agent.tunnelAddresses and BGP admit the agent's writes and no writes to other nodes' records.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -10,11 +10,13 @@ import { type DatastoreWriter, openDatastoreWriter, publishNodeNetwork, withdraw
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type Block, CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeAdmin, KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { DEPLOY, template } from "./chart.ts";
+import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
+import { DEPLOY, render, template } from "./chart.ts";
 
 const { signal } = new AbortController();
 const clock = systemClock({ keepAlive: true });
@@ -220,6 +222,32 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
       }
       const unbound = kube.clientFor(await admin.createToken("kube-system", "bulrush-agent"));
       await forbidden(unbound.create(block("10.40.0.0/30", "host:")), /bound to a node/).finally(() => unbound.close());
+    });
+
+    // This replaces the agent's roles, so it runs last.
+    test("with BGP, a node writes only the status of its own CalicoNodeStatus, and cannot change its role", async (t) => {
+      const files = ["agent/rbac.yaml", "admission/bgp.yaml"].map((path) => `--show-only=templates/${path}`);
+      for (const object of await render(["--set=networking.mode=bgp", ...files])) await admin.apply(object);
+      const request = (node: string): Promise<KubeObject> =>
+        admin.create(record("CalicoNodeStatus", `of-${node}`, { node, classes: ["BGP"], updatePeriodSeconds: 10 }));
+      const [own, other] = [await request("n1"), await request("n2")];
+      const status = { lastUpdated: "2020-01-01T00:00:00Z" };
+      await waitFor(() => forbidden(agent.patch(other, { status }, "status"), /whose spec.node/));
+      await agent.patch(own, { status }, "status");
+      await forbidden(agent.patch(other, { spec: { node: "n1" } }), /whose spec.node/);
+      for (const change of [{ spec: { node: "n2" } }, { metadata: { finalizers: ["example.com/keep"] } }])
+        await forbidden(agent.patch(own, change), /only the status/);
+
+      const kubectl = [await kubectlBinary(), `--kubeconfig=${kube.kubeconfig}`] as const;
+      const asKubelet = (...args: string[]): Promise<unknown> =>
+        execa({ cancelSignal: t.signal })`${kubectl} --as=system:node:n1 --as-group=system:masters ${args}`;
+      for (const name of ["RouteReflectorClusterID", "ASNumber", "labels"]) {
+        const key = `projectcalico.org/${name}`;
+        await forbidden(agent.patch(NODE, { metadata: { annotations: { [key]: "1" } } }, "status"), /annotations/);
+        const annotate = ["annotate", "node/n1", "--overwrite", "--dry-run=server", `${key}=1`];
+        await waitFor(() => assert.rejects(asKubelet(...annotate), /may not change its own annotations/));
+      }
+      await asKubelet("annotate", "node/n1", "example.com/other=1");
     });
   });
 }

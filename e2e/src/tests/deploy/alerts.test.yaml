@@ -99,3 +99,15 @@ tests:
         exp_samples:
           - {labels: '{alertname="TyphaDown"}', value: 1}
           - {labels: '{alertname="AgentHighMemoryUsage"}', value: 1}
+
+  - name: a dead BGP peer fires once, and a restarting one does not fire
+    interval: 1m
+    input_series:
+      - {series: 'bulrush_bgp_session_up{instance="a", peer="192.0.2.1"}', values: 0+0x10}
+      - {series: 'bulrush_bgp_session_up{instance="b", peer="192.0.2.1"}', values: 0+0x10}
+      - {series: 'bulrush_bgp_session_up{instance="a", peer="192.0.2.2"}', values: 1+0x8 0 0}
+    promql_expr_test:
+      - expr: count by (peer) (ALERTS{alertname="BGPSessionDown", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{peer="192.0.2.1"}', value: 1}

@@ -106,7 +106,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
   test("the API server accepts every variant and the plain manifests", async () => {
     const distinct = new Map<string, KubeObject>();
     const files = VALUES_FILES.map((file) => [`--values=${join(CHART, "values", file)}`]);
-    for (const args of [...Object.values(VARIANTS), ...files])
+    for (const args of [...Object.values(VARIANTS), ...files, ["--set=networking.mode=bgp,monitoring.enabled=true"]])
       for (const object of await render(args)) distinct.set(JSON.stringify(object), object);
     for (const object of distinct.values()) await kube.admin.dryRun(object);
     await kubectl("apply", "--dry-run=server", "--warnings-as-errors", "-f", join(DEPLOY, "manifests"));
@@ -120,6 +120,18 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
       assert.doesNotMatch(await kubectl("get", "clusterrolebindings,rolebindings", "-o=name"), /bulrush/);
     });
   }
+
+  for (const [from, to] of [
+    ["vxlan", "bgp"],
+    ["bgp", "vxlan"],
+  ])
+    test(`an upgrade keeps networking.mode=${from}`, async () => {
+      const upgrade = (...args: string[]): Promise<string> =>
+        run(helmBinary, "upgrade", "--install", ...QUICK_INSTALL, "--set=networking.enabled=true", ...args);
+      await upgrade(`--set=networking.mode=${from}`);
+      await assert.rejects(upgrade(`--set=networking.mode=${to}`), new RegExp(`keep networking.mode=${from}`));
+      await upgrade(`--set=networking.mode=${from}`, "--dry-run=server");
+    });
 
   test("Typha's replicas follow the eligible nodes, and drains work after the cluster shrinks", async () => {
     await addNode("windows", {}, "windows");

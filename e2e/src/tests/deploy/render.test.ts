@@ -33,6 +33,9 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["netwroking.enabled=true", /netwroking/],
   ["networking.enable=true", /networking.*enable\b/],
   ["networking.enabled=yes", /networking.enabled/],
+  ["networking.mode=BGP", /networking.mode/],
+  ["networking.mode=bgp,agent.policyOnly=true", /agent.policyOnly.*networking.mode=bgp/],
+  ["networking.mode=bgp,networking.bgp.secrets={typha-certs}", /networking.bgp.secrets/],
   ["networking.mtu=12", /networking.mtu/],
   ["image.repository=example.com/bulrush:1.0", /image.repository/],
   ["image.repository=https://example.com", /image.repository/],
@@ -165,6 +168,26 @@ for (const file of VALUES_FILES)
       for (const { resources } of containers) assert.ok(resources?.limits?.["memory"], name);
     }
   });
+
+test("networking.mode=bgp alone provides the network, and grants only the named Secrets", async () => {
+  const objects = await render(["--set=networking.mode=bgp"]);
+  for (const name of ["bulrush-agent", "bulrush-node-cleanup"]) {
+    const { values } = loadConfig(FELIX_TABLE, { prefix: "FELIX_", env: envOf(containerOf(objects, name)) });
+    assert.deepEqual([values.NetworkingEnabled, values.NetworkingMode], [true, "BGP"]);
+  }
+  assert.equal(envOf(containerOf(objects, "calico-typha"))["USE_POD_CIDR"], "true");
+  const { containers = [] } = podsOf(objects).get("bulrush-bgp") ?? {};
+  assert.deepEqual(
+    containers.map(({ securityContext }) => securityContext?.capabilities?.add),
+    [undefined, ["NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"]],
+  );
+  const secretsOf = (rendered: typeof objects): unknown[] =>
+    (find(rendered, "Role", "bulrush-agent")["rules"] as V1PolicyRule[])
+      .filter(({ resources }) => resources?.includes("secrets"))
+      .map(({ resourceNames }) => resourceNames);
+  assert.deepEqual(secretsOf(objects), []);
+  assert.deepEqual(secretsOf(await render(["--set=networking.mode=bgp,networking.bgp.secrets={a,b}"])), [["a", "b"]]);
+});
 
 test("applies the SELinux options to every pod", async () => {
   const values = ["typha", "agent"].map((part) => `--set=${part}.podSecurityContext.seLinuxOptions.type=own_t`);

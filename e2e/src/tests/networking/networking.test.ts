@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { kernelTests, waitFor } from "@bulrush/testkit";
@@ -79,7 +80,12 @@ kernelTests(import.meta.filename, () => {
   const withLogs = { intervalMs: 250, diagnostics: () => nodes.map(({ agent }) => agent?.logTail()).join("\n\n") };
 
   /** Registers a Node that reports only its IPv4 address, so that the agent has to detect the IPv6 address. */
-  async function addNode(subnet: number, id: number, podCIDRs: readonly string[]): Promise<TestNode> {
+  async function addNode(
+    subnet: number,
+    id: number,
+    podCIDRs: readonly string[],
+    env: Record<string, string> = {},
+  ): Promise<TestNode> {
     const node = new TestNode(store.server, subnet, id, {
       KUBECONFIG: kubeconfig,
       USE_POD_CIDR: "true",
@@ -87,6 +93,7 @@ kernelTests(import.meta.filename, () => {
       FELIX_NETWORKINGENABLED: "true",
       FELIX_NETWORKINGVXLANMODE: "CrossSubnet",
       FELIX_CNIPLUGINSOURCEDIR: PLUGINS,
+      ...env,
     });
     nodes.push(node);
     await putObject(store.server.admin, {
@@ -258,4 +265,71 @@ kernelTests(import.meta.filename, () => {
     assert.equal((await store.server.admin.get(remote.object)).metadata["annotations"], undefined);
     assert.deepEqual(await conditions(remote), { Ready: "True" });
   });
+
+  test(
+    "with BGP, builds no tunnel, keeps pods from peering, and leaves BIRD's routes until cleanup",
+    options,
+    async (t) => {
+      const env = { FELIX_NETWORKINGMODE: "BGP", FELIX_PROGRAMCLUSTERROUTES: "Enabled" };
+      const node = await addNode(1, 16, ["10.244.6.0/24", "fd44:6::/64"], env);
+      const peer = await addNode(1, 17, ["10.244.7.0/24", "fd44:7::/64"], { ...env, FELIX_NETWORKINGMTU: "1400" });
+      await waitForReadiness(node, /^200.*MTU 1500/s);
+      await waitForReadiness(peer, /^200.*MTU 1400/s);
+      const [pod, peerPod] = [await node.addPod("routed"), await peer.addPod("routed-peer")];
+      const kernelState = (): string => node.namespace.run(() => ip("link show", "route show table all"));
+      assert.doesNotMatch(kernelState(), /vxlan|10\.244\.7\.|fd44:7:/);
+      for (const [{ namespace }, n] of [
+        [node, 7],
+        [peer, 6],
+      ] as const)
+        namespace.run(() =>
+          ip(
+            `route add 10.244.${n}.0/24 via 192.168.1.1${n} proto bird metric 32`,
+            `route add fd44:${n}::/64 proto bird metric 32 nexthop via fd00:1::1${n}`,
+            `route add blackhole fd45::/64 proto bird metric 32`,
+            `route add fd46::/64 proto bird metric 32 nexthop via fd00:1::1 nexthop via fd00:1::2`,
+            `route add 203.0.113.0/24 proto bird metric 32 nexthop via 192.168.1.1 nexthop via 192.168.1.2`,
+          ),
+        );
+
+      const listen = () => createServer((socket) => socket.destroy()).listen(179);
+      for (const server of [listen(), peerPod.namespace.run(listen)]) t.after(() => server.close());
+      const connect = ({ namespace }: TestPod | TestNode, address: string) =>
+        namespace.run(() => execa("bash", ["-c", `: </dev/tcp/${address}/179`], { timeout: 1000 }));
+      for (const [i, [router, own]] of (
+        [
+          ["192.168.1.1", "192.168.1.16"],
+          ["fd00:1::1", "fd00:1::16"],
+        ] as const
+      ).entries()) {
+        const address = peerPod.addresses[i] ?? "";
+        await waitFor(async () => {
+          assert.equal(await sourceSeenBy(address, pod.namespace), pod.addresses[i]);
+          assert.equal(await sourceSeenBy(router, pod.namespace), own);
+          await connect(pod, address);
+          await connect(node, router);
+        }, withLogs);
+        await assert.rejects(connect(pod, router), { timedOut: true });
+      }
+      const flows = ["192.168.1.1", peerPod.addresses[0]].map((to) =>
+        JSON.stringify({ from: pod.addresses[0], to, protocol: "tcp", port: 179 }),
+      );
+      const { stdout } = await execa(
+        process.execPath,
+        ["--conditions=bulrush-source", CTL, "explain", "--live", "--flows", "-"],
+        { env: store.typhaEnv, input: flows.join("\n"), lines: true, reject: false },
+      );
+      assert.deepEqual(
+        stdout.map((line) => JSON.parse(line).verdict),
+        ["deny", "allow"],
+      );
+
+      await node.agent?.stop();
+      mkdirSync("/run/bulrush/bgp", { recursive: true });
+      assert.match(kernelState(), /proto bird/);
+      assert.equal(await node.startAgent("cleanup").exited, 0, node.agent?.logTail());
+      assert.doesNotMatch(kernelState(), /proto bird/);
+      assert.equal(existsSync("/run/bulrush/bgp"), false);
+    },
+  );
 });
