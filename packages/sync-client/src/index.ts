@@ -13,3 +13,4 @@ export type { ServerSource } from "./server-source.ts";
 export { inspectFiles, type TLSFinding } from "./tls/inspect-files.ts";
 export { inspectServer } from "./tls/inspect-server.ts";
 export { tlsOptions } from "./tls-check.ts";
+export { observeServers, typhaDiscovery, typhaTls } from "./typha-settings.ts";

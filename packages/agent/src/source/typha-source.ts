@@ -4,22 +4,16 @@ import type { DatastoreConfig } from "@bulrush/datastore";
 import { MAX_SCOPE_NAMESPACES, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import { type Logger, programVersion } from "@bulrush/service";
 import {
-  addressServers,
   createSyncClient,
   formatServerAddress,
-  type ServerAddress,
-  type ServerSource,
-  serviceServers,
-  sliceFeed,
   type SyncClient,
   type SyncClientState,
-  tlsFromParameters,
+  observeServers,
+  typhaDiscovery,
+  typhaTls,
 } from "@bulrush/sync-client";
 import { AddressCheckpoint } from "../state/address-checkpoint.ts";
 import type { SourceFactory, SourceReport } from "./source.ts";
-
-/** Name of the sync port in Typha's Service. The agent has no setting to change it. */
-const PORT_NAME = "calico-typha";
 
 export interface TyphaSourceOptions {
   readonly config: FelixConfig;
@@ -40,15 +34,12 @@ export interface TyphaSourceOptions {
  */
 export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   const { config, clock, random, logger } = options;
-  const startDiscovery = discoveryFactory(options);
-  const tls = tlsFromParameters({
-    caFile: config.TyphaCAFile,
-    certFile: config.TyphaCertFile,
-    keyFile: config.TyphaKeyFile,
-    serverCN: config.TyphaCN,
-    serverURISAN: config.TyphaURISAN,
-    tokenFile: config.TyphaTokenFile,
+  const startDiscovery = typhaDiscovery(options, () => {
+    const kube = options.kubernetesConfig();
+    assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
+    return kube;
   });
+  const tls = typhaTls(config);
   // Typha sees the datastore's settings, but not the local ones.
   const allPeers = config.RouteSource === "WorkloadIPs";
   const felixCheckpoint = new AddressCheckpoint(config.ShadowMode ? "" : config.StateDir, logger);
@@ -58,7 +49,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     // `delivered` is Infinity between updates and the sequence number that follows them.
     let [delivered, applied] = [Infinity, 0];
     const client: SyncClient = createSyncClient({
-      servers: observed(discovery.servers, (servers) => callbacks.onServers?.(servers)),
+      servers: observeServers(discovery.servers, (servers) => callbacks.onServers?.(servers)),
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
@@ -114,63 +105,6 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       lookUpNames: (lookups) => client.lookUpNames(lookups),
       report: () => describe(client.state()),
     };
-  };
-}
-
-/** Passes each list of servers to `onServers`, including those that arrive while the client is connected. */
-function observed(source: ServerSource, onServers: (servers: readonly ServerAddress[]) => void): ServerSource {
-  const list = async (): Promise<readonly ServerAddress[]> => {
-    const servers = await source.list();
-    onServers(servers);
-    return servers;
-  };
-  const subscribe = (onChange: () => void): (() => void) =>
-    source.subscribe?.(() => {
-      // The client reports the errors of discovery.
-      list().catch(() => {});
-      onChange();
-    }) ?? (() => {});
-  return { list, subscribe };
-}
-
-interface Discovery {
-  readonly servers: ServerSource;
-  /** Idempotent. */
-  readonly close: () => void;
-}
-
-function discoveryFactory({ config, kubernetesConfig, clock, random, logger }: TyphaSourceOptions): () => Discovery {
-  const { TyphaAddr, TyphaK8sServiceName: serviceName, TyphaK8sNamespace: namespace } = config;
-  if (TyphaAddr !== "") {
-    const servers = addressServers(TyphaAddr);
-    return () => ({ servers, close: () => {} });
-  }
-  const kube = kubernetesConfig();
-  assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
-  const watch = (): Discovery => {
-    const feed = sliceFeed({ kube, namespace, serviceName, clock });
-    const servers = serviceServers({ feed, serviceName, portName: PORT_NAME, clock, random, logger });
-    const close = (): void => {
-      servers.close();
-      feed.close();
-    };
-    return { servers, close };
-  };
-  // The agent's streams share one watch of the Service, which ends with the last of them.
-  const users = new Set<Discovery>();
-  let shared: Discovery | undefined;
-  return () => {
-    const { servers, close } = (shared ??= watch());
-    const user: Discovery = {
-      servers,
-      close() {
-        if (!users.delete(user) || users.size > 0) return;
-        shared = undefined;
-        close();
-      },
-    };
-    users.add(user);
-    return user;
   };
 }
 
