@@ -27,10 +27,10 @@ test("resourcesRead() lists exactly the resources that Typha needs", () => {
     "baselineadminnetworkpolicies",
     "clusternetworkpolicies",
   ]);
-  // Typha also reads globalconfigs, to distinguish Calico v1 data from an empty datastore.
+  // Typha also reads the old settings, to distinguish Calico v1 data from an empty datastore.
   assert.deepEqual(
     resources.get("crd.projectcalico.org"),
-    [...(resources.get("projectcalico.org") ?? []), "globalconfigs"].sort(),
+    [...(resources.get("projectcalico.org") ?? []), "globalconfigs", "globalfelixconfigs"].sort(),
   );
   assert.deepEqual([...resources.keys()].sort(), [
     "",

@@ -7,14 +7,14 @@ import { kindsOf } from "../packages/datastore/src/syncer/syncer-kinds.ts";
 export const TYPHA_ROLE_FILE = "deploy/helm/bulrush/files/typha-role.yaml";
 
 /**
- * Calico before v3 stores its version in this resource. Typha reads it at startup, so that it does not mistake a legacy
+ * Calico before v3 stores its version in these resources. Typha reads it at startup, so that it does not mistake a legacy
  * datastore for an empty datastore.
  */
-const LEGACY = { group: "crd.projectcalico.org", plural: "globalconfigs" } as const;
+const LEGACY = { group: "crd.projectcalico.org", plurals: ["globalconfigs", "globalfelixconfigs"] } as const;
 
 /** Returns the plural names of the resources that Typha reads, by API group. */
 export function resourcesRead(): ReadonlyMap<string, readonly string[]> {
-  const byGroup = new Map<string, Set<string>>([[LEGACY.group, new Set([LEGACY.plural])]]);
+  const byGroup = new Map<string, Set<string>>([[LEGACY.group, new Set(LEGACY.plurals)]]);
   for (const type of SYNCER_TYPES) {
     for (const { kind } of kindsOf(type, "kubernetes", { usePodCIDR: false, nodeName: "" })) {
       for (const version of [CALICO_CRD_V1, CALICO_V3] as const) {

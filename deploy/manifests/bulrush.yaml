@@ -80,6 +80,7 @@ rules:
     - clusterinformations
     - felixconfigurations
     - globalconfigs
+    - globalfelixconfigs
     - globalnetworkpolicies
     - globalnetworksets
     - hostendpoints

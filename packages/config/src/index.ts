@@ -6,6 +6,7 @@ export {
   FELIX_CONFIGURATION_DEFAULTS,
   FELIX_FIELD_SCHEMAS,
   FELIX_FIELDS,
+  felixFieldValue,
   felixParametersOf,
   felixResourceProblems,
   invalidateCriticalSettings,

@@ -11,7 +11,7 @@ export type { DatastoreWriter, StoredResource } from "./api/writer.ts";
 export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/errors.ts";
 export { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./initialize/cluster-information.ts";
 export { ensureInitialized } from "./initialize/ensure-initialized.ts";
-export { findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
+export { CONVERTED_ANNOTATION, findLegacyData, legacyDataError } from "./initialize/legacy-data.ts";
 export { cidrToName } from "./drivers/etcd/key-layout.ts";
 export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";

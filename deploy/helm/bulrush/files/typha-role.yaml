@@ -27,6 +27,7 @@ rules:
       - clusterinformations
       - felixconfigurations
       - globalconfigs
+      - globalfelixconfigs
       - globalnetworkpolicies
       - globalnetworksets
       - hostendpoints

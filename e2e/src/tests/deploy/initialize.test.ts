@@ -4,9 +4,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { minimalCrd } from "../../harness/kube/minimal-crd.ts";
 import { DEPLOY, find, parseObjects, render } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
@@ -14,9 +16,10 @@ const CRD = "CustomResourceDefinition";
 const listCrds = (kube: KubeServer): Promise<KubeObject[]> => kube.admin.list("apiextensions.k8s.io/v1", CRD);
 const readObjects = (path: string): KubeObject[] => parseObjects(readFileSync(join(DEPLOY, path), "utf8"));
 
-async function initialize(kube: KubeServer, ...helmArgs: string[]): Promise<void> {
+async function initialize(kube: KubeServer, ...helmArgs: string[]): Promise<string> {
   const { code, output } = await runHook(kube, await render(helmArgs), "bulrush-initialize");
   assert.equal(code, 0, output);
+  return output;
 }
 
 async function assertInitializedIn(kube: KubeServer, apiVersion: string): Promise<void> {
@@ -70,6 +73,92 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
       await kube.admin.installCrds(join(DEPLOY, "crds", "crd.projectcalico.org"));
       await assert.rejects(initialize(kube), refusal);
       await initialize(kube, `--set=crds.apiGroup=${CALICO_V3}`);
+    });
+  });
+
+  test("on a cluster of Calico 2.6", async (t) => {
+    await using kube = await KubeServer.start();
+    const apiVersion = CALICO_CRD_V1;
+    const legacy = {
+      GlobalFelixConfig: {
+        CalicoVersion: "v2.6.12",
+        ClusterGUID: "0123456789abcdef0123456789abcdef",
+        ClusterType: "k8s,bgp",
+        IpInIpEnabled: "true",
+        IpInIpMtu: "invalid, but already replaced",
+        InterfacePrefix: "cali,tap",
+        LogSeverityScreen: "info",
+        LogFilePath: "none",
+        ReportingIntervalSecs: "0",
+        IptablesRefreshInterval: "1.5",
+        IptablesLockProbeIntervalMillis: "50",
+        IptablesMarkMask: "0xff000000",
+        FailsafeInboundHostPorts: "22, udp:68",
+        FailsafeOutboundHostPorts: "none",
+        Retired: "1",
+      },
+      GlobalBGPConfig: { AsNumber: "many", NodeMeshEnabled: "false", LogLevel: "debug" },
+    };
+    const object = (kind: string, name = "default"): KubeObject => ({ apiVersion, kind, metadata: { name } });
+    const specOf = async (kind: string): Promise<unknown> => (await kube.admin.get(object(kind)))["spec"];
+    const list = (...kinds: string[]) => Promise.all(kinds.map((kind) => kube.admin.list(apiVersion, kind)));
+    const converted = () => list("FelixConfiguration", "BGPConfiguration", "ClusterInformation");
+    for (const kind of ["GlobalFelixConfig", "GlobalBGPConfig", "IPPool"])
+      await kube.admin.create(minimalCrd("crd.projectcalico.org", kind, "Cluster"));
+    for (const crd of readObjects("crds/crd.projectcalico.org/globalnetworkpolicies.yaml"))
+      await kube.admin.create(crd);
+    for (const [kind, settings] of Object.entries(legacy))
+      for (const [name, value] of Object.entries(settings))
+        await waitFor(() => kube.admin.create({ ...object(kind, name.toLowerCase()), spec: { name, value } }));
+
+    await t.test("names an invalid value and writes no resource", async () => {
+      await assert.rejects(initialize(kube), /IpInIpMtu=.*spec.ipipMTU of FelixConfiguration default/);
+      await kube.admin.create({ ...object("FelixConfiguration"), spec: { ipipMTU: 1400 } });
+      // The API server refuses lists until it has cached a new CRD.
+      const before = await waitFor(converted);
+      await assert.rejects(initialize(kube), /AsNumber="many"/);
+      assert.deepEqual(await converted(), before);
+    });
+
+    await t.test("converts the settings, and keeps existing fields and the old objects", async () => {
+      await kube.admin.patch(object("GlobalBGPConfig", "asnumber"), { spec: { value: "1.10" } });
+      const before = await list(...Object.keys(legacy));
+      assert.deepEqual((await initialize(kube)).match(/Skipped "\w+"/g), ['Skipped "Retired"']);
+      await assertInitializedIn(kube, apiVersion);
+      assert.partialDeepStrictEqual(await specOf("FelixConfiguration"), {
+        ipipEnabled: true,
+        ipipMTU: 1400,
+        interfacePrefix: "cali,tap",
+        logSeverityScreen: "INFO",
+        logFilePath: "none",
+        reportingInterval: "0s",
+        iptablesRefreshInterval: "1.5s",
+        iptablesLockProbeInterval: "50ms",
+        iptablesMarkMask: 0xff00_0000,
+        failsafeInboundHostPorts: [
+          { protocol: "tcp", port: 22 },
+          { protocol: "udp", port: 68 },
+        ],
+        failsafeOutboundHostPorts: [],
+      });
+      assert.deepEqual(await specOf("BGPConfiguration"), {
+        asNumber: 65_546,
+        nodeToNodeMeshEnabled: false,
+        logSeverityScreen: "Debug",
+      });
+      assert.partialDeepStrictEqual(await specOf("ClusterInformation"), {
+        clusterGUID: legacy.GlobalFelixConfig.ClusterGUID,
+        clusterType: "k8s,bgp,kdd",
+      });
+      assert.deepEqual(await list(...Object.keys(legacy)), before);
+    });
+
+    await t.test("undoes no later edit or deletion when it runs again", async () => {
+      await kube.admin.patch(object("FelixConfiguration"), { spec: { ipipEnabled: false, interfacePrefix: null } });
+      await kube.admin.delete(object("BGPConfiguration"));
+      const before = await converted();
+      await initialize(kube);
+      assert.deepEqual(await converted(), before);
     });
   });
 

@@ -12,6 +12,7 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { putObject } from "../../harness/lab/kubernetes-store.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { minimalCrd } from "../../harness/kube/minimal-crd.ts";
 import { AuditLog } from "./audit-log.ts";
 import { ShippedRole } from "../../harness/kube/shipped-role.ts";
 import { TyphaProcess } from "../../harness/typha-process.ts";
@@ -19,23 +20,10 @@ import { CRDS } from "../../harness/paths.ts";
 
 const READ_VERBS = ["get", "list", "watch"];
 
-/** Returns a minimal schemaless CRD for a third-party kind that Typha reads. */
-function minimalCrd(group: string, kind: string, scope: "Namespaced" | "Cluster", version = "v1"): KubeObject {
-  const plural = `${kind.toLowerCase().replace(/y$/, "ie")}s`;
-  const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
-  const versions = [{ name: version, served: true, storage: true, schema }];
-  return {
-    apiVersion: "apiextensions.k8s.io/v1",
-    kind: "CustomResourceDefinition",
-    metadata: { name: `${plural}.${group}`, annotations: { "api-approved.kubernetes.io": "unapproved, for a test" } },
-    spec: { group, scope, names: { plural, kind }, versions },
-  };
-}
-
 const ADMIN_POLICY_CRDS = ["AdminNetworkPolicy", "BaselineAdminNetworkPolicy"].map((kind) =>
   minimalCrd("policy.networking.k8s.io", kind, "Cluster", "v1alpha1"),
 );
-const GLOBAL_CONFIG_CRD = minimalCrd("crd.projectcalico.org", "GlobalConfig", "Cluster");
+const GLOBAL_CONFIG_CRD = minimalCrd("crd.projectcalico.org", "GlobalFelixConfig", "Cluster");
 
 /** Returns one sample object per kind that Typha watches, with its expected sync path, or "" to skip that check. */
 function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObject, path: string])[] {
@@ -176,7 +164,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
         await kube.admin.create(GLOBAL_CONFIG_CRD);
         const config: KubeObject = {
           apiVersion,
-          kind: "GlobalConfig",
+          kind: "GlobalFelixConfig",
           metadata: { name: "calicoversion" },
           spec: { name: "CalicoVersion", value: "v2.6.12" },
         };
@@ -280,7 +268,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       for (const { apiGroups = [], resources = [] } of role.rules) {
         if (apiGroups.includes(otherGroup)) continue;
         for (const resource of resources) {
-          if (resource === "globalconfigs") continue;
+          if (resource === "globalconfigs" || resource === "globalfelixconfigs") continue;
           const matching = requests.filter(
             (request) => apiGroups.includes(request.group) && request.resource === resource,
           );

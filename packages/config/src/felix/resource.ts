@@ -63,6 +63,18 @@ export function felixParametersOf(resource: FelixResource): ReadonlyMap<string, 
   return parameters;
 }
 
+/** Returns the value of a setting's field that means the same as `text`, or undefined if there is none. */
+export function felixFieldValue(setting: Setting, text: string): unknown {
+  const parsed = parseSetting(setting, text, {});
+  if (parsed instanceof InvalidValue) return undefined;
+  const candidates = typeof parsed === "object" ? [parsed, text] : [`${text}s`, `${text}ms`, parsed, text];
+  return candidates.find((candidate) => {
+    const result = attempt(() => setting.type.field.toText(candidate));
+    if (result instanceof InvalidValue || result === "") return false;
+    return JSON.stringify(parseSetting(setting, result, {})) === JSON.stringify(parsed);
+  });
+}
+
 /** Returns the values in a FelixConfiguration that an agent would reject. Unknown fields are not reported. */
 export function felixResourceProblems(resource: FelixResource): FieldProblem[] {
   const problems: FieldProblem[] = [];

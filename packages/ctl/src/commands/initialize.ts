@@ -1,14 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { systemClock } from "@bulrush/base";
-import {
-  CLUSTER_INFORMATION_ID,
-  clusterInformationSpec,
-  ensureInitialized,
-  findLegacyData,
-  legacyDataError,
-} from "@bulrush/datastore";
+import { CLUSTER_INFORMATION_ID, clusterInformationSpec, ensureInitialized } from "@bulrush/datastore";
 import type { Arguments, Command } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
+import { convertLegacyData } from "../install/convert-legacy.ts";
 import type { SecretGroup, SecretOptions } from "../install/secrets.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -22,6 +17,7 @@ export const initialize: Command = {
   ],
   description: [
     "Create the `default` ClusterInformation and the `default`, `kube-admin` and `kube-baseline` tiers if they do not exist. Typha does this at startup if it has write access (TYPHA_INITIALIZEDATASTORE). Use this command when Typha is read-only.",
+    "On Kubernetes, first convert the global Felix and BGP settings of Calico before 3.0. No field is overwritten and nothing is deleted.",
     DATASTORE_HELP,
   ],
   options: [
@@ -58,8 +54,7 @@ export const initialize: Command = {
     if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
     if (secrets.groups.length > 0) await (await import("../install/secrets.ts")).generateSecrets(io, secrets);
     await withWriter(io, async (writer, signal) => {
-      const legacy = await findLegacyData(writer, signal);
-      if (legacy !== undefined) throw legacyDataError(legacy);
+      for await (const line of convertLegacyData(writer, signal)) await io.out.write(`${line}\n`);
       await ensureInitialized(writer, {
         version: args.get("calico-version") ?? "",
         clusterType: args.get("cluster-type") ?? "",

@@ -67,6 +67,8 @@ export interface DatastoreWriter {
    * datastores that can contain such data implement this method.
    */
   legacyVersion?(signal: AbortSignal): Promise<string | undefined>;
+  /** Returns the global settings of Calico before 3.0, by name. Only a datastore that can be converted implements it. */
+  legacySettings?(component: "felix" | "bgp", signal: AbortSignal): Promise<ReadonlyMap<string, string>>;
   /** Closes the writer's connections. Do not use the writer afterward. */
   close(): Promise<void>;
 }

@@ -187,7 +187,7 @@ for (const [title, spec, v1, expected] of versions) {
 }
 
 test("legacyDataError() includes the version, its source and the remedy", () => {
-  const error = legacyDataError({ version: "2.6.5", where: "ClusterInformation default" });
+  const error = legacyDataError({ version: "2.6.5", where: "ClusterInformation default" }, { type: "etcdv3" });
   assert.equal(error.code, "DATASTORE_LEGACY_DATA");
   assert.match(error.message, /Calico 2\.6\.5 \(ClusterInformation default\).*upgrade from 2\.6 to 3\.x/);
 });

@@ -2,6 +2,9 @@ import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf, DatastoreError } from "../api/errors.ts";
 import { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./cluster-information.ts";
 
+/** The annotation of ClusterInformation that marks a completed conversion. Its value is the old Calico version. */
+export const CONVERTED_ANNOTATION = "bulrush.io/converted-from";
+
 /** Describes data written by Calico before 3.0, which Bulrush cannot sync. */
 export interface LegacyData {
   /** The Calico version recorded in the datastore. */
@@ -14,7 +17,7 @@ export interface LegacyData {
  * Detects data written by Calico before 3.0, whose policies a v3 client would not see. Performs only reads, and treats
  * forbidden resources as absent.
  *
- * @returns Undefined for v3 data or an empty datastore.
+ * @returns Undefined for v3 data, converted data or an empty datastore.
  * @throws DatastoreError DATASTORE_MALFORMED if the version cannot be parsed, or if v1 data has version 3 or later.
  */
 export async function findLegacyData(writer: DatastoreWriter, signal: AbortSignal): Promise<LegacyData | undefined> {
@@ -28,6 +31,7 @@ export async function findLegacyData(writer: DatastoreWriter, signal: AbortSigna
       return undefined;
     });
   const information = await ifAllowed(writer.get(CLUSTER_INFORMATION_ID, signal));
+  if (information?.resource.metadata.annotations?.[CONVERTED_ANNOTATION] !== undefined) return undefined;
   const version = clusterInformationSpec(information?.resource).calicoVersion ?? "";
   if (version !== "") {
     const where = "ClusterInformation default";
@@ -51,9 +55,10 @@ function malformed(message: string): DatastoreError {
 }
 
 /** Returns the error that tells the operator how to convert legacy data. */
-export function legacyDataError({ version, where }: LegacyData): DatastoreError {
+export function legacyDataError({ version, where }: LegacyData, writer: Pick<DatastoreWriter, "type">): DatastoreError {
   const message = `The datastore contains unsupported v1 data from Calico ${version} (${where}) and was not modified`;
-  return new DatastoreError(`${message}; convert it with Calico's upgrade from 2.6 to 3.x`, {
+  const remedy = writer.type === "kubernetes" ? '"bulrushctl initialize"' : "Calico's upgrade from 2.6 to 3.x";
+  return new DatastoreError(`${message}; convert it with ${remedy}`, {
     code: "DATASTORE_LEGACY_DATA",
     op: "Open the datastore",
     data: { version, where },

@@ -84,7 +84,7 @@ test("waitUntilServable() blocks and suggests migration while the datastore has 
   store.information = { ...INFORMATION, spec: { calicoVersion: "v2.6.5" } };
   const stateAfter = run(store, "auto");
   const { problem = "", serves } = await stateAfter();
-  assert.match(problem, /v1 data from Calico v2\.6\.5.*upgrade from 2\.6 to 3\.x.*\(DATASTORE_LEGACY_DATA\)/);
+  assert.match(problem, /v1 data from Calico v2\.6\.5.*bulrushctl initialize.*\(DATASTORE_LEGACY_DATA\)/);
   assert.deepEqual([serves, store.written], [false, []]);
   assert.equal((await stateAfter(10_000)).serves, false);
   store.information = INFORMATION;

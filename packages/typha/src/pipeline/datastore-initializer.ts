@@ -53,7 +53,7 @@ export class DatastoreInitializer {
     const { mode, writer } = this.#options;
     await this.#retry(signal, "Cannot check the datastore for legacy v1 data", async (attemptSignal) => {
       const legacy = await findLegacyData(writer, attemptSignal);
-      if (legacy !== undefined) throw legacyDataError(legacy);
+      if (legacy !== undefined) throw legacyDataError(legacy, writer);
     });
     if (mode === "always")
       await this.#retry(signal, "The datastore cannot be initialized", (attemptSignal) =>

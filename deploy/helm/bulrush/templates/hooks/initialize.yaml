@@ -10,10 +10,17 @@ would add a second API group next to the one that holds Calico's policies.
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [tiers]
   verbs: [get, create]
-# Detects data from Calico v2.
+# Converts the settings of Calico v2.
 - apiGroups: [crd.projectcalico.org]
-  resources: [globalconfigs]
-  verbs: [get, list]
+  resources: [globalconfigs, globalfelixconfigs, globalbgpconfigs]
+  verbs: [list]
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [felixconfigurations, bgpconfigurations]
+  verbs: [create]
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [felixconfigurations, bgpconfigurations]
+  resourceNames: [default]
+  verbs: [get, update]
 {{- if .Values.crds.install }}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]

@@ -10,6 +10,7 @@ import {
 import { type Collection, listPages, openTransport } from "@bulrush/kube";
 import { KubeClient, type ObjectReference } from "@bulrush/kube/client";
 import {
+  CALICO_CRD_V1,
   CALICO_V3,
   isObject,
   type JsonObject,
@@ -31,7 +32,8 @@ import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
 
-const GLOBAL_CONFIGS = { apiVersion: "crd.projectcalico.org/v1", plural: "globalconfigs" } as const;
+/** The resources in which Calico before 3.0 stored one setting per object. The first that has objects is used. */
+const LEGACY_PLURALS = { felix: ["globalfelixconfigs", "globalconfigs"], bgp: ["globalbgpconfigs"] };
 
 /** A stored object and the name under which it is stored. */
 interface FoundObject {
@@ -158,20 +160,26 @@ export class KubernetesWriter implements DatastoreWriter {
       .catch(throwAsDatastoreError);
   }
 
-  /** Reads the Calico version from the GlobalConfig CRD, which Calico used before 3.0. */
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
+    return (await this.legacySettings("felix", signal)).get("CalicoVersion");
+  }
+
+  async legacySettings(component: "felix" | "bgp", signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
     const items: unknown[] = [];
-    try {
-      for await (const page of this.#pages(GLOBAL_CONFIGS, signal)) pushAll(items, page);
-    } catch (error) {
-      if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") return undefined;
-      throw error;
+    for (const plural of LEGACY_PLURALS[component]) {
+      try {
+        for await (const page of this.#pages({ apiVersion: CALICO_CRD_V1, plural }, signal)) pushAll(items, page);
+      } catch (error) {
+        if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND") throw error;
+      }
+      if (items.length > 0) break;
     }
+    const settings = new Map<string, string>();
     for (const item of items) {
-      const spec = isObject(item) && isObject(item["spec"]) ? item["spec"] : {};
-      if (spec["name"] === "CalicoVersion" && typeof spec["value"] === "string") return spec["value"];
+      const { name, value = "" } = isObject(item) && isObject(item["spec"]) ? item["spec"] : {};
+      if (typeof name === "string") settings.set(name, typeof value === "string" ? value : JSON.stringify(value));
     }
-    return undefined;
+    return settings;
   }
 
   close(): Promise<void> {
