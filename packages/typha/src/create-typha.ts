@@ -210,6 +210,8 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         epoch: newEpoch(),
         yieldToEventLoop,
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
+        maxMessageKVs: Math.max(1, config.ServerMaxMessageSize),
+        churnIntervalMs: Math.max(1, config.ServerMinBatchingAgeThresholdSecs * 1000),
         retainBytes: config.ResumeMaxBytes,
       }),
   );

@@ -10,8 +10,9 @@ export const MAX_FRAME_BYTES: number = 1024 * 1024;
  * Encodes a frame that clients share. The deltas of pod churn stay uncompressed, because each compression leaves
  * buffers that only a major collection frees.
  */
-export const encodeSharedFrame: FrameEncoder = (message) =>
-  frameMessage(message, { compressFromBytes: message.type === "delta" ? 32_768 : 4096 });
+export function encodeSharedFrame(message: ServerMessage, isBulk: boolean = message.type !== "delta"): Buffer {
+  return frameMessage(message, { compressFromBytes: isBulk ? 4096 : 32_768 });
+}
 
 /** Encodes KVs as snapshot messages. */
 export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncoder): Buffer[] {

@@ -142,7 +142,7 @@ const ROWS: readonly Row[] = [
   ["ServerMaxMessageSize", COUNT, 100],
   ["ServerMaxFallBehindSecs", SECONDS, 300],
   ["ServerNewClientFallBehindGracePeriod", SECONDS, 300],
-  ["ServerMinBatchingAgeThresholdSecs", SECONDS, 0.01],
+  ["ServerMinBatchingAgeThresholdSecs", SECONDS, 0.05],
   ["ServerPingIntervalSecs", SECONDS, 10],
   ["ServerPongTimeoutSecs", SECONDS, 60],
   ["ServerHandshakeTimeoutSecs", SECONDS, 10],

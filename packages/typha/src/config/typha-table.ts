@@ -42,7 +42,11 @@ export const TYPHA_TABLE = {
     doc: "Log level until the settings are loaded. Defaults to `LogSeverityScreen`.",
   },
 
-  SnapshotCacheMaxBatchSize: { type: int({ min: 1 }), default: 100, doc: "Maximum number of KVs per breadcrumb." },
+  SnapshotCacheMaxBatchSize: {
+    type: int({ min: 1 }),
+    default: 100,
+    doc: "Maximum number of KVs per breadcrumb, up to `ServerMaxMessageSize`.",
+  },
   ResumeMaxBytes: {
     type: int({ min: 0 }),
     default: 8 * 1024 * 1024,
@@ -51,8 +55,7 @@ export const TYPHA_TABLE = {
   ServerMaxMessageSize: {
     type: int({ min: 1 }),
     default: 100,
-    doc: "Maximum number of KVs per message.",
-    noEffect: "a delta message is a breadcrumb and a snapshot message is a chunk of the cache",
+    doc: "Maximum number of KVs per delta message. Snapshot messages are limited by size instead.",
   },
   ServerMaxFallBehindSecs: {
     type: seconds(),
@@ -66,9 +69,8 @@ export const TYPHA_TABLE = {
   },
   ServerMinBatchingAgeThresholdSecs: {
     type: seconds(),
-    default: 0.01,
-    doc: "Client lag at which batching starts.",
-    noEffect: "batching adapts to the load automatically",
+    default: 0.05,
+    doc: "Time for which changes to pods and EndpointSlices are batched under sustained churn. An idle Typha and other changes do not wait for it.",
   },
   ServerPingIntervalSecs: {
     type: seconds(),

@@ -32,6 +32,7 @@ function createFixture(maxBatch: number = 100): {
       cache,
       clock,
       maxBatch,
+      churnIntervalMs: 50,
       yieldToEventLoop: () => {
         fixture.turns++;
         return Promise.resolve();

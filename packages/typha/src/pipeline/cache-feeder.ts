@@ -10,6 +10,8 @@ export interface CacheFeederOptions {
   readonly yieldToEventLoop: () => Promise<void>;
   /** Number of pending updates that triggers an immediate publish. Equals the cache's maximum breadcrumb size. */
   readonly maxBatch: number;
+  /** Time for which sustained pod churn is batched. Must be positive. */
+  readonly churnIntervalMs: number;
   readonly onPublished?: (result: PublishResult, updates: readonly Update[]) => void;
 }
 
@@ -20,13 +22,12 @@ const BATCHES_PER_YIELD = 5;
  * an agent more than the updates in the frame do.
  */
 const CHURN_BURST = 10;
-const CHURN_INTERVAL_MS = 50;
 
 /**
  * Collects a syncer's updates for a short period, the flush window, and then publishes them to the snapshot cache.
  *
  * Updates keep their order. A sync status is published after all updates from the same window, so it can be delayed but
- * never overtakes an update. Sustained pod churn waits up to {@link CHURN_INTERVAL_MS} longer; any other change ends
+ * never overtakes an update. Sustained pod churn waits up to `churnIntervalMs` longer; any other change ends
  * that wait.
  *
  * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while an update or status
@@ -48,7 +49,7 @@ export class CacheFeeder implements SyncerCallbacks {
 
   constructor(options: CacheFeederOptions) {
     this.#options = options;
-    this.#churn = new Throttle(options.clock.monotonicMs(), CHURN_BURST, CHURN_INTERVAL_MS);
+    this.#churn = new Throttle(options.clock.monotonicMs(), CHURN_BURST, options.churnIntervalMs);
   }
 
   get windowMs(): number {

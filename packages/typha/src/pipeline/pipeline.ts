@@ -27,6 +27,10 @@ export interface PipelineOptions {
   readonly yieldToEventLoop: () => Promise<void>;
   /** Maximum number of key-value updates that the cache publishes as one batch (a breadcrumb). */
   readonly maxBatch: number;
+  /** Maximum number of KVs per delta message. */
+  readonly maxMessageKVs: number;
+  /** Time for which sustained pod churn is batched. Must be positive. */
+  readonly churnIntervalMs: number;
   /**
    * Memory budget for the recent breadcrumbs that are kept so that reconnecting clients can resume without a snapshot.
    */
@@ -69,6 +73,8 @@ export class Pipeline {
     this.type = type;
     this.#startedAtMs = clock.monotonicMs();
     this.#revisions = new RevisionTracker(clock);
+    // On a full stream, each breadcrumb is one message.
+    const maxBatch = Math.min(options.maxBatch, options.maxMessageKVs);
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
@@ -77,7 +83,7 @@ export class Pipeline {
         message.type === "delta" && !this.cache.wasInSync ? frameMessage(message) : encodeSharedFrame(message),
       yieldToEventLoop,
       nowMs: clock.nowMs(),
-      maxBatch: options.maxBatch,
+      maxBatch,
       retainBytes: options.retainBytes,
       // A reusable snapshot keeps every later change in memory, so it must respect the same limit.
       reuseBytes: Math.min(DEFAULT_REUSE_BYTES, options.retainBytes),
@@ -86,7 +92,8 @@ export class Pipeline {
         logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });
       },
     });
-    const scopes = type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop) : undefined;
+    const scopes =
+      type === "felix" ? new ScopedStreams(this.cache, clock, yieldToEventLoop, options.maxMessageKVs) : undefined;
     this.policies = new PolicyVersions(this.cache);
     this.addresses = new AddressHistory(clock);
     let published = this.cache.head.snapshot;
@@ -94,7 +101,8 @@ export class Pipeline {
       cache: this.cache,
       clock,
       yieldToEventLoop,
-      maxBatch: options.maxBatch,
+      maxBatch,
+      churnIntervalMs: options.churnIntervalMs,
       onPublished: (result, updates) => {
         metrics.onPublished(result);
         this.policies.onPublished(updates);

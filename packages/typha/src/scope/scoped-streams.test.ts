@@ -71,9 +71,13 @@ class NodeTransport extends FakeTransport {
   }
 }
 
-function start(contents: readonly Update[] | undefined, settings: Partial<SyncServerSettings> = {}) {
+function start(
+  contents: readonly Update[] | undefined,
+  settings: Partial<SyncServerSettings> = {},
+  maxMessageKVs = 100,
+) {
   const clock = new ManualClock(1e9);
-  const { cache, stream } = testPipeline({ clock });
+  const { cache, stream } = testPipeline({ clock, maxMessageKVs });
   const server = new SyncServer({
     settings: { ...DEFAULT_SERVER_SETTINGS, ...settings },
     streams: [stream],
@@ -380,4 +384,27 @@ test("slow, stalled and reconnecting nodes get deltas in order, and reach the cu
       positions.toSorted((a, b) => a - b),
     );
   }
+});
+
+test("limits the KVs per delta, and advances a node's position only with the last part of a change", async () => {
+  const peers = Array.from({ length: 8 }, (_, i) => pod(`p${i}`, "c", `app${i}`, `10.0.4.${i}`));
+  const { connect, publish } = start([...CLUSTER, ...peers].map(set), {}, 3);
+  const [scoped, full] = [await connect("a"), await connect("old", { version: 1 })];
+  const deltasOf = ({ messages }: NodeTransport) =>
+    messages.filter((each) => each.type === "delta").filter(({ kvs }) => kvs.length > 0);
+  await publish(set(admit("db", "has(app)")));
+  assert.equal(scoped.peers.length, 12);
+  assert.deepEqual(
+    deltasOf(scoped).map(({ kvs }) => kvs.length),
+    [3, 3, 3, 2],
+  );
+  assert.deepEqual(
+    deltasOf(scoped).map((each) => each.sequence - each.fromSequence),
+    [0, 0, 0, 1],
+  );
+  await publish(...peers.map(drop));
+  assert.deepEqual(
+    deltasOf(full).map(({ kvs }) => kvs.length),
+    [1, 3, 3, 2],
+  );
 });

@@ -46,6 +46,7 @@ export class ScopedStreams {
   readonly #cache: SnapshotCache;
   readonly #clock: Clock;
   readonly #yieldToEventLoop: () => Promise<void>;
+  readonly #maxMessageKVs: number;
   readonly #addresses = new AddressLog();
   readonly #index = new ScopeIndex({
     onWorkload: (old, next) => this.#addresses.onWorkload(old, next, this.#wasInSync ? this.#clock.nowMs() : undefined),
@@ -68,10 +69,11 @@ export class ScopedStreams {
   #cancelTick: CancelTimer | undefined;
 
   /** `cache` must be empty, and must have no other listener that reads the cursors. */
-  constructor(cache: SnapshotCache, clock: Clock, yieldToEventLoop: () => Promise<void>) {
+  constructor(cache: SnapshotCache, clock: Clock, yieldToEventLoop: () => Promise<void>, maxMessageKVs: number) {
     this.#cache = cache;
     this.#clock = clock;
     this.#yieldToEventLoop = yieldToEventLoop;
+    this.#maxMessageKVs = maxMessageKVs;
     this.#crumb = cache.head;
     this.#broadcasts = new Throttle(clock.monotonicMs(), BROADCAST_BURST, BROADCAST_INTERVAL_MS, BROADCAST_BURST);
     cache.onPublish(() => this.#flush());
@@ -185,7 +187,7 @@ export class ScopedStreams {
       isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
     if (status !== previous.status) broadcast.push(encodeSharedFrame({ type: "status", sequence, status }));
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
-    const framesOf = deltaEncoder(header);
+    const framesOf = deltaEncoder(header, this.#maxMessageKVs);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
       const tail = isForAll || client.cursor.cleanSequence <= this.#releasedAfter ? broadcast : [];
       const parts = this.#parts.get(client);
@@ -244,32 +246,40 @@ function deltaFrame(
   header: DeltaHeader,
   isLast: boolean,
   kvs: readonly KV[],
-  addresses: readonly AddressChange[] = [],
+  addresses: readonly AddressChange[],
+  isBulk = false,
 ): Buffer {
   const sequence = isLast ? header.sequence : header.fromSequence;
-  return encodeSharedFrame({ type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) });
+  return encodeSharedFrame(
+    { type: "delta", ...header, sequence, kvs, ...(addresses.length > 0 && { addresses }) },
+    isBulk,
+  );
 }
 
 /** Returns a function that encodes batches as deltas, and gives the same buffers for batches of the same KVs. */
-function deltaEncoder(header: DeltaHeader): (batch: Batch, isLast: boolean) => LazyFrames {
+function deltaEncoder(header: DeltaHeader, maxKVs: number): (batch: Batch, isLast: boolean) => LazyFrames {
   const ids = new Map<KV, number>();
   const idOf = (kv: KV): number => ids.get(kv) ?? ids.set(kv, ids.size).size - 1;
   const [inner, last] = [new Map<Batch | string, LazyFrames>(), new Map<Batch | string, LazyFrames>()];
   return (batch, isLast) => {
     const known = isLast ? last : inner;
     const key = known.has(batch) ? batch : batch.map(idOf).join();
-    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast);
+    const frames = known.get(key) ?? lazyDeltas(header, batch, isLast, maxKVs);
     known.set(key, frames).set(batch, frames);
     return frames;
   };
 }
 
-function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean): LazyFrames {
-  let frames: readonly Buffer[] | undefined;
-  return {
-    length: estimateFrameBytes(batch),
-    encode: () => (frames ??= encodeInFrames(batch, (kvs, isEnd) => deltaFrame(header, isEnd, kvs), isLast)),
+function lazyDeltas(header: DeltaHeader, batch: Batch, isLast: boolean, maxKVs: number): LazyFrames {
+  let encoded: readonly Buffer[] | undefined;
+  const encodePart = (kvs: Batch, isEnd: boolean): Buffer => deltaFrame(header, isEnd, kvs, [], batch.length > maxKVs);
+  const encode = (): Buffer[] => {
+    const frames: Buffer[] = [];
+    for (let i = 0; i < batch.length; i += maxKVs)
+      pushAll(frames, encodeInFrames(batch.slice(i, i + maxKVs), encodePart, isLast && i + maxKVs >= batch.length));
+    return frames;
   };
+  return { length: estimateFrameBytes(batch), encode: () => (encoded ??= encode()) };
 }
 
 /** Encodes the end of a change, in at least one frame. */

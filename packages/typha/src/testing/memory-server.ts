@@ -39,7 +39,7 @@ export function memoryServer(
   const server = new SyncServer({
     settings: DEFAULT_SERVER_SETTINGS,
     streams: [
-      { cache, upstreamAgeMs, scopes: hasScopes ? new ScopedStreams(cache, clock, yieldToEventLoop) : undefined },
+      { cache, upstreamAgeMs, scopes: hasScopes ? new ScopedStreams(cache, clock, yieldToEventLoop, 100) : undefined },
     ],
     suggestPeers,
     onShed,

@@ -15,6 +15,8 @@ export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline
     epoch: "e",
     yieldToEventLoop: () => Promise.resolve(),
     maxBatch: 100,
+    maxMessageKVs: 100,
+    churnIntervalMs: 50,
     retainBytes: 1 << 20,
     ...overrides,
   });
