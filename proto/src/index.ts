@@ -23,6 +23,7 @@ export type {
   RouteUpdate,
   Sandbox,
   SandboxesUpdate,
+  ServiceAccountUpdate,
   ServiceUpdate,
   TierInfo,
   ToDataplane,

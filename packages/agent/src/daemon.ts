@@ -154,6 +154,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       report: () => agent.dataplane?.report(),
       standalone: (withKeys) => agent.standalone(withKeys),
       flows: (query) => flows.query(query, true),
+      graph: () => agent.dataplane,
       rejected: () => agent.rejected.list(),
       explain: (flow, resolutions) => agent.explain(flow, resolutions),
       resolutions: () => agent.dataplane?.resolutions(),

@@ -66,6 +66,7 @@ export function countMessage(outputs: Outputs, message: CalcMessage): void {
     case "ActiveProfileRemove":
       outputs.profileRemoves++;
       return;
+    case "ServiceAccountUpdate":
     case "NamespaceUpdate":
       outputs.namespaces++;
       return;

@@ -30,6 +30,8 @@ export type ToDataplane =
   | HostMetadataRemove
   | IPAMPoolUpdate
   | IPAMPoolRemove
+  | ServiceAccountUpdate
+  | ServiceAccountRemove
   | NamespaceUpdate
   | NamespaceRemove
   | RouteUpdate
@@ -364,10 +366,23 @@ export interface IPAMPoolRemove {
   readonly id: string;
 }
 
-/** Reports that the namespace named `id` exists. */
+/** A service account and its labels. */
+export interface ServiceAccountUpdate {
+  readonly msg: "ServiceAccountUpdate";
+  readonly id: { readonly namespace: string; readonly name: string };
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export interface ServiceAccountRemove {
+  readonly msg: "ServiceAccountRemove";
+  readonly id: ServiceAccountUpdate["id"];
+}
+
+/** The namespace named `id`, and its labels. */
 export interface NamespaceUpdate {
   readonly msg: "NamespaceUpdate";
   readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
 }
 
 export interface NamespaceRemove {

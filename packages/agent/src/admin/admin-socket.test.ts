@@ -39,6 +39,7 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     health: new HealthAggregator(clock),
     inspect: () => Promise.resolve(REPORT),
     report: () => undefined,
+    graph: () => undefined,
     rejected: () => [],
     standalone: () => undefined,
     explain: () => undefined,

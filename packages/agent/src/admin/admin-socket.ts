@@ -16,6 +16,7 @@ import {
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
 import * as v from "valibot";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
+import { type GraphOutput, graphReply } from "./graph-stream.ts";
 
 /** A shadow report, or the reason why the agent cannot produce one yet. */
 export type ShadowResult = ShadowReport | { readonly problem: string };
@@ -31,6 +32,8 @@ export interface AdminSocketOptions {
   readonly report: () => HostReport | undefined;
   /** Returns the state of a standalone host, or undefined for any other host. */
   readonly standalone: (withKeys: boolean) => StandaloneReport | undefined;
+  /** Returns the calculation graph's output, or undefined until the dataplane has started. */
+  readonly graph: () => GraphOutput | undefined;
   readonly rejected: () => readonly Rejection[];
   /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
   readonly explain: (flow: FlowText, resolutions?: readonly Resolution[]) => HostExplanation | undefined;
@@ -49,6 +52,7 @@ export interface AdminSocketOptions {
  *     GET /api/v1/drift             differences between the desired and actual kernel state
  *     GET /api/v1/endpoints         local endpoints and their status
  *     GET /api/v1/explain?from=...  the verdict for a flow, given as `from`, `to`, `protocol`, `port` and so on
+ *     GET /api/v1/graph             the calculation graph's state and then its changes, as JSON lines
  *     GET /api/v1/health            the components of the readiness and liveness probes
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
@@ -67,6 +71,10 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       const result = options.explain(flow, await options.resolutions());
       if (result !== undefined && "problem" in result) return textReply(400, `${result.problem}\n`);
       return jsonReply(result?.verdict);
+    },
+    "/api/v1/graph": () => {
+      const graph = options.graph();
+      return graph === undefined ? jsonReply(undefined) : graphReply(graph, clock, logger);
     },
     "/api/v1/health": () => jsonReply({ components: options.health.rows() }),
     "/api/v1/rejected": () => jsonReply({ rejected: options.rejected() }),

@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import { must } from "@bulrush/base";
 import { DataplaneState, workloadIdText } from "@bulrush/calc";
 import {
@@ -70,6 +71,8 @@ interface DataplaneInstance {
  * endpoint statuses that were forwarded and not yet removed.
  */
 export class LiveDataplane implements DataplaneHandle {
+  /** Emits each batch that was applied to {@link state}, and `reset` when a rebuilt graph starts from an empty state. */
+  readonly changes: EventEmitter<{ batch: [readonly ToDataplane[]]; reset: [] }> = new EventEmitter();
   readonly #start: StartDataplane;
   readonly #events: DataplaneEvents;
   readonly #review: ReviewProblems;
@@ -237,6 +240,7 @@ export class LiveDataplane implements DataplaneHandle {
         const next = this.#replacement;
         this.#replacement = undefined;
         this.#state = new DataplaneState();
+        this.changes.emit("reset");
         await this.#activate(next);
       }
       try {
@@ -249,6 +253,7 @@ export class LiveDataplane implements DataplaneHandle {
       }
       // The queue does not wait, so that the following mark reaches the worker while it is still awake.
       this.#lastSend = this.#active.handle.send(messages);
+      if (messages.length > 0) this.changes.emit("batch", messages);
     });
     await this.#lastSend;
   }

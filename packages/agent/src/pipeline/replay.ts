@@ -8,6 +8,7 @@ export function* replay(state: DataplaneState): Generator<ToDataplane> {
   yield* state.hostMetadata.values();
   yield* state.ipamPools.values();
   yield* state.namespaces.values();
+  yield* state.serviceAccounts.values();
   for (const { id, type, members } of state.ipSets.values())
     yield { msg: "IPSetUpdate", id, type, members: [...members] };
   if (state.domainTargets.size > 0) yield { msg: "DomainTargetsUpdate", targets: new Map(state.domainTargets) };

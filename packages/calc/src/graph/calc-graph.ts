@@ -25,6 +25,7 @@ import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
 import { EncapsulationResolver } from "../passthrough/encapsulation-resolver.ts";
 import { Passthrough } from "../passthrough/passthrough.ts";
+import { decodeProfile } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
@@ -115,7 +116,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                   ^      ^      ^                 ^                  |
  *       +--> L3RouteResolver --+   |      |                 |                  |
  *       +--> VxlanResolver --------+      |                 |                  |
- *       +--> Passthrough -----------------+                 |                  |
+ *       +--> Passthrough, decodeProfile --+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
  *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
  *       +--> AddressReleases (gated), also fed by onAddressChanges --> EventSequencer
@@ -429,7 +430,7 @@ export class CalcGraph {
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
         for (const index of [this.#members, this.#local]) index.onProfileChanged(name, () => this.#limitPending());
-        this.#passthrough.setProfile(name, map !== undefined);
+        decodeProfile(this.#sequencer, name, map);
         return;
       }
       case "KubernetesEndpointSlice":

@@ -224,7 +224,7 @@ sequence("forwards services and the default BGPConfiguration", [
   },
 ]);
 
-sequence("forwards only the profiles of namespaces", [
+sequence("forwards only the profiles of namespaces and service accounts", [
   {
     name: "four profiles",
     kvs: [
@@ -235,7 +235,10 @@ sequence("forwards only the profiles of namespaces", [
     ],
     expect: {
       others: {
-        namespaces: { x: { msg: "NamespaceUpdate", id: "x" } },
+        namespaces: { x: { msg: "NamespaceUpdate", id: "x", labels: { a: "b", other: "c" } } },
+        serviceAccounts: {
+          "x/y": { msg: "ServiceAccountUpdate", id: { namespace: "x", name: "y" }, labels: { a: "b" } },
+        },
       },
     },
   },

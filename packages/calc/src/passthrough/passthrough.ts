@@ -1,7 +1,6 @@
 import {
   type BGPConfigurationResource,
   type IPPool,
-  NAMESPACE_PROFILE_PREFIX,
   type NodeResource,
   sameValue,
   type ServiceResource,
@@ -20,8 +19,7 @@ import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
 
 /**
- * Forwards data that needs no calculation: IP pools, node addresses, namespaces, services, WireGuard keys and default
- * BGP settings.
+ * Forwards data that needs no calculation: IP pools, node addresses, services, WireGuard keys and default BGP settings.
  */
 export class Passthrough {
   readonly #sequencer: EventSequencer;
@@ -59,14 +57,6 @@ export class Passthrough {
 
   setNode(hostname: string, node: NodeResource | undefined): void {
     this.#hosts.set(hostname, hostMetadata(hostname, node), { msg: "HostMetadataRemove", hostname });
-  }
-
-  /** Forwards the namespace that a `kns.*` profile represents. Ignores other profiles. */
-  setProfile(name: string, exists: boolean): void {
-    const id = name.startsWith(NAMESPACE_PROFILE_PREFIX) ? name.slice(NAMESPACE_PROFILE_PREFIX.length) : "";
-    if (id === "") return;
-    if (exists) this.#sequencer.namespaces.update(id, { msg: "NamespaceUpdate", id });
-    else this.#sequencer.namespaces.remove(id, { msg: "NamespaceRemove", id });
   }
 
   setService(namespace: string, name: string, service: ServiceResource | undefined): void {

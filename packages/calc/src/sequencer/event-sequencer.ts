@@ -18,7 +18,7 @@ export type TableOf<Kind extends string> = PendingTable<UpdateOf<Kind>, RemoveOf
  *   1  DatastoreNotReady         9  profile removes          17 wireguard removes, updates
  *   2  ConfigUpdate              10 policy removes           18 host metadata removes, updates
  *   3  new IP sets               11 IP set removes           19 pool removes, updates
- *   4  IP set deltas             12 namespaces               20 Encapsulation
+ *   4  IP set deltas             12 accounts, namespaces     20 Encapsulation
  *   5  policies                  13 route removes            21 global BGP configuration
  *   6  profiles                  14 VTEP removes             22 service removes, updates
  *   7  endpoint updates          15 VTEP updates             23 sandboxes, released addresses
@@ -35,6 +35,7 @@ export class EventSequencer {
   readonly profiles: TableOf<"ActiveProfile"> = new PendingTable();
   readonly workloads: TableOf<"WorkloadEndpoint"> = new PendingTable();
   readonly hosts: TableOf<"HostEndpoint"> = new PendingTable();
+  readonly serviceAccounts: TableOf<"ServiceAccount"> = new PendingTable();
   readonly namespaces: TableOf<"Namespace"> = new PendingTable();
   readonly routes: TableOf<"Route"> = new PendingTable();
   readonly vteps: TableOf<"VXLANTunnelEndpoint"> = new PendingTable();
@@ -101,6 +102,8 @@ export class EventSequencer {
     this.policies.flushRemoves(sink);
     this.ipSets.flushRemoved(sink);
     for (const message of this.afterRules.splice(0)) sink(message);
+    this.serviceAccounts.flushRemoves(sink);
+    this.serviceAccounts.flushUpdates(sink);
     this.namespaces.flushRemoves(sink);
     this.namespaces.flushUpdates(sink);
     this.routes.flushRemoves(sink);

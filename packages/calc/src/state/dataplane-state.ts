@@ -16,6 +16,7 @@ import type {
   ResolversUpdate,
   RouteUpdate,
   SandboxesUpdate,
+  ServiceAccountUpdate,
   ServiceUpdate,
   TierInfo,
   ToDataplane,
@@ -75,6 +76,8 @@ export class DataplaneState {
   readonly hostMetadata: Map<string, HostMetadataUpdate> = new Map();
   readonly ipamPools: Map<string, IPAMPoolUpdate> = new Map();
   readonly namespaces: Map<string, NamespaceUpdate> = new Map();
+  /** Service accounts, keyed by `namespace/name`. */
+  readonly serviceAccounts: Map<string, ServiceAccountUpdate> = new Map();
   /** Routes, keyed by destination CIDR. */
   readonly routes: Map<string, RouteUpdate> = new Map();
   readonly vteps: Map<string, VXLANTunnelEndpointUpdate> = new Map();
@@ -216,6 +219,12 @@ export class DataplaneState {
         return;
       case "IPAMPoolRemove":
         remove(this.ipamPools, message.id, "pool");
+        return;
+      case "ServiceAccountUpdate":
+        this.serviceAccounts.set(`${message.id.namespace}/${message.id.name}`, message);
+        return;
+      case "ServiceAccountRemove":
+        remove(this.serviceAccounts, `${message.id.namespace}/${message.id.name}`, "service account");
         return;
       case "NamespaceUpdate":
         this.namespaces.set(message.id, message);

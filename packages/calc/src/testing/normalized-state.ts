@@ -38,6 +38,7 @@ export function normalizeState(state: DataplaneState): NormalizedState {
       globalBgpConfig: isEmptyBgp(state.globalBgpConfig) ? undefined : state.globalBgpConfig,
       hostMetadata: record(state.hostMetadata, identity),
       ipamPools: record(state.ipamPools, identity),
+      serviceAccounts: record(state.serviceAccounts, identity),
       namespaces: record(state.namespaces, identity),
       routes: record(state.routes, identity),
       vteps: record(state.vteps, identity),

@@ -107,7 +107,7 @@ class Graph {
     this.#nowMs = nowMs;
   }
 
-  /** Returns the output as JSON, without the lists of Services and namespaces, which no kernel object depends on. */
+  /** Returns the output as JSON, without the Services, namespaces and service accounts that a scope may lack. */
   apply(kvs: readonly Pick<KV, "path" | "value">[]): string {
     const { harness } = this;
     harness.graph.onUpdates(
@@ -116,10 +116,12 @@ class Graph {
     harness.inSync();
     harness.flush();
     const replaced = [...harness.graph.replacedByStaged()].filter((id) => harness.state.policies.has(id)).sort();
+    const { namespaces, profiles, serviceAccounts } = harness.state;
     return JSON.stringify({
       ...actualState(harness.state, true),
       services: undefined,
-      namespaces: undefined,
+      namespaces: [...namespaces].filter(([id]) => profiles.has(`kns.${id}`)).sort(),
+      serviceAccounts: [...serviceAccounts].filter(([id]) => profiles.has(`ksa.${id.replace("/", ".")}`)).sort(),
       replaced,
     });
   }

@@ -25,6 +25,7 @@ export function actualState(state: DataplaneState, synced: boolean): Record<stri
     services: state.services,
     domainTargets: state.domainTargets,
     resolvers: state.resolvers,
+    serviceAccounts: state.serviceAccounts,
     namespaces: state.namespaces,
     wireguard: state.wireguard,
     wireguardV6: state.wireguardV6,

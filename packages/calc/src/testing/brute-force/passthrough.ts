@@ -90,14 +90,22 @@ function serviceFields({ spec, status }: ServiceResource): object {
   };
 }
 
-/** Returns the namespaces that `kns.*` profiles represent. */
+/** Returns the namespaces and service accounts that `kns.*` and `ksa.*` profiles represent. */
 function profiles(contents: Contents): Sections {
   const namespaces: Record<string, unknown> = {};
-  for (const [{ name: profile }] of resourcesOf(contents, "Profile")) {
-    const id = /^kns\.(.+)$/s.exec(profile)?.[1];
-    if (id !== undefined) namespaces[id] = { msg: "NamespaceUpdate", id };
+  const serviceAccounts: Record<string, unknown> = {};
+  for (const [{ name: profile }, { spec }] of resourcesOf(contents, "Profile")) {
+    const applied = Object.entries(
+      (spec as { labelsToApply?: Record<string, string> } | undefined)?.labelsToApply ?? {},
+    );
+    const [, id, namespace, name] = /^(?:kns\.(.+)|ksa\.([^.]+)\.(.+))$/s.exec(profile) ?? [];
+    const prefix = id === undefined ? /^pcsa\./ : /^pcns\./;
+    const labels = Object.fromEntries(applied.map(([key, value]) => [key.replace(prefix, ""), value]));
+    if (id !== undefined) namespaces[id] = { msg: "NamespaceUpdate", id, labels };
+    if (name !== undefined)
+      serviceAccounts[`${namespace}/${name}`] = { msg: "ServiceAccountUpdate", id: { namespace, name }, labels };
   }
-  return { namespaces };
+  return { namespaces, serviceAccounts };
 }
 
 /** Returns the expected IPv4 and IPv6 WireGuard endpoints. A family without a public key has no endpoint. */
