@@ -60,6 +60,23 @@ test("diff --recorded-only passes only if the whole record was read", async () =
   assert.match(out, /may be missing on b .*timeout/);
 });
 
+test("diff is incomplete if the record lost flows that the change could break", async () => {
+  const period = { node: "b", fromMs: 0, toMs: FLOW.firstMs, message: "cause" };
+  for (const [gap, expected, ...options] of [
+    [{ kind: "storage" }, 2],
+    [{ kind: "storage" }, 2, "--recorded-only"],
+    [{ kind: "storage" }, 0, "--recorded-only", "--since", "2026-01-02"],
+    [{ kind: "lost-events" }, 2, "--recorded-only"],
+    [{ kind: "over-limit", namespace: "shop" }, 2, "--recorded-only"],
+    [{ kind: "over-limit", namespace: "other" }, 0, "--recorded-only"],
+    [{ kind: "not-recording" }, 0, "--recorded-only"],
+  ] as const) {
+    const { code, out, err } = await diff([FLOW, { gap: { ...period, ...gap } }], ...options);
+    assert.equal(code, expected, JSON.stringify([gap, options]));
+    assert.equal(/incomplete.*lost flows until 2026-01-01/is.test(out + err), expected === 2);
+  }
+});
+
 test("the comment escapes recorded names and keeps its size limit", async () => {
   const flows = Array.from({ length: 500 }, (_, port) => toOutside({ port, domain: "<img>|@team\n# x" }));
   const { out } = await diff(flows, "--enforce-staged", "-o", "markdown");

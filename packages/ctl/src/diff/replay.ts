@@ -1,7 +1,8 @@
 /** Replays the flow record against the change that `diff` compares. */
 import { type BrokenConnection, replayChange, type ReplayResult } from "@bulrush/analysis/replay";
 import { hasCode, messageOf, pluralize, printable } from "@bulrush/base";
-import { type FlowRecord, isUnread } from "@bulrush/proto/flows";
+import { sameValue, type Update } from "@bulrush/model";
+import { type FlowGap, type FlowRecord, isUnread } from "@bulrush/proto/flows";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -10,6 +11,8 @@ import { analysisInput, type ClusterState } from "../input/cluster-state.ts";
 
 /** Unanswered connections that are listed from one source, and to one port of a destination. More are likely a scan. */
 const MAX_UNANSWERED = 5;
+/** Gaps in which a recording node lost flows. Downtime is not among them, because every restart leaves a gap. */
+const LOSSES: ReadonlySet<FlowGap["kind"]> = new Set(["storage", "over-limit", "lost-events"]);
 
 /** The field `replay` of the JSON output. */
 export type Replay = (ReplayResult & Omit<FlowRecord, "flows">) | { readonly unavailable: string };
@@ -40,6 +43,24 @@ export async function replayRecord(
   }
   const { flows, ...coverage } = record;
   return { ...coverage, ...replayChange(analysisInput(before), analysisInput(after), flows) };
+}
+
+/** Returns a reason if the record lost flows that the change could break. One tenant's flood fails no other's check. */
+export function lostHistory(replay: Replay | undefined, before: ClusterState, after: ClusterState): string[] {
+  const losses = replay && "gaps" in replay ? replay.gaps.filter(({ kind }) => LOSSES.has(kind)) : [];
+  if (losses.length === 0) return [];
+  const changed = [...differing(before, after), ...differing(after, before)];
+  // Anything but a namespaced policy can affect the flows of every namespace.
+  const scopes = new Set(changed.map(({ key }) => (key.type === "Policy" ? key.namespace : "")));
+  const relevant = losses.filter(({ namespace }) => namespace === undefined || scopes.has("") || scopes.has(namespace));
+  if (relevant.length === 0) return [];
+  const untilMs = relevant.reduce((latest, { toMs }) => Math.max(latest, toMs), 0);
+  return [`the record lost flows until ${timeText(untilMs)}; set --since to check only a later period`];
+}
+
+function differing(state: ClusterState, other: ClusterState): Update[] {
+  const values = new Map(other.updates.map(({ path, value }) => [path, value]));
+  return state.updates.filter(({ path, value }) => !sameValue(value, values.get(path)));
 }
 
 /** Returns 1 if a recorded connection breaks, 0 if none does, and 2 if the replay cannot tell. */
