@@ -20,6 +20,10 @@ const CASES: readonly (readonly [Rule, string])[] = [
     { action: "allow", src_net: "10.0.0.0/8", src_nets: ["::/0"], "!dst_selector": "has(a)" },
     "allow from 10.0.0.0/8, ::/0 to not (has(a))",
   ],
+  [
+    { src_selector: `pcns.team == "ops" && !has(pcsa.a/b)`, dst_selector: `my.pcns.a in {'pcns.b', "it's pcsa.c"}` },
+    `allow from namespace label team == "ops" && !has(service account label a/b) to my.pcns.a in {'pcns.b', "it's pcsa.c"}`,
+  ],
   [{ http: { methods: ["GET"], paths: [{ exact: "/a" }, { prefix: "/b" }] } }, "allow GET path /a path /b*"],
 ];
 

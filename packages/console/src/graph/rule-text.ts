@@ -1,9 +1,20 @@
-import type { Port, Rule } from "@bulrush/model";
+import { NAMESPACE_LABEL_PREFIX, type Port, type Rule, SERVICE_ACCOUNT_LABEL_PREFIX } from "@bulrush/model";
 import { podsText } from "@bulrush/verdict";
 
-/** Formats the selector of a Kubernetes policy in words, because conversion adds labels that no manifest has. */
+/** A quoted value, a label or a keyword. */
+const SELECTOR_WORD = /"[^"]*"|'[^']*'|[\w./-]+/g;
+const INHERITED_LABELS = [
+  [NAMESPACE_LABEL_PREFIX, "namespace label "],
+  [SERVICE_ACCOUNT_LABEL_PREFIX, "service account label "],
+] as const;
+
+/** Formats a converted selector without the label prefixes that no manifest has. A Calico selector keeps its syntax. */
 export function formatSelector(selector = "", isKubernetes = false): string {
-  return isKubernetes && selector !== "" ? podsText(selector) : selector;
+  if (isKubernetes && selector !== "") return podsText(selector);
+  return selector.replace(SELECTOR_WORD, (word) => {
+    const [prefix = "", owner = ""] = INHERITED_LABELS.find(([start]) => word.startsWith(start)) ?? [];
+    return owner + word.slice(prefix.length);
+  });
 }
 
 /** Formats a policy rule as one line, such as `allow tcp from app == 'web' to ports 80, 443`. */
