@@ -4,10 +4,11 @@ import { must } from "@bulrush/base";
 import type { ObservedFlow } from "@bulrush/dataplane";
 import { formatKey, type Update } from "@bulrush/model";
 import { type FlowName, type FlowRecord, type NameLookup, peerName, type RecordedFlow } from "@bulrush/proto/flows";
+import { testPeer } from "@bulrush/proto/testing";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { SourceCallbacks } from "../source/source.ts";
-import { testFlow, testPeer } from "../testing/flows.ts";
+import { testFlow } from "../testing/flows.ts";
 import { FlowRecorder } from "./flow-recorder.ts";
 
 const START = Date.UTC(2030, 0, 1);

@@ -4,6 +4,7 @@ import { must, seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { applyDefaults, type Resource, type ServiceResource } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
+import { testFlow } from "@bulrush/proto/testing";
 import { Choices } from "@bulrush/testkit";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
 import { replayChange } from "./change-replay.ts";
@@ -36,19 +37,7 @@ function podOf({ namespace, name, node, labels, ports = [], serviceAccount, addr
 }
 
 function flowOf(source: FlowPeer, destination: FlowPeer, fields: Partial<RecordedFlow> = {}): RecordedFlow {
-  const decision = { verdict: "allow", tier: "", policy: "", rule: null, by: "" } as const;
-  const totals = { count: 1, answered: 1, firstMs: 1, lastMs: 1, node: "n1" };
-  return {
-    direction: "egress",
-    source,
-    destination,
-    ipVersion: 4,
-    protocol: "tcp",
-    port: 80,
-    decision,
-    ...totals,
-    ...fields,
-  };
+  return testFlow(source, destination, { firstMs: 1, lastMs: 1, node: "n1", ...fields });
 }
 
 function stateOf(...resources: Resource[]) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FlowGap, FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
-import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { runCli } from "../testing/run-cli.ts";
 
 const [WEB, DB, JOB] = [testPeer("shop/web"), testPeer("shop/db"), testPeer("batch/job")];

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { tempDirectory } from "@bulrush/testkit";
-import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const CLUSTER = join(TESTDATA, "suggest", "cluster.yaml");

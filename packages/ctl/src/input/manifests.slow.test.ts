@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { testFlow, testPeer, testRecord } from "@bulrush/typha/testing";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import { COMMANDS } from "../commands/table.ts";
 import { runCli } from "../testing/run-cli.ts";
 

@@ -9,10 +9,11 @@ import { systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
 import type { FleetClientsView, FleetView } from "@bulrush/proto/admin";
 import type { FlowQuery, FlowRecord } from "@bulrush/proto/flows";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import type { SyncClientOptions } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
-import { startTestTypha, testFlow, testPeer, testRecord } from "../testing/index.ts";
+import { startTestTypha } from "../testing/index.ts";
 import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
 
 const TLS = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { testFlow, testPeer } from "../testing/flows.ts";
+import { testFlow, testPeer } from "@bulrush/proto/testing";
 import { FlowMerger } from "./flow-merger.ts";
 
 const [WEB, DB] = [testPeer("shop/web"), testPeer("bank/db")];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FlowQuery, matchesQuery, peerName } from "@bulrush/proto/flows";
-import { testFlow, testPeer, testRecord } from "../testing/flows.ts";
+import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import type { FlowAccess } from "./flow-access.ts";
 import { queryAs } from "./tenant-view.ts";
 

@@ -6,7 +6,6 @@ import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "../create-typha.ts";
 
 export { TYPHA_TABLE } from "../config/typha-table.ts";
-export { testFlow, testPeer, testRecord } from "./flows.ts";
 export type { Typha };
 
 export interface TestTypha {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
 import type { FlowGap, RecordedFlow } from "@bulrush/proto/flows";
+import { testFlow, testPeer } from "@bulrush/proto/testing";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { readLocalSettings } from "../../config/local-settings.ts";
@@ -14,20 +15,8 @@ import { ExportQueue } from "./export-queue.ts";
 import { startFlowExport } from "./flow-export.ts";
 
 function flow(namespace: string, port: number, atMs = 1000): RecordedFlow {
-  return {
-    direction: "egress",
-    source: { kind: "workload", namespace, name: "web", address: "10.0.0.1" },
-    destination: { kind: "external", name: "192.0.2.1", address: "192.0.2.1" },
-    ipVersion: 4,
-    protocol: "tcp",
-    port,
-    decision: { verdict: "allow", tier: "", policy: "", rule: null, by: "" },
-    count: 1,
-    answered: 1,
-    firstMs: atMs,
-    lastMs: atMs,
-    node: "oak",
-  };
+  const source = { kind: "workload", namespace, name: "web", address: "10.0.0.1" } as const;
+  return testFlow(source, testPeer("192.0.2.1"), { port, firstMs: atMs, lastMs: atMs, node: "oak" });
 }
 
 const scan = (namespace: string, length: number) => Array.from({ length }, (_, port) => flow(namespace, port));

@@ -1,8 +1,9 @@
-import type { FlowPeer, FlowRecord, RecordedFlow } from "@bulrush/proto/flows";
+import type { FlowPeer, FlowRecord, RecordedFlow } from "../flows/schemas.ts";
 
-/** Returns the workload `NAMESPACE/NAME`. */
+/** Returns the workload `NAMESPACE/NAME`, or else an external address. */
 export function testPeer(id: string): FlowPeer {
-  const [namespace = "", name = ""] = id.split("/");
+  const [namespace = "", name] = id.split("/");
+  if (name === undefined) return { kind: "external", name: id, address: id };
   return { kind: "workload", namespace, name, address: "10.0.0.9", labels: { app: name } };
 }
 

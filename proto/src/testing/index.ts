@@ -1,0 +1,1 @@
+export { testFlow, testPeer, testRecord } from "./flows.ts";
