@@ -13,10 +13,7 @@ import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { PastReplicas } from "./past-replicas.ts";
 
 /** A replica's response, or the reason why there is none. */
-type ReplicaResult<T> = { readonly name: string; readonly address: string | null } & (
-  | { readonly value: T }
-  | { readonly value?: undefined; readonly error: string; readonly isTerminating: boolean }
-);
+type ReplicaResult = FleetState["replicas"][number];
 
 export interface FleetOptions {
   readonly clock: Clock;
@@ -108,11 +105,8 @@ export class Fleet {
   }
 
   async #readReplicas(path: string) {
-    const { clock, local } = this.#options;
-    const { schema } = ROUTES.peerState;
-    const { results, discoveryError } = await this.#queryAll<PeerState>(local.state, (address, signal) =>
-      fetchReplica({ ...this.#requestOptions(address, signal), path, name: "state", schema: schema.response[200] }),
-    );
+    const { clock } = this.#options;
+    const { results, discoveryError } = await this.#queryAll(path);
     const named = results.map((result) => ({ ...result, name: result.value?.report.status.name ?? result.name }));
     // Replicas on one host have the same host name.
     const replicas = named
@@ -124,36 +118,34 @@ export class Fleet {
     return { replicas, discoveryError, stopped: this.#past.update(replicas, clock.nowMs()) };
   }
 
-  #requestOptions(address: string, signal: AbortSignal) {
-    return { address, signal, tls: this.#options.tls, maxBytes: MAX_RESPONSE_BYTES };
+  #fetchState(address: string, path: string): Promise<PeerState> {
+    const { clock, tls } = this.#options;
+    const schema = ROUTES.peerState.schema.response[200];
+    return withTimeout(clock, TIMEOUT_MS, (signal) =>
+      fetchReplica({ address, signal, tls, maxBytes: MAX_RESPONSE_BYTES, path, name: "state", schema }),
+    );
   }
 
   /** Returns one result per replica, including this one, even if the list has several entries for a replica. */
-  async #queryAll<T extends { readonly instance: string }>(
-    readLocal: () => T,
-    request: (address: string, signal: AbortSignal) => Promise<T>,
-  ): Promise<{ readonly results: readonly ReplicaResult<T>[]; readonly discoveryError: string | undefined }> {
-    const { instance, name } = this.#options;
+  async #queryAll(path: string): Promise<{ results: readonly ReplicaResult[]; discoveryError: string | undefined }> {
+    const { instance, name, local } = this.#options;
     const { replicas: others, discoveryError } = await this.otherReplicas();
-    const results = await Promise.all(others.map((replica) => this.#query(replica, request)));
+    const results = await Promise.all(others.map((replica) => this.#query(replica, path)));
     const seen = new Set([instance]);
     const distinct = results.filter(
       ({ value }) => value === undefined || (!seen.has(value.instance) && seen.add(value.instance)),
     );
     return {
-      results: [{ name, address: this.#self?.address ?? null, value: readLocal() }, ...distinct],
+      results: [{ name, address: this.#self?.address ?? null, value: local.state() }, ...distinct],
       discoveryError,
     };
   }
 
-  async #query<T extends { readonly instance: string }>(
-    { id, name, addresses, state }: TyphaReplica,
-    request: (address: string, signal: AbortSignal) => Promise<T>,
-  ): Promise<ReplicaResult<T>> {
+  async #query({ id, name, addresses, state }: TyphaReplica, path: string): Promise<ReplicaResult> {
     const errors: string[] = [];
     for (const address of addresses.slice(0, MAX_ADDRESSES)) {
       try {
-        const value = await withTimeout(this.#options.clock, TIMEOUT_MS, (signal) => request(address, signal));
+        const value = await this.#fetchState(address, path);
         if (value.instance === this.#options.instance) this.#self ??= { id, address };
         return { name: name ?? address, address, value };
       } catch (error) {
@@ -186,7 +178,7 @@ export class Fleet {
   }
 }
 
-function unreachableNames(results: readonly ReplicaResult<unknown>[], discoveryError: string | undefined): string[] {
+function unreachableNames(results: readonly ReplicaResult[], discoveryError: string | undefined): string[] {
   const names = results.flatMap(({ name, value }) => (value === undefined ? name : []));
   return discoveryError === undefined ? names : [...names, `unknown replicas (${discoveryError})`];
 }
