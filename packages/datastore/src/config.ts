@@ -68,14 +68,8 @@ function connectionFromEnvironment(env: Env, prefix: string): DatastoreConfig {
   const chosen = componentType === "" ? (readVariable(env, "DATASTORE_TYPE") ?? "") : componentType;
   const file = env["BULRUSH_DATASTORE_CONFIG"] ?? "";
   if (file !== "") return fromFile(file, env, { chosen, variable, directory });
-  const type =
-    chosen === ""
-      ? directory !== ""
-        ? "file"
-        : readVariable(env, "ETCD_ENDPOINTS")
-          ? "etcdv3"
-          : "kubernetes"
-      : chosen;
+  const remoteType = readVariable(env, "ETCD_ENDPOINTS") ? "etcdv3" : "kubernetes";
+  const type = chosen || (directory === "" ? remoteType : "file");
   switch (type) {
     case "file":
       if (directory === "") throw badConfig(`${variable} is "file" but BULRUSH_DATASTORE_DIR is not set`);

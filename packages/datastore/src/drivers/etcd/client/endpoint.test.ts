@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Endpoint, formatEndpoint, hostAndPort, parseEndpoint } from "./endpoint.ts";
+import { type Endpoint, formatEndpoint, parseEndpoint } from "./endpoint.ts";
 
 const ROWS: readonly (readonly [text: string, isSecureByDefault: boolean, want: Endpoint | undefined])[] = [
   ["http://a:2379", true, { host: "a", port: 2379, isSecure: false }],
@@ -28,7 +28,7 @@ for (const [text, isSecureByDefault, want] of ROWS) {
   });
 }
 
-test("formatEndpoint() and hostAndPort() put an IPv6 address in brackets", () => {
+test("formatEndpoint() puts an IPv6 address in brackets", () => {
   assert.equal(formatEndpoint({ host: "fd00::1", port: 1, isSecure: true }), "https://[fd00::1]:1");
-  assert.equal(hostAndPort({ host: "a", port: 2 }), "a:2");
+  assert.equal(formatEndpoint({ host: "a", port: 2, isSecure: false }), "http://a:2");
 });

@@ -15,8 +15,8 @@ export function parseEndpoint(text: string, isSecureByDefault: boolean): Endpoin
   if (scheme !== undefined && scheme !== "http" && scheme !== "https") return undefined;
   const rest = scheme === undefined ? text : text.slice(scheme.length + "://".length);
   // Parse with a custom scheme, because URL drops the default ports of http and https.
-  const url = /^[^\s/?#@]+\/?$/.test(rest) && URL.canParse(`etcd://${rest}`) ? new URL(`etcd://${rest}`) : undefined;
-  if (url === undefined || url.hostname === "") return undefined;
+  const url = /^[^\s/?#@]+\/?$/.test(rest) ? URL.parse(`etcd://${rest}`) : null;
+  if (url === null || url.hostname === "") return undefined;
   return {
     host: url.hostname.replace(/^\[(.*)\]$/, "$1"),
     port: url.port === "" ? DEFAULT_PORT : Number(url.port),
@@ -26,10 +26,5 @@ export function parseEndpoint(text: string, isSecureByDefault: boolean): Endpoin
 
 /** Formats an endpoint as `http[s]://HOST:PORT`. */
 export function formatEndpoint({ host, port, isSecure }: Endpoint): string {
-  return `${isSecure ? "https" : "http"}://${hostAndPort({ host, port })}`;
-}
-
-/** Formats an endpoint as `HOST:PORT`, with brackets around an IPv6 address. */
-export function hostAndPort({ host, port }: Pick<Endpoint, "host" | "port">): string {
-  return joinHostPort(host, port);
+  return `${isSecure ? "https" : "http"}://${joinHostPort(host, port)}`;
 }

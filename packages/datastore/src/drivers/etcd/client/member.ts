@@ -6,10 +6,10 @@ import {
   credentials as grpcCredentials,
   Metadata,
 } from "@grpc/grpc-js";
-import { abortable, type Clock } from "@bulrush/base";
+import { abortable, type Clock, joinHostPort } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { serverNameOptions } from "./credentials.ts";
-import { type Endpoint, formatEndpoint, hostAndPort } from "./endpoint.ts";
+import { type Endpoint, formatEndpoint } from "./endpoint.ts";
 import { AUTHENTICATE, type Method, STATUS, WATCH } from "./rpc.ts";
 import { detailsOf } from "./rpc-error.ts";
 
@@ -62,8 +62,8 @@ export class Member {
 
   constructor({ endpoint, credentials, login, clock }: MemberOptions) {
     this.name = formatEndpoint(endpoint);
-    const channel = endpoint.isSecure ? credentials : undefined;
-    this.#client = new Client(`dns:///${hostAndPort(endpoint)}`, channel ?? grpcCredentials.createInsecure(), {
+    const target = `dns:///${joinHostPort(endpoint.host, endpoint.port)}`;
+    this.#client = new Client(target, credentials ?? grpcCredentials.createInsecure(), {
       ...OPTIONS,
       ...serverNameOptions(endpoint.host),
     });
