@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import type { Writable } from "node:stream";
 import { styleText } from "node:util";
 import { hasCode } from "@bulrush/base";
@@ -32,9 +31,7 @@ export function streamOutput(stream: Writable, options: StreamOutputOptions): Ou
     const text = buffered;
     buffered = "";
     // The write callback also runs on failure. The stream's error listener records the error in `failure`.
-    const written = new Promise<void>((resolve) => void stream.write(text, () => resolve()));
-    if (stream.writableNeedDrain) await Promise.race([once(stream, "drain").catch(() => {}), written]);
-    await written;
+    await new Promise<void>((resolve) => void stream.write(text, () => resolve()));
     if (failure !== undefined) throw failure;
   };
   return {
