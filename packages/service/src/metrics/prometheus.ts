@@ -6,17 +6,7 @@ import {
   Summary as PromSummary,
 } from "prom-client";
 import { assert } from "@bulrush/base";
-import type {
-  BucketOptions,
-  Counter,
-  Family,
-  Gauge,
-  LabeledOptions,
-  MetricOptions,
-  Metrics,
-  Observer,
-  Sample,
-} from "./metrics.ts";
+import type { BucketOptions, Family, Gauge, LabeledOptions, MetricOptions, Metrics, Sample } from "./metrics.ts";
 
 /** The default histogram buckets of the Prometheus Go client, which Calico uses. */
 const DEFAULT_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -37,8 +27,8 @@ export function createMetrics(): Metrics {
   const buckets = (options: BucketOptions) => ({ buckets: [...(options.buckets ?? DEFAULT_BUCKETS)] });
 
   return {
-    counter: (options) => counter(new PromCounter(common(options))),
-    counterFamily: (options) => family(new PromCounter(labeled(options)), counter),
+    counter: (options) => new PromCounter(common(options)),
+    counterFamily: (options) => family(new PromCounter(labeled(options)), (child) => child),
     counterFrom(options, read) {
       const metric: PromCounter = new PromCounter({
         ...common(options),
@@ -71,23 +61,16 @@ export function createMetrics(): Metrics {
         },
       });
     },
-    summary: (options) => observer(new PromSummary({ ...common(options), ...SUMMARY })),
-    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY }), observer),
-    histogramFamily: (options) => family(new PromHistogram({ ...labeled(options), ...buckets(options) }), observer),
+    summary: (options) => new PromSummary({ ...common(options), ...SUMMARY }),
+    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...SUMMARY }), (child) => child),
+    histogramFamily: (options) =>
+      family(new PromHistogram({ ...labeled(options), ...buckets(options) }), (child) => child),
     text: () => registry.metrics(),
   };
 }
 
-function counter(metric: { inc(by: number): void }): Counter {
-  return { inc: (by = 1) => metric.inc(by) };
-}
-
 function gauge(metric: { set(value: number): void; inc(by: number): void }): Gauge {
   return { set: (value) => metric.set(value), add: (by = 1) => metric.inc(by) };
-}
-
-function observer(metric: { observe(value: number): void }): Observer {
-  return { observe: (value) => metric.observe(value) };
 }
 
 function family<PromChild, Child, L extends string>(
