@@ -5,7 +5,7 @@ import { AckTracker } from "./ack-tracker.ts";
 import { AckSender } from "./ack-sender.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
-import { type DialFailure, DialRace, type DialAttempt } from "./dial-race.ts";
+import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
 import { FlowChannel } from "./flow-channel.ts";
 import { Freshness } from "./freshness.ts";
@@ -177,10 +177,7 @@ class Client implements SyncClient {
     this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "The sync client was stopped"));
     this.#race?.stop();
     this.#link?.connection.close();
-    this.#acks.disconnect();
-    this.#reports.disconnect();
-    this.#flows?.close();
-    this.#staleTimer.stop();
+    this.#detach();
     this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
     await this.#loop;
@@ -310,7 +307,7 @@ class Client implements SyncClient {
     return result.failures;
   }
 
-  #dialOne(address: ServerAddress, outcome: { won(): void; failed(error: Error): void }): DialAttempt {
+  #dialOne(address: ServerAddress, outcome: DialOutcome): DialAttempt {
     let link: Link | undefined;
     let isClosed = false;
     this.#loadTLSMaterial().then(
@@ -331,11 +328,7 @@ class Client implements SyncClient {
     };
   }
 
-  #createLink(
-    address: ServerAddress,
-    tls: TLSMaterial | undefined,
-    outcome: { won(): void; failed(error: Error): void },
-  ): Link {
+  #createLink(address: ServerAddress, tls: TLSMaterial | undefined, outcome: DialOutcome): Link {
     const { clock, syncer, hostname, info, programVersion } = this.#options;
     const link: Link = new Link({
       address,
@@ -395,11 +388,8 @@ class Client implements SyncClient {
     const previous = this.#link;
     previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
-    this.#staleTimer.stop();
     this.#freshness.onWelcome(welcome);
-    this.#acks.disconnect();
-    this.#reports.disconnect();
-    this.#flows?.close();
+    this.#detach();
     this.#flows =
       welcome.version > 1 ? new FlowChannel(this.#options, (each) => link.connection.send(each)) : undefined;
     // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
@@ -445,10 +435,7 @@ class Client implements SyncClient {
     this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
     // A protocol violation may have left the state partially updated, so request a snapshot.
     if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") this.#stream.position = undefined;
-    this.#acks.disconnect();
-    this.#reports.disconnect();
-    this.#flows?.close();
-    this.#staleTimer.stop();
+    this.#detach();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.
     const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
@@ -457,6 +444,14 @@ class Client implements SyncClient {
       error,
     });
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
+  }
+
+  /** Stops the senders and timers that belong to one connection. */
+  #detach(): void {
+    this.#acks.disconnect();
+    this.#reports.disconnect();
+    this.#flows?.close();
+    this.#staleTimer.stop();
   }
 
   #isStable(link: Link): boolean {

@@ -33,8 +33,6 @@ export interface ConnectionOptions {
   onLost(error: Error): void;
 }
 
-/** The maximum close reason length: 125 bytes minus 2 for the status code (RFC 6455 section 5.5). */
-const MAX_CLOSE_REASON = 123;
 /** WebSocket close codes (RFC 6455 section 7.4.1). */
 const CLOSE_PROTOCOL_ERROR = 1002;
 const CLOSE_GOING_AWAY = 1001;
@@ -277,10 +275,7 @@ export class Connection {
     this.#finish();
     const socket = this.#socket;
     if (socket?.readyState === WebSocket.OPEN && error instanceof SyncClientError)
-      socket.close(
-        error.code === "SYNC_CLIENT_PROTOCOL" ? CLOSE_PROTOCOL_ERROR : CLOSE_GOING_AWAY,
-        Buffer.from(error.code).subarray(0, MAX_CLOSE_REASON).toString(),
-      );
+      socket.close(error.code === "SYNC_CLIENT_PROTOCOL" ? CLOSE_PROTOCOL_ERROR : CLOSE_GOING_AWAY, error.code);
     socket?.terminate();
     this.#options.onLost(error);
   }

@@ -10,6 +10,11 @@ export interface DialAttempt {
   close(): void;
 }
 
+export interface DialOutcome {
+  won(): void;
+  failed(error: Error): void;
+}
+
 export interface DialRaceOptions {
   readonly clock: Clock;
   /** The delay between connection attempts while no server responds. */
@@ -21,7 +26,7 @@ export interface DialRaceOptions {
   /** Returns another server to dial, excluding the servers in `racing`, or undefined if none is available. */
   readonly next: (racing: readonly ServerAddress[]) => ServerAddress | undefined;
   /** Starts a connection attempt, which must asynchronously call exactly one of `won` and `failed`. */
-  readonly dial: (address: ServerAddress, outcome: { won(): void; failed(error: Error): void }) => DialAttempt;
+  readonly dial: (address: ServerAddress, outcome: DialOutcome) => DialAttempt;
 }
 
 export type DialRaceResult =
