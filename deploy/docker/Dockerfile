@@ -89,7 +89,7 @@ RUN set -e; mkdir -p /tmp/debs/partial /out/usr/lib /out/var/lib/dpkg/status.d; 
       dpkg-deb --fsys-tarfile "$deb" | tar -x --keep-directory-symlink -C /out; \
       dpkg-deb --field "$deb" >"/out/var/lib/dpkg/status.d/$(dpkg-deb --field "$deb" Package)"; \
     done; \
-    rm -rf /out/lib /out/lib64 /out/etc /tmp/debs /var/lib/apt/lists
+    rm -rf /out/lib /out/lib64 /out/sbin /out/etc /tmp/debs /var/lib/apt/lists
 
 # Runs both containers of the BGP pod. A container's added capabilities take effect only for root.
 FROM runtime AS bgp

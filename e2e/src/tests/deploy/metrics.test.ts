@@ -1,4 +1,4 @@
-/** Checks that Typha or the agent exports every metric that a dashboard or alert queries. */
+/** Checks that Typha, the agent or bulrush-bgp exports every metric that a dashboard or alert queries. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -100,7 +100,7 @@ labTests(import.meta.filename, () => {
     // Constructing a LabNetwork brings up the loopback device of the test's network namespace.
     new LabNetwork();
     directory = tempDirectory();
-    const [sync = 0, typha = 0, agent = 0] = await freePorts(3);
+    const [sync = 0, typha = 0, agent = 0, bgp = 0] = await freePorts(4);
     const commonEnv = { LOGFILEPATH: "none", PROMETHEUSMETRICSENABLED: "true" };
     const env = (prefix: string, overrides: Readonly<Record<string, string>>): Record<string, string> =>
       Object.fromEntries(
@@ -130,7 +130,16 @@ labTests(import.meta.filename, () => {
         // The Typha address is unreachable, but the agent serves metrics before it connects.
         env: env("FELIX_", { TYPHAADDR: "127.0.0.1:1", PROMETHEUSMETRICSPORT: String(agent), STATEDIR: directory }),
       }),
+      Program.start({
+        name: "bulrush-bgp",
+        logFile: join(directory, "bgp.log"),
+        env: {
+          BULRUSH_BGP_DIR: tempDirectory(),
+          ...env("FELIX_", { TYPHAADDR: "127.0.0.1:1", PROMETHEUSMETRICSPORT: String(bgp), STATEDIR: directory }),
+        },
+      }),
     );
+    metricsByJob.set("bulrush-bgp", await scrapeMetricNames(bgp));
     metricsByJob.set("calico-typha", await scrapeMetricNames(typha));
     metricsByJob.set("bulrush-agent", await scrapeMetricNames(agent));
   });
