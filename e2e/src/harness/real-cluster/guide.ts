@@ -48,7 +48,8 @@ export async function followGuide(cluster: Cluster, step: string, options: Guide
   for (const block of readStep(step)) {
     // Unlike a released chart, the one in the repository names no registry.
     const images = block.script.startsWith('helm install bulrush "$CHART"') ? `--set image.repository=${REGISTRY}` : "";
-    const actual = await host.shell(`${prelude(options)}\n${block.script} ${images} ${flags}`);
+    // A trailing space would hide the end of a here-document.
+    const actual = await host.shell(`${prelude(options)}\n${block.script} ${images} ${flags}`.trimEnd());
     expectOutput(block, actual);
     outputs.push(actual);
   }
