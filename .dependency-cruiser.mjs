@@ -11,7 +11,7 @@ const LAYERS = [
   ["verdict"],
   ["analysis", "dataplane", "ipam"],
   ["typha"],
-  ["agent", "console", "ctl"],
+  ["agent", "bgp", "console", "ctl"],
 ];
 
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */

@@ -291,6 +291,43 @@ importers:
         specifier: 4.1.0
         version: 4.1.0
 
+  packages/bgp:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+      '@bulrush/service':
+        specifier: workspace:*
+        version: link:../service
+      '@bulrush/sync-client':
+        specifier: workspace:*
+        version: link:../sync-client
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
+
   packages/calc:
     dependencies:
       '@bulrush/base':

@@ -43,8 +43,10 @@ const VM_PROGRAMS = {
   "/usr/lib/x86_64-linux-gnu/libpopt.so.0": "libpopt0",
 };
 
+const BIRD = join(ROOT, "node_modules", ".cache", "bird2");
+
 /** Debian leaves the sbin directories out of a regular user's PATH. */
-export const SYSTEM_PATH = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
+export const SYSTEM_PATH = `${process.env.PATH ?? ""}:/usr/sbin:/sbin:${BIRD}/usr/sbin`;
 
 function log(text) {
   process.stderr.write(`setup: ${text}\n`);
@@ -118,6 +120,20 @@ function installPrograms(programs) {
   }
 }
 
+/** Unpacks BIRD and installs its libraries. Installing the package would start a routing daemon on this machine. */
+function unpackBird() {
+  if (spawnSync("bird", ["--version"], { env: { PATH: SYSTEM_PATH } }).status === 0) return;
+  log("unpacking the Debian package bird2 into node_modules");
+  mkdirSync(BIRD, { recursive: true });
+  const script = `apt-get update -qq; rm -f *.deb; apt-get download -qq bird2 && dpkg-deb --extract *.deb . &&
+    { usr/sbin/bird --version || apt-get satisfy -y -qq --no-install-recommends "$(dpkg-deb --field *.deb Depends)"; }`;
+  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
+  const { status, stderr } = spawnSync("sh", ["-c", script], { cwd: BIRD, env, encoding: "utf8" });
+  if (status === 0) return;
+  rmSync(BIRD, { recursive: true });
+  log(`the tests that need BIRD 2 cannot run: ${stderr.trim()}`);
+}
+
 /** Builds kube-apiserver and etcd unless they are cached. Without Go, the tests that need them are skipped. */
 function buildKube() {
   if (!hasProgram("go")) {
@@ -138,6 +154,7 @@ export function setup({ debian = false, e2e = false, vm = false, demo = false } 
   if (vm) installPrograms(VM_PROGRAMS);
   else if (debian) installPrograms(e2e ? E2E_PROGRAMS : PROGRAMS);
   else if (demo) installPrograms({ openssl: PROGRAMS.openssl });
+  if (debian) unpackBird();
   if (e2e) buildKube();
   return installed;
 }

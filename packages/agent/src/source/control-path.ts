@@ -42,6 +42,7 @@ interface Server {
   node?: string | undefined;
 }
 
+/** `bulrush-bgp` also reads each server's `address` and `kind` from this file. */
 const SAVED: v.GenericSchema<{ servers: Server[]; gateways: string[] }> = v.object({
   servers: v.array(
     v.object({

@@ -1,0 +1,96 @@
+import assert from "node:assert/strict";
+import { execSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { must } from "@bulrush/base";
+import { silentLogger } from "@bulrush/service";
+import { kernelTests, tempDirectory, waitFor } from "@bulrush/testkit";
+import { Bird } from "./bird/bird.ts";
+import { Readiness } from "./readiness.ts";
+import { Router } from "./router.ts";
+
+const GOOD = `router id 192.0.2.1; timeformat protocol iso long;
+protocol device {}
+protocol static one { ipv4; route 10.0.0.0/24 blackhole; route 10.1.0.0/24 via 192.0.2.7 via 192.0.2.8; }
+protocol static two { ipv4 { preference 1; }; route 10.0.0.0/24 via "eth0"; }
+protocol bgp absent { local as 1; neighbor 192.0.2.2 as 2; graceful restart; ipv4 { import all; export all; }; }
+`;
+
+function setUp(t: TestContext) {
+  const directory = tempDirectory();
+  const bird = new Bird(directory);
+  const router = new Router(bird, silentLogger);
+  const configure = (text: string) => {
+    router.desired = { text, sessions: [], problems: [] };
+    return router.configure();
+  };
+  const start = async () => {
+    const env = { ...process.env, BULRUSH_BGP_DIR: directory };
+    const child = spawn(join(import.meta.dirname, "../bin/bulrush-bird"), { env, stdio: "ignore" });
+    const exited = once(child, "exit");
+    const stop = () => child.kill() && exited;
+    t.after(stop);
+    await waitFor(() => bird.state(), { timeoutMs: 10_000 });
+    await router.observe();
+    return stop;
+  };
+  return { bird, router, configure, start, onDisk: () => readFileSync(join(directory, "bird.conf"), "utf8") };
+}
+
+kernelTests(import.meta.filename, () => {
+  execSync("ip link add eth0 up type veth peer eth1 && ip link set eth1 up && ip addr add 192.0.2.1/24 dev eth0");
+
+  for (const isRunning of [true, false]) {
+    test(`keeps the previous configuration if a ${isRunning ? "running" : "stopped"} BIRD rejects one`, async (t) => {
+      const { router, configure, start, onDisk } = setUp(t);
+      await configure(GOOD);
+      if (isRunning) await start();
+      await configure("protocol nonsense {}");
+      assert.match(router.problems().join(), /rejected.*syntax error.*protocol nonsense/);
+      await configure('protocol bgp { password "hunter" hunter; }');
+      assert.match(router.problems().join(), /rejected/);
+      assert.doesNotMatch(router.problems().join(), /hunter/);
+      assert.equal(onDisk(), GOOD);
+      await (isRunning ? router.observe() : start());
+      assert.equal(router.state?.sessions[0]?.address, "192.0.2.2");
+      await configure(GOOD);
+      assert.deepEqual(router.problems(), []);
+    });
+  }
+
+  test("lists each next hop of the best and the other routes, up to a limit", async (t) => {
+    const { bird, configure, start } = setUp(t);
+    await configure(GOOD);
+    await start();
+    await waitFor(async () => (await bird.routes(4, 10)).length === 4, { timeoutMs: 10_000 });
+    assert.deepEqual((await bird.routes(4, 10)).map((route) => Object.values(route).join()).sort(), [
+      "10.0.0.0/24,one,true,blackhole",
+      "10.0.0.0/24,two,false,,eth0",
+      "10.1.0.0/24,one,true,192.0.2.7,eth0",
+      "10.1.0.0/24,one,true,192.0.2.8,eth0",
+    ]);
+    assert.equal((await bird.routes(4, 1)).length, 1);
+    assert.deepEqual(await bird.routes(6, 10), []);
+  });
+
+  test("readiness waits 30 s for a dead peer, and for recovery after a restart", async (t) => {
+    const { router, configure, start } = setUp(t);
+    const readiness = new Readiness();
+    await configure(GOOD);
+    const stop = await start();
+    const first = must(router.state, "BIRD's state");
+    assert.deepEqual(
+      [0, 29_000, 30_000, 31_000].map((nowMs) => readiness.waitingFor(first, nowMs)),
+      ["the session with 192.0.2.2", "the session with 192.0.2.2", "BIRD to advertise its routes", undefined],
+    );
+    await stop();
+    await router.observe();
+    assert.equal(readiness.waitingFor(router.state, 32_000), "BIRD to answer");
+    await start();
+    assert.equal(readiness.waitingFor(router.state, 90_000), "graceful restart recovery");
+    const later = { ...first, daemon: { ...first.daemon, lastBootTime: "2100-01-01 00:00:00" } };
+    assert.equal(readiness.waitingFor(later, 200_000), "the session with 192.0.2.2");
+  });
+});

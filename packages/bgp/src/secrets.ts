@@ -1,0 +1,125 @@
+import { rename, writeFile } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
+import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
+import { listPages, openWatch } from "@bulrush/kube";
+import type { JsonObject } from "@bulrush/model";
+import type { Context } from "./context.ts";
+import { fieldsOf, readFields } from "./json.ts";
+
+const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
+/** How long the first read of a Secret may delay a new configuration. */
+const FIRST_READ_MS = 2000;
+
+interface Secret {
+  readonly stop: AbortController;
+  readonly sinceMs: number;
+  /** Values in base64. Empty if the Secret does not exist, and undefined until it has been read. */
+  data?: JsonObject;
+  error?: unknown;
+}
+
+interface SecretsOptions extends Context {
+  readonly namespace: string;
+  /** Holds the passwords in use, so that a restart without the API server does not end their sessions. */
+  readonly file: string;
+  readonly onChange: () => void;
+}
+
+/** Watches each Secret whose passwords are in use. A Secret that cannot be read keeps its last known passwords. */
+export class Secrets {
+  readonly #options: SecretsOptions;
+  readonly #watched = new Map<string, Secret>();
+  /** Values in base64 by `SECRET/KEY`. */
+  #saved: JsonObject;
+
+  constructor(options: SecretsOptions) {
+    this.#options = options;
+    this.#saved = readFields(options.file);
+  }
+
+  /**
+   * Calls `use` with a password lookup, and from then on watches exactly the Secrets that it asked for. Returns its
+   * result, or undefined if a Secret is about to arrive. Rejects if the passwords cannot be saved.
+   */
+  async track<T>(use: (password: (name: string, key: string) => string | undefined) => T): Promise<T | undefined> {
+    const { clock, file } = this.#options;
+    const unused = new Map(this.#watched);
+    const used: Record<string, string> = {};
+    const awaited = new Set<string>();
+    const result = use((name, key) => {
+      unused.delete(name);
+      const { data, error, sinceMs } = this.#watched.get(name) ?? this.#start(name);
+      const value = data === undefined ? this.#saved[`${name}/${key}`] : data[key];
+      if (typeof value === "string") {
+        used[`${name}/${key}`] = value;
+        return Buffer.from(value, "base64").toString();
+      }
+      if ((data ?? error) === undefined && clock.monotonicMs() - sinceMs < FIRST_READ_MS) awaited.add(name);
+      return undefined;
+    });
+    for (const [name, { stop }] of unused) {
+      stop.abort();
+      this.#watched.delete(name);
+    }
+    if (awaited.size > 0) return undefined;
+    if (!isDeepStrictEqual(used, this.#saved)) {
+      await writeFile(`${file}.new`, JSON.stringify(used), { mode: 0o600 });
+      await rename(`${file}.new`, file);
+      this.#saved = used;
+    }
+    return result;
+  }
+
+  problems(): string[] {
+    return [...this.#watched].flatMap(([name, { data, error }]) => {
+      const prefix = `Cannot watch Secret ${this.#options.namespace}/${name}`;
+      if (hasCode(error, "KUBE_UNAUTHORIZED"))
+        return `${prefix}: access denied. Add it to the chart value networking.bgp.secrets.`;
+      // An outage of the API server is no fault of BGP once the Secret is known.
+      if (error === undefined || data !== undefined) return [];
+      // A parser's message quotes its input.
+      return `${prefix}: ${hasCode(error, "KUBE_MALFORMED") ? "malformed response" : messageOf(error)}`;
+    });
+  }
+
+  #start(name: string): Secret {
+    const secret = { stop: new AbortController(), sinceMs: this.#options.clock.monotonicMs() };
+    this.#watched.set(name, secret);
+    void this.#watch(name, secret);
+    return secret;
+  }
+
+  async #watch(name: string, secret: Secret): Promise<void> {
+    const { clock, kube, namespace, onChange, random } = this.#options;
+    const signal = AbortSignal.any([this.#options.signal, secret.stop.signal]);
+    const collection = { apiVersion: "v1", plural: "secrets", namespace, name };
+    const backoff = new Backoff({ initialMs: 500, maxMs: 15_000 }, random);
+    const set = (object: unknown): void => {
+      secret.data = fieldsOf(fieldsOf(object)["data"]);
+      onChange();
+    };
+    while (!signal.aborted) {
+      try {
+        let found: unknown;
+        let revision = "";
+        for await (const page of listPages(await kube(), collection, { signal })) {
+          found ??= page.objects[0];
+          ({ revision } = page);
+        }
+        set(found);
+        const watch = await openWatch(await kube(), collection, { ...WATCH_LIMITS, revision, signal });
+        secret.error = undefined;
+        for await (const events of watch) {
+          for (const event of events) {
+            if (event.type === "error") throw event.error;
+            if (event.type !== "bookmark") set(event.type === "deleted" ? undefined : event.object);
+            backoff.reset();
+          }
+        }
+      } catch (error) {
+        secret.error = error;
+      }
+      await sleep(clock, backoff.nextMs(), signal).catch(() => {});
+    }
+  }
+}
