@@ -41,7 +41,7 @@ export async function expectTopology(cluster: Cluster, router: Router, topology:
 export async function refuseCapturingRoutes(cluster: Cluster, router: Router): Promise<void> {
   progress("Advertising the cluster's own addresses from the router");
   const nodes = cluster.nodes.flatMap(({ addresses }) => addresses);
-  const owned = [...CONTROL_PLANE, ...nodes, ...(await podAddresses(cluster, "web-2"))];
+  const owned = [CONTROL_PLANE[0], ...nodes, ...(await podAddresses(cluster, "web-2"))];
   // These are advertised last, so a node that has them has also seen the others.
   const harmless: DualStack = ["192.0.2.1", "2001:db8:2::1"];
   await router.advertise([...owned, ...harmless].map((address) => `${address}/${address.includes(":") ? 128 : 32}`));

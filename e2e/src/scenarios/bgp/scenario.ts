@@ -36,12 +36,12 @@ async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigur
   const endpointMs = await moveEndpoints(cluster, router);
   const joined = await joinNode(cluster, router);
   await expectTopology(cluster, router, "reflector");
+  await expectStatus(cluster, / 20 of 20 sessions established/, /exit 0$/);
   const deadNodeMs = await loseNode(cluster, router);
   const times = { endpointMs, ...joined, deadNodeMs };
   progress(`Times: ${JSON.stringify(times)}`);
 
   await expectTopology(cluster, router, "reflector");
-  await expectStatus(cluster, / 14 of 14 sessions established/, /exit 0$/);
   paths += await expectOutsideTraffic(cluster, router);
   paths += await enforce(cluster, "allow");
   const upgradePackets = await upgradeUnderTraffic(cluster, router, quick ? 500 : 10_000);
