@@ -155,7 +155,8 @@ export async function uninstall(cluster: Cluster, network: Network): Promise<voi
     assert(left.length === 0, `The uninstall left on ${node.name}:\n${left.join("\n")}`);
   }
   const nodeState = await cluster.kubectl("get", "nodes", "--output=jsonpath={..annotations}{..conditions}");
-  assert.doesNotMatch(nodeState, /calico|bulrush/i);
+  // The operator sets the reflector's annotation.
+  assert.doesNotMatch(nodeState, /calico(?!\.org\/RouteReflector)|bulrush/i);
   await waitFor(
     "the release's objects to be deleted",
     async () => {
