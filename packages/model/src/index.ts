@@ -99,7 +99,13 @@ export {
   UNKNOWN_ORDER,
   UNKNOWN_TIER,
 } from "./v1/well-known.ts";
-export type { BGPConfigurationResource } from "./v3/bgp.ts";
+export {
+  type BGPConfigurationResource,
+  type BGPFilterResource,
+  type BGPFilterRule,
+  type BGPPeerResource,
+  parsePeerAddress,
+} from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";
 export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
 export { canonicalSpelling } from "./v3/legacy-addresses.ts";

@@ -47,6 +47,8 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   HostEndpoint: { droppable: "any", repair: repairHostEndpoint },
   ClusterInformation: { droppable: "any", repair: repairClusterInformation },
   IPPool: { droppable: "any", repair: repairIPPool },
+  // Without the object, nodes would form a mesh with no password.
+  BGPConfiguration: { droppable: "any" },
   Node: { droppable: "any" },
   // A stale endpoint could keep an address that was reassigned to another pod, whereas a missing endpoint fails closed.
   WorkloadEndpoint: { droppable: ["containers", "initContainers", "mac", "qosControls"] },

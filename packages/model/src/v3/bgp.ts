@@ -1,5 +1,9 @@
-/** BGP resources. Bulrush reads a few of their fields and passes the rest on to the BGP daemon. */
-import { type Family, parseAddress } from "@bulrush/ip";
+/**
+ * BGP resources. An invalid field that only `bulrush-bgp` reads is passed through, so that it can fail closed. The
+ * checks here also keep strings from injecting BIRD configuration.
+ */
+import { parseDurationNs } from "@bulrush/base";
+import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import * as v from "valibot";
 import {
   boolean,
@@ -11,6 +15,7 @@ import {
   expected,
   type Fields,
   type Infer,
+  inspect,
   integer,
   intOrString,
   list,
@@ -19,9 +24,10 @@ import {
   oneOf,
   openApi,
   passThrough,
+  refine,
   required,
-  type Schema,
   string,
+  tolerantObject,
   unique,
 } from "../schema/builders.ts";
 import {
@@ -31,8 +37,10 @@ import {
   dnsSubdomain,
   duration,
   enabledOrDisabled,
+  matching,
   maxLength,
   net,
+  netOf,
   nonEmpty,
   orEmpty,
   pattern,
@@ -53,19 +61,47 @@ const asNumber = intOrString(
     pattern: "^[0-9]{0,10}(\\.[0-9]{1,5})?$",
   }),
 );
-const community = string(pattern("a BGP community", /^[0-9]{1,10}:[0-9]{1,10}(:[0-9]{1,10})?$/));
-const routePriority = integer(1, 2_147_483_646);
-const password = object({ secretKeyRef: object({ name: string(), key: required(string()), optional: boolean }) });
-const serviceNetworks = list(object({ cidr: expected(string(orEmpty(net), enforceable(cidr))) }));
 
-function passThroughFields<F extends Fields>(fields: F) {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, passThrough(field)])) as Record<
-    keyof F,
-    Schema
-  >;
+function isCommunity(text: string): boolean {
+  const parts = text.split(":");
+  return COMMUNITY.test(text) && parts.every((part) => Number(part) < 2 ** (parts.length === 2 ? 16 : 32));
 }
 
-export const bgpConfigurationSpec = object({
+const COMMUNITY = /^[0-9]{1,10}:[0-9]{1,10}(:[0-9]{1,10})?$/;
+const community = string(
+  pattern("a BGP community", COMMUNITY),
+  expect("two 16-bit or three 32-bit numbers", isCommunity),
+);
+const asPath = list(refine(asNumber, expect<string | number>("an AS number", Boolean)));
+const routePriority = integer(1, 2_147_483_646);
+const interfacePattern = matching("an interface name, in which * is a wildcard", /^[\w.*-]{1,15}$/);
+
+/** Requires fields that Calico's CRDs leave optional. */
+function needs(...fields: string[]): Check<JsonObject> {
+  return inspect((value, report) => {
+    for (const field of fields) if (!value[field]) report("Required field is missing", field);
+  });
+}
+
+function durationUpTo(seconds: number) {
+  const fits = (text: string) => (parseDurationNs(text || "0") ?? Infinity) <= seconds * 1e9;
+  return refine(duration, expect(`at most ${seconds}s`, fits));
+}
+
+/** The restart time has 12 bits (RFC 4724). */
+const restartTime = durationUpTo(4095);
+const secretName = string(expect("the name of a Secret", dnsSubdomain.test));
+const password = object(
+  { secretKeyRef: object({ name: secretName, key: required(string()), optional: boolean }, needs("name", "key")) },
+  needs("secretKeyRef"),
+);
+const serviceNetworks = list(object({ cidr: expected(string(orEmpty(net), enforceable(cidr))) }));
+
+function passThroughFields<F extends Fields>(fields: F): F {
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, passThrough(field)])) as F;
+}
+
+const configurationFields = tolerantObject({
   serviceLoadBalancerIPs: serviceNetworks,
   serviceExternalIPs: serviceNetworks,
   serviceClusterIPs: serviceNetworks,
@@ -76,27 +112,44 @@ export const bgpConfigurationSpec = object({
     nodeToNodeMeshEnabled: boolean,
     asNumber,
     serviceLoadBalancerAggregation: enabledOrDisabled,
-    communities: list(object({ name: string(), value: community })),
-    prefixAdvertisements: list(object({ cidr: string(cidr), communities: list(string()) })),
+    communities: list(object({ name: string(), value: community }, needs("value"))),
+    prefixAdvertisements: list(tolerantObject({ cidr: string(cidr), communities: list(string()) }, needs("cidr"))),
     listenPort: portNumber,
     nodeMeshPassword: password,
-    nodeMeshMaxRestartTime: duration,
+    nodeMeshMaxRestartTime: restartTime,
     bindMode: oneOf("None", "NodeIP"),
-    ignoredInterfaces: list(string()),
+    ignoredInterfaces: list(string(interfacePattern)),
     ipv4NormalRoutePriority: routePriority,
     ipv6NormalRoutePriority: routePriority,
     programClusterRoutes: string(),
   }),
 });
+
+const knownCommunities = inspect<Infer<typeof configurationFields>>((spec, report) => {
+  const names = new Set(entriesOf(spec.communities).map((entry) => entry?.name));
+  for (const [index, advertisement] of entriesOf(spec.prefixAdvertisements).entries())
+    if (!entriesOf(advertisement?.communities).every((text) => names.has(text) || isCommunity(String(text))))
+      report("Expected community values, or names from spec.communities", "prefixAdvertisements", index, "communities");
+});
+
+/** Reads a list that is passed through, and so may have any type. */
+function entriesOf<T>(value: readonly T[] | undefined): readonly (T | undefined)[] {
+  return Array.isArray(value) ? (value as T[]) : [];
+}
+
+export const bgpConfigurationSpec = refine(configurationFields, enforceable(knownCommunities));
 export type BGPConfigurationResource = ResourceOf<Infer<typeof bgpConfigurationSpec>>;
 
-/** Returns the family of an address, `IPv4:port` or `[IPv6]:port`, or undefined for other text. */
-function peerFamily(text: string): Family | undefined {
+/** Parses an address, `IPv4:port` or `[IPv6]:port`. Returns undefined for other text. */
+export function parsePeerAddress(text: string): { address: Address; port?: number } | undefined {
   const [, ipv6, ipv4, port] = /^(?:\[([^\]]+)\]|([0-9.]+)):([0-9]{1,5})$/.exec(text) ?? [];
-  const family = parseAddress(ipv6 ?? ipv4 ?? text)?.family;
-  if (port === undefined) return family;
-  return family === (ipv6 === undefined ? 4 : 6) && parsePort(port) !== undefined ? family : undefined;
+  const parsed = parseAddress(ipv6 ?? ipv4 ?? text);
+  if (port === undefined) return parsed && { address: parsed };
+  if (parsed?.family !== (ipv6 === undefined ? 4 : 6) || parsePort(port) === undefined) return undefined;
+  return { address: parsed, port: Number(port) };
 }
+
+const peerFamily = (text: string): Family | undefined => parsePeerAddress(text)?.address.family;
 
 const peerAddress = constraint<string>({
   message: "expected an address, IPv4:port or [IPv6]:port",
@@ -115,7 +168,7 @@ function exclusive(first: string, second: string): Check<JsonObject> {
   });
 }
 
-export const bgpPeerSpec = object(
+export const bgpPeerSpec = tolerantObject(
   {
     node: describe("The node that has this peer. Default: all nodes.", string()),
     nodeSelector: selector,
@@ -129,9 +182,13 @@ export const bgpPeerSpec = object(
       nextHopMode: oneOf("Auto", "Self", "Keep"),
       password,
       sourceAddress: oneOf("UseNodeIP", "None", ""),
-      maxRestartTime: duration,
-      keepaliveTime: duration,
-      numAllowedLocalASNumbers: integer(),
+      maxRestartTime: restartTime,
+      // The hold time is three times as long, and has 16 bits.
+      keepaliveTime: durationUpTo(21_845),
+      numAllowedLocalASNumbers: refine(
+        integer(),
+        expect<number>("0 to 255", (count) => count >= 0 && count <= 255),
+      ),
       ttlSecurity: integer(0, 255),
       filters: list(string()),
       reversePeering: oneOf("Auto", "Manual"),
@@ -155,36 +212,58 @@ export const bgpPeerSpec = object(
     cel: `!${celIsSet("reachableBy")} || !${celIsSet("peerIP")} || self.reachableBy.contains(':') == (self.peerIP.contains('[') || self.peerIP.indexOf(':') != self.peerIP.lastIndexOf(':'))`,
   }),
 );
+export type BGPPeerResource = ResourceOf<Infer<typeof bgpPeerSpec>>;
+
+const filterOperation = tolerantObject(
+  {
+    addCommunity: object({ value: community }, needs("value")),
+    prependASPath: object({ prefix: asPath }, needs("prefix")),
+    setPriority: object({ value: routePriority }, needs("value")),
+  },
+  constraint({
+    message: "Expected exactly one operation",
+    violated: (operation) => Object.values(operation).filter(Boolean).length !== 1,
+  }),
+);
 
 function filterRule(family: 4 | 6) {
   const bits = family === 4 ? 32 : 128;
-  return object({
-    cidr: string(cidr),
-    prefixLength: object({ min: integer(0, bits), max: integer(0, bits) }),
-    source: oneOf("RemotePeers", ""),
-    interface: string(),
-    matchOperator: oneOf("Equal", "NotEqual", "In", "NotIn", ""),
-    peerType: oneOf("eBGP", "iBGP", ""),
-    communities: object({ values: list(community) }),
-    asPathPrefix: list(asNumber),
-    priority: integer(1, 2_147_483_646),
-    action: required(oneOf("Accept", "Reject")),
-    operations: list(
-      object({
-        addCommunity: object({ value: community }),
-        prependASPath: object({ prefix: list(asNumber) }),
-        setPriority: object({ value: routePriority }),
-      }),
-    ),
-  });
+  return tolerantObject(
+    {
+      cidr: string(cidr, netOf(family)),
+      prefixLength: tolerantObject({ min: integer(0, bits), max: integer(0, bits) }),
+      source: oneOf("RemotePeers", ""),
+      interface: string(orEmpty(interfacePattern)),
+      matchOperator: oneOf("Equal", "NotEqual", "In", "NotIn", ""),
+      peerType: oneOf("eBGP", "iBGP", ""),
+      communities: object({ values: list(community) }),
+      asPathPrefix: asPath,
+      priority: routePriority,
+      action: required(oneOf("Accept", "Reject")),
+      operations: list(filterOperation),
+    },
+    inspect((rule, report) => {
+      if (Boolean(rule.cidr) !== Boolean(rule.matchOperator)) report("cidr and matchOperator need each other", "cidr");
+      if (rule.communities && rule.communities.values?.length !== 1) report("Expected one value", "communities");
+      if (rule.operations?.length && rule.action !== "Accept")
+        report("Operations need the action Accept", "operations");
+      if (!rule.prefixLength) return;
+      const shortest = Math.max(rule.prefixLength.min ?? 0, parseCidr(rule.cidr ?? "")?.prefixLength ?? 0);
+      if (!rule.matchOperator?.endsWith("In")) report("prefixLength needs the operator In or NotIn", "prefixLength");
+      else if (shortest > (rule.prefixLength.max ?? bits))
+        report(`Expected at least ${shortest}`, "prefixLength", "max");
+    }),
+  );
 }
+export type BGPFilterRule = Infer<ReturnType<typeof filterRule>>;
 
-export const bgpFilterSpec = object({
+export const bgpFilterSpec = tolerantObject({
   exportV4: list(filterRule(4)),
   importV4: list(filterRule(4)),
   exportV6: list(filterRule(6)),
   importV6: list(filterRule(6)),
 });
+export type BGPFilterResource = ResourceOf<Infer<typeof bgpFilterSpec>>;
 
 export const nodeStatusRequest = object({
   node: required(describe("The node to report on.", string(dnsSubdomain, nonEmpty, maxLength(253)))),
