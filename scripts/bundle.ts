@@ -2,7 +2,7 @@
  * Builds the programs that the images, packages and archives ship:
  * `node scripts/bundle.ts [--platform OS/ARCH] [--version VERSION] [--ctl-only] DIRECTORY`.
  *
- *     bin/           bulrush-typha, bulrush-agent and bulrushctl
+ *     bin/           bulrush-typha, bulrush-agent, bulrush-bgp, bulrush-bird and bulrushctl
  *     lib/           their bundles, shared chunks and source maps
  *     console/       the web console
  *     node_modules/  the few modules that are loaded with require(), such as native addons
@@ -34,9 +34,10 @@ const BUILDS: readonly Record<string, string>[] = [
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "flow-worker": "packages/agent/src/flows/flow-worker.ts" },
+  { "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
 ];
-const PROGRAMS = ["bulrush-agent", "bulrush-typha", "bulrushctl"];
+const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-typha", "bulrushctl"];
 const NODE_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   // The baseline compiler's code takes 6 MB on every node. Maglev still optimizes hot functions.
   "bulrush-agent": ["--no-sparkplug"],
@@ -190,3 +191,8 @@ cpSync(join(ROOT, "LICENSE"), join(target, "LICENSE"));
 mkdirSync(join(target, "bin"));
 for (const program of values["ctl-only"] ? ["bulrushctl"] : PROGRAMS)
   writeFileSync(join(target, "bin", program), launcherOf(program), { mode: 0o755 });
+if (!values["ctl-only"]) {
+  // A build context may have lost the file's mode.
+  const script = readFileSync(join(ROOT, "packages/bgp/bin/bulrush-bird"));
+  writeFileSync(join(target, "bin/bulrush-bird"), script, { mode: 0o755 });
+}

@@ -8,7 +8,7 @@ import { REPOSITORY } from "./paths.ts";
 export type Env = Readonly<Record<string, string>>;
 
 /**
- * Entry points and default settings of Typha and the agent. The defaults keep tests out of the machine's system logs and state.
+ * Entry points and default settings of the daemons. The defaults keep tests out of the machine's system logs and state.
  */
 const PROGRAMS = {
   "bulrush-typha": {
@@ -24,6 +24,7 @@ const PROGRAMS = {
     entry: "packages/agent/bin/bulrush-agent.ts",
     defaults: { FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYSYS: "none" },
   },
+  "bulrush-bgp": { entry: "packages/bgp/bin/bulrush-bgp.ts", defaults: {} },
 } as const;
 
 interface ProgramOptions {
@@ -56,7 +57,7 @@ export class Program {
     this.exited = once(this.child, "exit").then(() => this.child.exitCode ?? undefined);
   }
 
-  /** Starts Typha or the agent from source, or from `bundle`, a directory that `buildBundle()` has returned. */
+  /** Starts a daemon from source, or from `bundle`, a directory that `buildBundle()` has returned. */
   static start({
     name,
     args = [],

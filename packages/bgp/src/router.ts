@@ -1,21 +1,11 @@
 import { hasCode, messageOf } from "@bulrush/base";
 import type { Bird } from "./bird/bird.ts";
 import { type BirdSession, type BirdState, isEstablished, isSameProcess } from "./bird/replies.ts";
+import type { Rendered } from "./config/render.ts";
 import type { Context } from "./context.ts";
 
 /** Why a session is configured. `type` is Calico's peer type, and `source` names the resource. */
-interface Origin {
-  readonly name: string;
-  readonly type: string;
-  readonly source: string;
-}
-
-/** A rendered configuration. It has no text if the node cannot run BGP. */
-interface Desired {
-  readonly text: string | undefined;
-  readonly sessions: readonly Origin[];
-  readonly problems: readonly string[];
-}
+type Origin = Rendered["sessions"][number];
 
 export interface RouterState extends BirdState {
   /** The origin of a session is unknown while BIRD runs the configuration of an earlier process. */
@@ -24,7 +14,7 @@ export interface RouterState extends BirdState {
 
 /** Keeps BIRD on the desired configuration, and holds its last observed state. Methods never reject. */
 export class Router {
-  desired: Desired | undefined;
+  desired: Rendered | undefined;
   /** Undefined while BIRD does not answer. */
   state: RouterState | undefined;
   readonly reconfigurations = { applied: 0, rejected: 0 };

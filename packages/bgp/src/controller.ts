@@ -1,0 +1,138 @@
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "@bulrush/base";
+import { canonicalCidr } from "@bulrush/ip";
+import type { HealthAggregator, HealthReporter } from "@bulrush/service";
+import type { ServerAddress } from "@bulrush/sync-client";
+import { render } from "./config/render.ts";
+import type { Context } from "./context.ts";
+import { fieldsOf, readFields } from "./json.ts";
+import { Readiness } from "./readiness.ts";
+import type { Router } from "./router.ts";
+import type { Secrets } from "./secrets.ts";
+import type { Stream } from "./stream.ts";
+
+/** BIRD's reply grows with the number of sessions, so a large mesh is polled less often. */
+const POLL = { minMs: 1000, perSessionMs: 10 };
+/** BIRD starts after this process, so its absence is not logged at first. */
+const BIRD_START_MS = 30_000;
+
+interface ControllerOptions extends Context {
+  readonly stream: Stream;
+  readonly router: Router;
+  readonly secrets: Secrets;
+  readonly health: HealthAggregator;
+  readonly problems: () => readonly string[];
+  /** The agent's StateDir, or "". */
+  readonly stateDirectory: string;
+}
+
+function attachedSubnets(): Set<string> {
+  const addresses = Object.values(networkInterfaces()).flat();
+  return new Set(addresses.flatMap((address) => canonicalCidr(address?.cidr ?? "") ?? []));
+}
+
+/** Renders the configuration when an input has changed, and reports BIRD's state to Typha, the probes and the log. */
+export class Controller {
+  readonly #options: ControllerOptions;
+  readonly #health: HealthReporter;
+  readonly #readiness = new Readiness();
+  #typhas: readonly string[] = [];
+  #protected: readonly string[] = [];
+  #subnets = attachedSubnets();
+  #isStale = true;
+  #pollAtMs = -Infinity;
+  #quietUntilMs: number;
+  #logged = new Set<string>();
+
+  constructor(options: ControllerOptions) {
+    this.#options = options;
+    this.#quietUntilMs = options.clock.monotonicMs() + BIRD_START_MS;
+    this.#health = options.health.register("BGP", { timeoutMs: 120_000 });
+  }
+
+  invalidate(): void {
+    this.#isStale = true;
+  }
+
+  onServers(servers: readonly ServerAddress[]): void {
+    this.#typhas = servers.map(({ host }) => host);
+    this.#updateProtected();
+  }
+
+  /** Does the work that is due. Never rejects; calls must not overlap. */
+  async step(): Promise<void> {
+    const { clock, router } = this.#options;
+    if (this.#isStale) {
+      await this.#render();
+      await router.configure();
+    }
+    if (clock.monotonicMs() < this.#pollAtMs) return;
+    await router.observe();
+    await router.configure();
+    this.#report();
+    this.#updateProtected();
+    const subnets = attachedSubnets();
+    if (!isDeepStrictEqual(subnets, this.#subnets)) this.invalidate();
+    this.#subnets = subnets;
+    const sessions = router.state?.sessions.length ?? 0;
+    this.#pollAtMs = clock.monotonicMs() + Math.max(POLL.minMs, sessions * POLL.perSessionMs);
+  }
+
+  async #render(): Promise<void> {
+    const { node, router, secrets, stream } = this.#options;
+    const updates = stream.current();
+    if (updates === undefined) return;
+    this.#isStale = false;
+    try {
+      const desired = await secrets.track((password) =>
+        render({ node, updates, password, protectedAddresses: this.#protected, subnets: [...this.#subnets] }),
+      );
+      if (desired === undefined) this.invalidate();
+      else router.desired = desired;
+    } catch (error) {
+      router.desired = {
+        text: undefined,
+        sessions: [],
+        problems: [`Cannot prepare a configuration: ${messageOf(error)}`],
+      };
+      this.invalidate();
+    }
+  }
+
+  /** Only the agent knows the API servers behind the `kubernetes` Service, which it finds in conntrack. */
+  #updateProtected(): void {
+    const { stateDirectory } = this.#options;
+    const saved = stateDirectory === "" ? [] : readFields(join(stateDirectory, "servers.json"))["servers"];
+    const servers = [saved].flat().map(fieldsOf);
+    const addresses = new Set([...this.#typhas, ...servers.map(({ address }) => String(address))]);
+    // These are reached through the routes of pod and Service ranges.
+    for (const { address, kind } of servers)
+      if (kind === "pod" || kind === "service") addresses.delete(String(address));
+    const sorted = [...addresses].filter((address) => isIP(address) !== 0).sort();
+    if (isDeepStrictEqual(sorted, this.#protected)) return;
+    this.#protected = sorted;
+    this.invalidate();
+  }
+
+  #report(): void {
+    const { clock, logger, router, stream } = this.#options;
+    const problems = this.#options.problems();
+    if (router.state !== undefined) this.#quietUntilMs = -Infinity;
+    if (clock.monotonicMs() >= this.#quietUntilMs) {
+      for (const problem of problems) if (!this.#logged.has(problem)) logger.warn("BGP has a problem", { problem });
+      this.#logged = new Set(problems);
+    }
+    const sessions = (router.state?.sessions ?? []).map((session) => ({ source: "unknown", ...session }));
+    stream.client.reportBgp({ sessions, problems });
+
+    let awaited = this.#readiness.waitingFor(router.state, clock.monotonicMs());
+    if (router.desired === undefined) awaited = `Typha: ${stream.client.state().lastError?.message ?? "not in sync"}`;
+    else if (router.reconfigurations.applied === 0)
+      awaited = `a valid configuration: ${problems.slice(0, 3).join("; ")}`;
+    const detail = awaited === undefined ? "BIRD is configured and running" : `waiting for ${awaited}`;
+    this.#health.report({ live: true, ready: awaited === undefined, detail });
+  }
+}
