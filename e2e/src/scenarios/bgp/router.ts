@@ -1,6 +1,7 @@
 /** A top-of-rack router that runs FRR, and a client behind it. */
 import assert from "node:assert/strict";
 import { basename } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { configureDeviceScript, type DualStack, hostAddresses } from "../../harness/real-cluster/addresses.ts";
@@ -22,6 +23,7 @@ export const DENIED_CLIENT: DualStack = outsideAddresses(3);
 
 /** The host numbers of node-1 to node-4. They are listed because FRR has no graceful restart for dynamic neighbors. */
 const NODE_HOSTS = [11, 12, 13, 14];
+const STARTUP_MS = 120_000;
 const FAMILIES = ["ipv4", "ipv6"];
 
 const PEER_GROUPS = FAMILIES.map(
@@ -58,6 +60,7 @@ export class Router {
   readonly host: Sandbox;
   /** A machine behind the router, with the addresses ALLOWED_CLIENT and DENIED_CLIENT. */
   readonly client: Sandbox;
+  #startedAtMs = 0;
 
   private constructor(host: Sandbox, client: Sandbox) {
     this.host = host;
@@ -94,7 +97,16 @@ export class Router {
       await waitFor(`FRR's ${daemon}`, () => host.shell(`test -S /run/frr/${daemon}.vty`), CLUSTER_WAIT);
     }
     await router.#vtysh(`configure${CONFIGURATION}`);
+    router.#startedAtMs = performance.now();
     return router;
+  }
+
+  /**
+   * Waits until FRR stops telling new sessions that it has just restarted. A restarting BIRD must not wait for the routes
+   * of such a peer (RFC 4724, section 4.1), so it removes them from the kernel until they arrive.
+   */
+  async finishStartup(): Promise<void> {
+    await sleep(Math.max(0, this.#startedAtMs + STARTUP_MS - performance.now()));
   }
 
   #vtysh(commands: string): Promise<string> {

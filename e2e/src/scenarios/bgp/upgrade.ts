@@ -41,6 +41,8 @@ async function upgrade(cluster: Cluster): Promise<void> {
  * lost, and TCP connections from outside must follow the policy throughout. Returns the number of datagrams.
  */
 export async function upgradeUnderTraffic(cluster: Cluster, router: Router, packets: number): Promise<number> {
+  progress("Waiting for the end of the router's startup period");
+  await router.finishStartup();
   progress("Upgrading Typha, the agent and BIRD under traffic");
   const outside = await outsidePaths(cluster, router);
   const allowed = [
