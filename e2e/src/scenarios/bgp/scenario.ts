@@ -44,10 +44,10 @@ async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigur
   await expectTopology(cluster, router, "reflector");
   paths += await expectOutsideTraffic(cluster, router);
   paths += await enforce(cluster, "allow");
-  const upgradePackets = await upgradeUnderTraffic(cluster, router, quick ? 500 : 10_000);
+  const upgrade = quick ? {} : { upgradePackets: await upgradeUnderTraffic(cluster, router, 10_000) };
   if (!quick) await followGuide(cluster, "verify");
   await uninstall(cluster, "bgp");
-  return { paths, ...times, upgradePackets };
+  return { paths, ...times, ...upgrade };
 }
 
 export const bgp: Scenario = {
