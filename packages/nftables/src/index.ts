@@ -31,7 +31,7 @@ export {
   type Verdict,
 } from "./statement.ts";
 export { Transaction } from "./transaction.ts";
-export type { NftChange, NftWatch, NftWatchOptions } from "./watch/nft-watch.ts";
+export type { NftWatch, NftWatchOptions } from "./watch/nft-watch.ts";
 export { openNftWatch } from "./watch/open-nft-watch.ts";
 export { protocolNumber } from "./wire/protocol.ts";
 export { type Drop, findDrop } from "./firewall/find-drop.ts";

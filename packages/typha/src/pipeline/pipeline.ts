@@ -8,7 +8,7 @@ import { AddressHistory } from "@bulrush/verdict/history";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
-import { FeaturesInUse } from "../fleet/features-in-use.ts";
+import { FeaturesInUse } from "./features-in-use.ts";
 import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";

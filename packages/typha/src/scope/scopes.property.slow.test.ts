@@ -117,11 +117,12 @@ class Graph {
     harness.flush();
     const replaced = [...harness.graph.replacedByStaged()].filter((id) => harness.state.policies.has(id)).sort();
     const { namespaces, profiles, serviceAccounts } = harness.state;
+    const byId = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
     return JSON.stringify({
       ...actualState(harness.state, true),
       services: undefined,
-      namespaces: [...namespaces].filter(([id]) => profiles.has(`kns.${id}`)).sort(),
-      serviceAccounts: [...serviceAccounts].filter(([id]) => profiles.has(`ksa.${id.replace("/", ".")}`)).sort(),
+      namespaces: [...namespaces].filter(([id]) => profiles.has(`kns.${id}`)).sort(byId),
+      serviceAccounts: [...serviceAccounts].filter(([id]) => profiles.has(`ksa.${id.replace("/", ".")}`)).sort(byId),
       replaced,
     });
   }
