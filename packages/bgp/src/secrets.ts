@@ -40,8 +40,11 @@ export class Secrets {
   /**
    * Calls `use` with a password lookup, and from then on watches exactly the Secrets that it asked for. Returns its
    * result, or undefined if a Secret is about to arrive. Rejects if the passwords cannot be saved.
+   * A result without text leaves BIRD's configuration in place, so it also keeps that configuration's passwords.
    */
-  async track<T>(use: (password: (name: string, key: string) => string | undefined) => T): Promise<T | undefined> {
+  async track<T extends { readonly text: string | undefined }>(
+    use: (password: (name: string, key: string) => string | undefined) => T,
+  ): Promise<T | undefined> {
     const { clock, file } = this.#options;
     const unused = new Map(this.#watched);
     const used: Record<string, string> = {};
@@ -57,6 +60,7 @@ export class Secrets {
       if ((data ?? error) === undefined && clock.monotonicMs() - sinceMs < FIRST_READ_MS) awaited.add(name);
       return undefined;
     });
+    if (result.text === undefined) return result;
     for (const [name, { stop }] of unused) {
       stop.abort();
       this.#watched.delete(name);
