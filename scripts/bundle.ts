@@ -30,11 +30,11 @@ const CTL_BUILD = {
  * node, so they are built separately. The code that starts a worker expects its script beside it, under this name.
  */
 const BUILDS: readonly Record<string, string>[] = [
-  { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts" },
+  // Built separately, these two would duplicate 6 MB of libraries.
+  { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts", "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
   { "dns-worker": "packages/dataplane/src/features/domain-names/dns-worker.ts" },
   { "flow-worker": "packages/agent/src/flows/flow-worker.ts" },
-  { "bulrush-bgp": "packages/bgp/bin/bulrush-bgp.ts" },
   { "bulrush-typha": "packages/typha/bin/bulrush-typha.ts", ...CTL_BUILD },
 ];
 const PROGRAMS = ["bulrush-agent", "bulrush-bgp", "bulrush-typha", "bulrushctl"];
