@@ -2,7 +2,7 @@ import type { Clock } from "@bulrush/base";
 import type { KubeTransport } from "@bulrush/kube";
 import type { Logger } from "@bulrush/service";
 
-/** What the components of the process share. */
+/** The dependencies that all components share. */
 export interface Context {
   readonly node: string;
   readonly clock: Clock;

@@ -2,7 +2,7 @@
 export interface ReportedSession {
   /** The peer's IP address. */
   readonly address: string;
-  /** What configures the session, such as `mesh` or `BGPPeer rack-1`. */
+  /** The origin of the session, such as `mesh` or `BGPPeer rack-1`. */
   readonly source: string;
   /** The state of RFC 4271, such as `Established` or `Active`, or another word if BIRD has none. */
   readonly state: string;
@@ -10,7 +10,7 @@ export interface ReportedSession {
   readonly error: string;
 }
 
-/** What `bulrush-bgp` observes on its node. */
+/** The sessions and problems that `bulrush-bgp` reports for its node. */
 export interface BgpState {
   readonly sessions: readonly ReportedSession[];
   /** Sentences that name the object at fault but not this node, so that equal problems of many nodes can be combined. */

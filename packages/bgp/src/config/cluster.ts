@@ -47,7 +47,7 @@ export interface Node {
   readonly localServices: Cidr[];
 }
 
-/** What a node knows without the stream. */
+/** The inputs that come from the host instead of the stream. */
 export interface Host {
   readonly node: string;
   /** The addresses of Typha and the API servers. */

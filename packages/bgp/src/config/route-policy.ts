@@ -116,20 +116,20 @@ export class RoutePolicy {
         (cidr) => `${formatAddress(cidr)} : if net.len = ${cidr.prefixLength} then return ${address};`,
       ),
     );
-    const nobody = family === 4 ? "0.0.0.0" : "::";
+    const noOwner = family === 4 ? "0.0.0.0" : "::";
     return [
       block(`function owner${family}()`, [
         // This line uses the keywords of the cases first.
-        `if net.len = 0 then return ${nobody};`,
+        `if net.len = 0 then return ${noOwner};`,
         owners.length > 0 && block("case net.ip", owners),
-        `return ${nobody};`,
+        `return ${noOwner};`,
       ]),
       block(`function guard_relay${family}(bool is_node)`, [
-        block(`if owner${family}() = bgp_next_hop && bgp_next_hop != ${nobody} then`, [
+        block(`if owner${family}() = bgp_next_hop && bgp_next_hop != ${noOwner} then`, [
           "preference = PODS_VIA_OWNER;",
           "return true;",
         ]),
-        block(`if owner${family}() = ${nobody} then`, [
+        block(`if owner${family}() = ${noOwner} then`, [
           `if ${netWithin(podsOf(nodes))} then reject;`,
           block(`if ${netWithin(this.#only(serviceRanges))} then`, [
             "if !is_node then reject;",

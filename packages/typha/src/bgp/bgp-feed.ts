@@ -3,7 +3,7 @@ import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import { ServiceAddresses } from "./service-addresses.ts";
 
 /**
- * Completes the `bgp` stream with what the `felix` syncer has already computed. Who owns a node's addresses depends on
+ * Completes the `bgp` stream with the results of the `felix` syncer. The ownership of node addresses depends on
  * every pod, and deciding it again would double that cost.
  *
  * ```
