@@ -131,9 +131,11 @@ export function readCluster(
     ...internal,
     ...external.flatMap((cidr) => (isHostCidr(cidr) ? [] : subtractCidrs(cidr, servers))),
   ];
+  // Typha decides between a Service and a Node, which may have claimed the address falsely.
+  const reserved = new Set([...servers, ...routers.map(cidrOf)].map(formatCidr));
   for (const [text, service] of resources.serviceAddresses) {
     const [cidr] = networksOf([text]);
-    if (cidr === undefined || hosts[cidr.family].get(cidr))
+    if (cidr === undefined || reserved.has(formatCidr(cidr)))
       problems.add(`Service address ${text} belongs to a server or BGP peer; it is not advertised`);
     else if (service.nodes) for (const each of service.nodes) byName.get(each)?.localServices.push(cidr);
     else sharedServices.push(cidr);

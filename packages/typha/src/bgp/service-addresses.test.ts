@@ -34,6 +34,11 @@ function slice(namespace: string, nodeName: string, { ready = true, addressType 
   };
 }
 
+function node(name: string, address: string, spec = {}) {
+  const annotations = { "projectcalico.org/IPv4Address": `${address}/24` };
+  return { apiVersion: "v1", kind: "Node", metadata: { name, annotations }, spec };
+}
+
 const VIP = { externalIPs: ["192.0.2.1"] };
 const CLUSTER = { externalTrafficPolicy: "Cluster" };
 const thief = (year: number, spec = VIP) => [service("thief", spec, { year }), slice("thief", "z")];
@@ -89,22 +94,61 @@ const cases: readonly [title: string, resources: Resource[], advertised: object,
     ["thief"],
   ],
   [
-    "a newer Service of another namespace does not take an external IP",
-    [EXTERNAL, service("shop", VIP), slice("shop", "a"), ...thief(2030)],
+    "an older Service of another namespace does not attract the traffic of an external IP",
+    [EXTERNAL, service("shop", VIP), slice("shop", "a"), ...thief(2010)],
+    {},
+    ["shop", "thief"],
+  ],
+  [
+    "a contested external IP keeps the route from every node that a Cluster Service needs",
+    [
+      configuration({ serviceExternalIPs: ranges("192.0.2.1/32") }),
+      service("shop", { ...VIP, ...CLUSTER }),
+      ...thief(2010),
+    ],
+    { "192.0.2.1/32": {} },
+    ["shop", "thief"],
+  ],
+  [
+    "nodes do not withdraw a cluster IP by claiming it",
+    [
+      configuration({ serviceClusterIPs: ranges("10.96.0.0/16") }),
+      ...balancer(),
+      node("x", "10.96.0.4"),
+      node("y", "10.96.0.9"),
+    ],
+    { "10.96.0.4/32": { nodes: ["a"] } },
+    ["x"],
+  ],
+  [
+    "a node does not withdraw a load balancer's address by claiming it",
+    [configuration(BALANCERS), ...balancer(), node("x", "192.0.2.1"), node("y", "198.51.100.1")],
     { "192.0.2.1/32": { nodes: ["a"] } },
-    ["thief"],
+    ["x"],
+  ],
+  [
+    "a load balancer does not take a node's address in a subnet of nodes",
+    [
+      configuration({ serviceLoadBalancerIPs: ranges("192.0.2.1/32") }),
+      ...balancer(),
+      node("x", "192.0.2.1"),
+      node("y", "192.0.2.9"),
+    ],
+    {},
+    ["shop"],
+  ],
+  [
+    "an external IP does not take a node's address through the Service's load balancer status",
+    [EXTERNAL, ...balancer(VIP), node("x", "192.0.2.1")],
+    {},
+    ["shop"],
   ],
   [
     "a Service takes no address of a node or its pods",
     [
       EXTERNAL,
       ...thief(2010, { externalIPs: ["192.0.2.1", "192.0.2.2", "192.0.2.200"] }),
-      {
-        apiVersion: "v1",
-        kind: "Node",
-        metadata: { name: "a", annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } },
-        spec: { podCIDR: "192.0.2.128/25" },
-      },
+      node("a", "192.0.2.1", { podCIDR: "192.0.2.128/25" }),
     ],
     { "192.0.2.2/32": { nodes: ["z"] } },
     ["thief", "thief"],
@@ -120,7 +164,7 @@ function outcomeOf(updates: readonly Update[]) {
   }
   return {
     advertised: Object.fromEntries([...advertised].filter(([, value]) => value !== undefined)),
-    refused: addresses.problems().map(({ namespace }) => namespace),
+    refused: addresses.problems().map(({ namespace, name }) => namespace || name),
   };
 }
 

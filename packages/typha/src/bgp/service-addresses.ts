@@ -37,6 +37,12 @@ interface Claim {
   readonly isListed: boolean;
 }
 
+interface NodeIndex {
+  readonly byPodCidr: Record<4 | 6, CidrTrie<string>>;
+  /** The addresses that nodes report, by `subnetOf`. */
+  readonly bySubnet: Map<string, { readonly name: string; readonly net: Cidr }[]>;
+}
+
 /**
  * Computes the `ServiceAddress` keys from the updates of the `felix` syncer, by the rules in docs/reference/streams.md.
  * The result depends only on the current objects. While no range is advertised, it only records its inputs.
@@ -58,7 +64,7 @@ export class ServiceAddresses {
   #ranges: readonly { readonly source: Source; readonly range: Cidr }[] = [];
   #aggregatesLoadBalancers = true;
   /** An index of `#nodeNets`. Undefined while it is out of date within the advertised ranges. */
-  #nodeByNet: Record<4 | 6, CidrTrie<string>> | undefined;
+  #nodeIndex: NodeIndex | undefined;
   #staleServices = new Set<string>();
 
   onUpdate({ key, path, value, readyNodes = [] }: Update): void {
@@ -96,7 +102,7 @@ export class ServiceAddresses {
     });
   }
 
-  /** Returns up to 1,000 addresses that are refused to a Service, as of the last `flush`. */
+  /** Returns up to 1,000 addresses that are refused to a Service or Node, as of the last `flush`. */
   problems(): Problem[] {
     return [...this.#problems.values()].flat().slice(0, MAX_PROBLEMS);
   }
@@ -134,15 +140,13 @@ export class ServiceAddresses {
       .concat(node?.status?.podCIDRs ?? []);
     const changed = new Set(nets).symmetricDifference(new Set(this.#nodeNets.get(name)));
     setOrDelete(this.#nodeNets, name, node && nets);
-    const advertised = parseAll([...changed]).filter((net) =>
-      this.#ranges.some(({ range }) => containsCidr(range, net) || containsCidr(net, range)),
-    );
+    const advertised = parseAll([...changed])
+      .map(subnetOf)
+      .filter((net) => this.#ranges.some(({ range }) => containsCidr(range, net) || containsCidr(net, range)));
     if (advertised.length === 0) return;
-    this.#nodeByNet = undefined;
-    for (const net of advertised) {
-      const candidates = isHostCidr(net) ? this.#claimsTo.get(formatCidr(net)) : [...this.#claimsOf.values()].flat();
-      for (const { id, address } of candidates ?? []) if (containsCidr(net, address)) this.#invalidate(id);
-    }
+    this.#nodeIndex = undefined;
+    for (const [id, claims] of this.#claimsOf)
+      if (claims.some(({ address }) => advertised.some((net) => containsCidr(net, address)))) this.#invalidate(id);
   }
 
   #configure(configuration: BGPConfigurationResource | undefined): void {
@@ -151,7 +155,7 @@ export class ServiceAddresses {
     this.#ranges = SOURCES.flatMap((source) =>
       parseAll(spec[source]?.map(({ cidr }) => cidr)).map((range) => ({ source, range })),
     );
-    this.#nodeByNet = undefined;
+    this.#nodeIndex = undefined;
     for (const id of this.#claimsOf.keys()) this.#staleServices.add(id);
     for (const id of this.#services.keys()) this.#invalidate(id);
   }
@@ -183,43 +187,61 @@ export class ServiceAddresses {
     return claims.slice(0, MAX_ADDRESSES_PER_SERVICE);
   }
 
-  /** Returns the claims that may use an address, and records the others as problems. */
+  /** Returns the claims that may use an address, and records each conflict as a problem. */
   #ownersOf(cidr: string): readonly Claim[] {
     this.#problems.delete(cidr);
     const claims = [...(this.#claimsTo.get(cidr) ?? [])].sort(compareClaims);
     const [first] = claims;
     if (first === undefined) return [];
     const node = this.#nodeAt(first.address);
-    const mayUse = ({ service, source }: Claim): boolean =>
-      service.metadata.namespace === first.service.metadata.namespace ||
+    const rival = claims.find(({ service }) => service.metadata.namespace !== first.service.metadata.namespace);
+    const objectionTo = ({ service, source }: Claim): string | undefined => {
+      if (node && !node.yieldsTo.includes(source)) return `is claimed by node ${node.name}`;
+      const isForeign = (other: Claim) => other.service.metadata.namespace !== service.metadata.namespace;
+      // No object shows who had an external IP first: it can be added to a Service of any age.
+      if (rival && first.source === "serviceExternalIPs")
+        return `is also an external IP of Service ${(isForeign(first) ? first : rival).id}`;
       // A load balancer controller may give one address to several namespaces.
-      (source === first.source && source === "serviceLoadBalancerIPs");
-    const refused = claims.filter((claim) => this.#isAdvertised(claim) && (node !== undefined || !mayUse(claim)));
-    const owner = node === undefined ? `Service ${first.id}` : `node ${node}`;
-    const message = `${cidr} belongs to ${owner}; it is not advertised for this Service`;
-    if (refused.length > 0)
-      this.#problems.set(
-        cidr,
-        refused.map(({ service }) => refusal(service, message)),
-      );
-    return node === undefined ? claims.filter((claim) => mayUse(claim) && this.#isAdvertised(claim)) : [];
+      const isShared = source === first.source && source === "serviceLoadBalancerIPs";
+      return isForeign(first) && !isShared ? `belongs to Service ${first.id}` : undefined;
+    };
+    const owners: Claim[] = [];
+    const problems: Problem[] = [];
+    for (const claim of claims.filter((each) => this.#isAdvertised(each))) {
+      const objection = objectionTo(claim);
+      // A route from every node favors none of the Services that list an external IP.
+      const isNeutral = !node && first.source === "serviceExternalIPs" && !isLocal(claim.service);
+      if (objection === undefined || isNeutral) owners.push(claim);
+      const effect = isNeutral ? "" : "; it is not advertised for this Service";
+      if (objection !== undefined) problems.push(refusal(claim.service, `${cidr} ${objection}${effect}`));
+    }
+    if (node && owners.length > 0) {
+      const message = `${cidr} is assigned to Service ${first.id}; the Node's claim does not withdraw its route`;
+      problems.push({ severity: "warning", kind: "Node", namespace: "", name: node.name, message });
+    }
+    if (problems.length > 0) this.#problems.set(cidr, problems);
+    return owners;
   }
 
   #isAdvertised({ source, address }: Claim): boolean {
     return this.#ranges.some((each) => each.source === source && containsCidr(each.range, address));
   }
 
-  #nodeAt(address: Cidr): string | undefined {
-    if (this.#nodeByNet === undefined) {
-      this.#nodeByNet = { 4: new CidrTrie(), 6: new CidrTrie() };
-      for (const [name, nets] of this.#nodeNets)
-        for (const net of parseAll(nets)) this.#nodeByNet[net.family].set(net, name);
-    }
-    return this.#nodeByNet[address.family].lookup(address)?.[1];
+  /** Returns a node that claims an address, and the kinds of Service address that override its claim. */
+  #nodeAt(address: Cidr): { name: string; yieldsTo: readonly Source[] } | undefined {
+    this.#nodeIndex ??= indexNodes(this.#nodeNets);
+    const podOwner = this.#nodeIndex.byPodCidr[address.family].lookup(address)?.[1];
+    if (podOwner !== undefined) return { name: podOwner, yieldsTo: [] };
+    const neighbors = this.#nodeIndex.bySubnet.get(formatCidr(subnetOf(address))) ?? [];
+    const name = neighbors.find(({ net }) => containsCidr(net, address))?.name;
+    if (name === undefined) return undefined;
+    // Some load balancers publish real node addresses. Another node in the subnet makes that plausible.
+    const isPlausible = neighbors.some((neighbor) => neighbor.name !== name);
+    return { name, yieldsTo: isPlausible ? ["serviceClusterIPs"] : ["serviceClusterIPs", "serviceLoadBalancerIPs"] };
   }
 
   #advertisementOf(owners: readonly Claim[]): ValueOf["ServiceAddress"] | undefined {
-    const local = owners.filter(({ service }) => service.spec?.externalTrafficPolicy === "Local");
+    const local = owners.filter(({ service }) => isLocal(service));
     const nodes = new Set(local.flatMap((claim) => this.#readyNodesOf(claim)));
     nodes.delete("");
     // Any node serves the Cluster policy, so a Local Service decides the nodes of a shared address.
@@ -243,14 +265,25 @@ function parseAll(texts: readonly (string | undefined)[] = []): Cidr[] {
   return texts.flatMap((text) => parseCidr(text ?? "") ?? []).map(maskCidr);
 }
 
-/** Orders claims by source, then by age. A Service without a creation time is the youngest. */
+function isLocal(service: ServiceResource): boolean {
+  return service.spec?.externalTrafficPolicy === "Local";
+}
+
+/** Widens a CIDR to at least its /24 or /64. */
+function subnetOf(net: Cidr): Cidr {
+  return maskCidr({ ...net, prefixLength: Math.min(net.prefixLength, net.family === 4 ? 24 : 64) });
+}
+
+function indexNodes(netsByNode: ReadonlyMap<string, readonly string[]>): NodeIndex {
+  const all = [...netsByNode].flatMap(([name, nets]) => parseAll(nets).map((net) => ({ name, net })));
+  const byPodCidr = { 4: new CidrTrie<string>(), 6: new CidrTrie<string>() };
+  for (const { name, net } of all) if (!isHostCidr(net)) byPodCidr[net.family].set(net, name);
+  const addresses = all.filter(({ net }) => isHostCidr(net));
+  return { byPodCidr, bySubnet: Map.groupBy(addresses, ({ net }) => formatCidr(subnetOf(net))) };
+}
+
 function compareClaims(a: Claim, b: Claim): number {
-  const createdAt = ({ service }: Claim): string => service.metadata.creationTimestamp ?? "~";
-  return (
-    SOURCES.indexOf(a.source) - SOURCES.indexOf(b.source) ||
-    compareStrings(createdAt(a), createdAt(b)) ||
-    compareStrings(a.id, b.id)
-  );
+  return SOURCES.indexOf(a.source) - SOURCES.indexOf(b.source) || compareStrings(a.id, b.id);
 }
 
 function refusal({ metadata: { namespace = "", name } }: ServiceResource, message: string): Problem {
