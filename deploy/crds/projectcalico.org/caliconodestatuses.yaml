@@ -194,6 +194,11 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-preserve-unknown-fields: true
+                truncated:
+                  type: array
+                  items:
+                    type: string
+                  description: The lists that omit entries, such as routesV4.
               x-kubernetes-preserve-unknown-fields: true
       subresources:
         status: {}

@@ -64,10 +64,14 @@ export class NodeStatusWriter {
     const { classes = [], updatePeriodSeconds = 0 } = spec;
     try {
       const daemon = state === undefined ? { state: "NotReady" } : { state: "Ready", ...state.daemon };
+      const bgp = classes.includes("BGP") && state && { ...peersOf(state, 4), ...peersOf(state, 6) };
+      const routes = classes.includes("Routes") && state && (await this.#routes(state));
+      const truncated = truncateLists({ ...bgp, ...routes });
       const status = {
         ...(classes.includes("Agent") && { agent: { birdV4: daemon, birdV6: daemon } }),
-        ...(classes.includes("BGP") && state && { bgp: { ...peersOf(state, 4), ...peersOf(state, 6) } }),
-        ...(classes.includes("Routes") && state && { routes: await this.#routes(state) }),
+        ...(bgp && { bgp }),
+        ...(routes && { routes }),
+        ...(truncated.length > 0 && { truncated }),
       };
       const written = JSON.stringify(status);
       const lastUpdated = new Date(clock.nowMs()).toISOString().replace(/\.\d+/, "");
@@ -83,7 +87,7 @@ export class NodeStatusWriter {
 
   async #routes(state: RouterState): Promise<object> {
     const read = async (family: 4 | 6) =>
-      (await this.#bird.routes(family, MAX_ENTRIES)).map((route) => routeOf(route, state));
+      (await this.#bird.routes(family, MAX_ENTRIES + 1)).map((route) => routeOf(route, state));
     return { routesV4: await read(4), routesV6: await read(6) };
   }
 
@@ -104,6 +108,17 @@ export class NodeStatusWriter {
   }
 }
 
+/** Shortens the lists among `fields` in place, and returns the names of those that lost entries. */
+function truncateLists(fields: object): string[] {
+  const names: string[] = [];
+  for (const [name, list] of Object.entries(fields)) {
+    if (!Array.isArray(list) || list.length <= MAX_ENTRIES) continue;
+    list.length = MAX_ENTRIES;
+    names.push(name);
+  }
+  return names;
+}
+
 /** The counts are complete. The list has the sessions that are down first, so that truncation keeps them. */
 function peersOf({ sessions }: RouterState, family: 4 | 6): object {
   const peers = sessions.filter(({ address }) => address.includes(":") === (family === 6));
@@ -111,7 +126,7 @@ function peersOf({ sessions }: RouterState, family: 4 | 6): object {
   return {
     [`numberEstablishedV${family}`]: up.length,
     [`numberNotEstablishedV${family}`]: down.length,
-    [`peersV${family}`]: [...down, ...up].slice(0, MAX_ENTRIES).map(({ address, type, state, since }) => ({
+    [`peersV${family}`]: [...down, ...up].map(({ address, type, state, since }) => ({
       peerIP: address,
       type,
       state: CALICO_STATES[state] ?? state,

@@ -4,6 +4,7 @@ import { parseDurationNs } from "@bulrush/base";
 import { addressFromBytes, canonicalAddress, type Cidr, cidrOf, formatAddress, formatCidr } from "@bulrush/ip";
 import type { Update } from "@bulrush/model";
 import { type Cluster, type Host, inFamily, readCluster } from "./cluster.ts";
+import { findDowngrades } from "./downgrade.ts";
 import { Filters } from "./filters.ts";
 import { readResources } from "./resources.ts";
 import { nextHopMode, PREFERENCES, RoutePolicy } from "./route-policy.ts";
@@ -40,6 +41,8 @@ export function render({ updates, password, ...host }: RenderInput): Rendered {
   const cluster = readCluster(readResources(updates), host, problems);
   if (cluster === undefined) return { text: undefined, sessions: [], problems: [...problems] };
   const sessions = planSessions(cluster, password, problems);
+  const downgrades = findDowngrades(cluster, sessions);
+  if (downgrades.length > 0) return { text: undefined, sessions: [], problems: [...downgrades, ...problems] };
   const { self, settings } = cluster;
   const logging = LOGGING.get(settings.logSeverityScreen?.toLowerCase() || "info");
   if (logging === undefined)
@@ -88,10 +91,11 @@ function familyText(cluster: Cluster, local: Cidr, sessions: readonly Session[])
     block(`protocol static ${name}${family}`, [`${channel};`, ...new Set(routes)]);
   const blackholes = (cidrs: readonly Cidr[]) =>
     inFamily(cidrs, family).map((cidr) => `route ${formatCidr(cidr)} blackhole;`);
-  const gateways = sessions.map(
-    ({ address, spec }) =>
-      spec.reachableBy && `route ${formatCidr(cidrOf(address))} via ${canonicalAddress(spec.reachableBy)};`,
-  );
+  const gateways = sessions.map(({ address, spec }) => {
+    const gateway = canonicalAddress(spec.reachableBy ?? "");
+    // The kernel refuses every IPv6 route through a peer that is its own gateway.
+    return gateway && gateway !== formatAddress(address) && `route ${formatCidr(cidrOf(address))} via ${gateway};`;
+  });
   const ignored = [...(settings.ignoredInterfaces ?? []), "cali*", "kube-ipvs*"].map((name) => `-"${name}"`);
   return [
     `\n# IPv${family}`,

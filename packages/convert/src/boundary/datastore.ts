@@ -18,6 +18,7 @@ import {
 } from "@bulrush/model";
 import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
+import { failClosedPeer } from "../fail-closed/bgp-peer.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import { PROFILE_SYNTAX } from "../fail-closed/policy-syntax.ts";
@@ -28,7 +29,7 @@ import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts"
 import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
-import { convertKubernetesNode } from "../kubernetes/node.ts";
+import { convertKubernetesNode, type NodeConversionOptions } from "../kubernetes/node.ts";
 import {
   convertPod,
   finalAddressesOf,
@@ -41,10 +42,7 @@ import { readyNodesOf, trimEndpointSlice, trimService } from "../kubernetes/serv
 import { attachRollback } from "../rollback/attach.ts";
 import { isUnscoped } from "../v1/config.ts";
 
-export interface ConversionOptions extends PodConversionOptions {
-  /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
-  readonly usePodCIDR?: boolean;
-}
+export type ConversionOptions = PodConversionOptions & NodeConversionOptions;
 
 /** Describes how one kind of Kubernetes resource is converted to a datastore item. */
 interface Mapping {
@@ -158,6 +156,7 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, resource.spec ?? {}, findInvalid(resource)) };
   // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
   if (kind === "FelixConfiguration") return isUnscoped(name) ? resource : failClosedConfiguration(name, resource);
+  if (kind === "BGPPeer") return failClosedPeer(resource, findInvalid);
   const invalid = issues.filter(isBlocking).map(({ path }) => path);
   const { policy, repair } = RECOVERY[kind] ?? {};
   const syntax = resource.kind === "Profile" ? PROFILE_SYNTAX : policy;

@@ -34,8 +34,11 @@ export const repairIPPool: Repair = (fields) => {
   const repaired = { ...fields };
   for (const name of ["ipipMode", "vxlanMode"])
     if (name in fields) repaired[name] = intendedName(fields[name], "Always", "CrossSubnet", "Never") ?? fields[name];
-  for (const name of ["natOutgoing", "disabled", "disableBGPExport"])
+  for (const name of ["natOutgoing", "disabled"])
     if (name in fields) repaired[name] = intendedFlag(fields[name]) ?? false;
+  // An unreadable flag must not advertise a pool that may be private.
+  const isUnexported = intendedField(fields, "disableBGPExport") ?? false;
+  repaired["disableBGPExport"] = intendedFlag(isUnexported) ?? true;
   return repaired;
 };
 
