@@ -9,7 +9,7 @@ import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";
-import { prometheusBinaries } from "../../harness/real-cluster/tools.ts";
+import { helmBinary, prometheusBinaries } from "../../harness/real-cluster/tools.ts";
 import { assertUsableCertificates, keyPairOf } from "./certificates.ts";
 import {
   CHART,
@@ -168,6 +168,15 @@ for (const file of VALUES_FILES)
       for (const { resources } of containers) assert.ok(resources?.limits?.["memory"], name);
     }
   });
+
+test("the notes warn about BGP without admission policies", async () => {
+  for (const enabled of [true, false]) {
+    const values = `--set=networking.mode=bgp,admissionPolicies.enabled=${enabled}`;
+    const args = ["install", "bulrush", CHART, "--namespace=kube-system", "--dry-run=client", values];
+    const { stdout } = await execa(await helmBinary(), args);
+    assert.equal(/WARNING: .* route reflector/.test(stdout), !enabled);
+  }
+});
 
 test("networking.mode=bgp alone provides the network, and grants only the named Secrets", async () => {
   const objects = await render(["--set=networking.mode=bgp"]);
