@@ -143,6 +143,12 @@ test("reloads process settings in place and ignores settings that have no effect
   assert.match(row(rig, "InternalDataplaneMainLoop"), / 121s /);
 });
 
+test("disables a health timeout that is overridden with zero", async () => {
+  const rig = agentRig();
+  await rig.sync([readyFlag(), setting("HealthTimeoutOverrides", "CalculationGraph=0s")]);
+  assert.equal(rig.health.rows().find(({ name }) => name === "CalculationGraph")?.timeoutMs, 0);
+});
+
 test("acknowledges a change of settings only once a dataplane has them", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), setting("VXLANPort", "1")]);

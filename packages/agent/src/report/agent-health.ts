@@ -50,7 +50,7 @@ export class AgentHealth {
     const timeouts = new Map([
       ["InternalDataplaneMainLoop", Math.max(MIN_WATCHDOG_MS, DataplaneWatchdogTimeout * 1000)],
     ]);
-    for (const { name, timeoutMs } of HealthTimeoutOverrides) if (timeoutMs > 0) timeouts.set(name, timeoutMs);
+    for (const { name, timeoutMs } of HealthTimeoutOverrides) if (timeoutMs >= 0) timeouts.set(name, timeoutMs);
     this.#options.health.overrideTimeouts(timeouts);
   }
 
