@@ -34,7 +34,7 @@ import {
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY } from "../state/state-files.ts";
-import { StatusKeys } from "../status/status-keys.ts";
+import { statusPrefix } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
 const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
@@ -259,7 +259,7 @@ async function deleteStatusReports({ config, env, clock }: Context): Promise<str
   if (store === undefined) return [];
   try {
     const signal = AbortSignal.timeout(DATASTORE_TIMEOUT_MS);
-    const reports = await store.list(new StatusKeys(config.FelixHostname, config.OpenstackRegion).host, signal);
+    const reports = await store.list(statusPrefix(config.FelixHostname, config.OpenstackRegion), signal);
     for (const key of reports.keys()) await store.delete(key, signal);
     return [...reports.keys()].map((key) => `status report ${key}`);
   } finally {

@@ -1,42 +1,21 @@
 import { formatKey } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 
-/** Builds the etcd keys of a host's agent and endpoint status reports: `/calico/felix/v2/REGION/host/HOST/...`. */
-export class StatusKeys {
-  readonly #hostname: string;
-  /** The prefix of all status keys of this host, ending in `/`. */
-  readonly host: string;
+/** Returns the prefix of a host's status keys in etcd. `region` is the OpenstackRegion setting, or "". */
+export function statusPrefix(hostname: string, region: string): string {
+  return `/calico/felix/v2/${region === "" ? "no-region" : `region-${region}`}/host/${hostname}/`;
+}
 
-  /** @param region The OpenstackRegion setting, or "" if it is unset. */
-  constructor(hostname: string, region: string) {
-    this.#hostname = hostname;
-    this.host = `/calico/felix/v2/${region === "" ? "no-region" : `region-${region}`}/host/${hostname}/`;
-  }
+/** Returns the status key of a workload or host endpoint, without the prefix. It is escaped like the endpoint's key. */
+export function endpointKey(id: WorkloadEndpointID | string): string {
+  const path =
+    typeof id === "string"
+      ? formatKey({ type: "HostEndpoint", hostname: "", endpoint: id })
+      : formatKey({ ...id, type: "WorkloadEndpoint", hostname: "" });
+  return path.slice("/calico/v1/host//".length);
+}
 
-  /** Key of the agent status report that expires after its TTL. */
-  get status(): string {
-    return `${this.host}status`;
-  }
-
-  /** Key of the agent's last status report, which never expires. */
-  get lastStatus(): string {
-    return `${this.host}last_reported_status`;
-  }
-
-  workload({ endpoint, orchestrator, workload }: WorkloadEndpointID): string {
-    // Reuse formatKey, so that the status key is escaped in the same way as the endpoint's key.
-    const hostname = this.#hostname;
-    const path = formatKey({ type: "WorkloadEndpoint", hostname, orchestrator, workload, endpoint });
-    return this.host + path.slice(path.indexOf("/workload/") + 1);
-  }
-
-  hostEndpoint(endpoint: string): string {
-    const path = formatKey({ type: "HostEndpoint", hostname: this.#hostname, endpoint });
-    return this.host + path.slice(path.lastIndexOf("/endpoint/") + 1);
-  }
-
-  /** Returns whether `key` is the status key of an endpoint on this host. */
-  isEndpoint(key: string): boolean {
-    return key.startsWith(`${this.host}workload/`) || key.startsWith(`${this.host}endpoint/`);
-  }
+/** Returns whether a status key, without the prefix, belongs to an endpoint. */
+export function isEndpointKey(key: string): boolean {
+  return key.startsWith("workload/") || key.startsWith("endpoint/");
 }

@@ -91,6 +91,14 @@ test("reports the agent status after 10 s and then periodically, with and withou
   assert.ok(clock.nowMs() > 0);
 });
 
+test("starts reporting the agent status when the interval is no longer zero", async () => {
+  const { advanceSeconds, reporter, store } = rig({ ReportingIntervalSecs: 0 });
+  await advanceSeconds(20);
+  reporter.onSettings(SETTINGS);
+  await advanceSeconds(31);
+  assert.deepEqual(store.calls, ["put status for 90 s", "put last_reported_status"]);
+});
+
 test("keeps first_update set until a write succeeds, and logs a repeated failure once", async () => {
   const { logger, advanceSeconds, store } = rig({ EndpointReportingEnabled: false });
   store.failure = new Error("etcd is unavailable");

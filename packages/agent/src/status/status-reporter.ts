@@ -1,9 +1,9 @@
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type CancelTimer, type Clock, messageOf, setOrDelete, withTimeout } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { StatusStore } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
-import { StatusKeys } from "./status-keys.ts";
+import { endpointKey, isEndpointKey, statusPrefix } from "./status-keys.ts";
 
 export type StatusSettings = Pick<
   FelixConfig,
@@ -41,16 +41,15 @@ const RESYNC_TICKS = 180;
  * - Once the dataplane is in sync, one endpoint status is written every EndpointReportingDelaySecs. About every 180
  *   ticks, a resync finds stale and missing keys.
  *
- * Invariant: `#desired` holds the dataplane's status of each endpoint under a region-independent key. `#dirty` holds
+ * Invariant: `#desired` holds the encoded status of each endpoint, by key without the prefix. `#dirty` holds
  * the keys whose stored status may differ.
  */
 export class StatusReporter {
   readonly #options: StatusReporterOptions;
   readonly #startMs: number;
   #settings: StatusSettings;
-  #keys: StatusKeys;
   #store: Promise<StatusStore | undefined> | undefined;
-  readonly #desired = new Map<string, { readonly key: (keys: StatusKeys) => string; readonly status: string }>();
+  readonly #desired = new Map<string, string>();
   readonly #dirty = new Set<string>();
   #isInSync = false;
   #isFirst = true;
@@ -63,7 +62,6 @@ export class StatusReporter {
   constructor(options: StatusReporterOptions) {
     this.#options = options;
     this.#settings = options.settings;
-    this.#keys = new StatusKeys(options.hostname, options.settings.OpenstackRegion);
     this.#startMs = options.clock.monotonicMs();
     this.#scheduleProcessReport(FIRST_REPORT_MS);
   }
@@ -72,11 +70,10 @@ export class StatusReporter {
   onSettings(settings: StatusSettings): void {
     const before = this.#settings;
     this.#settings = settings;
-    if (settings.OpenstackRegion !== before.OpenstackRegion) {
-      this.#keys = new StatusKeys(this.#options.hostname, settings.OpenstackRegion);
-      this.#ticksLeft = 0;
-    }
-    if (settings.ReportingIntervalSecs !== before.ReportingIntervalSecs && !this.#isFirst)
+    if (settings.OpenstackRegion !== before.OpenstackRegion) this.#ticksLeft = 0;
+    // The first report keeps its own schedule, unless reports were disabled.
+    const awaitsFirst = this.#isFirst && before.ReportingIntervalSecs > 0;
+    if (settings.ReportingIntervalSecs !== before.ReportingIntervalSecs && !awaitsFirst)
       this.#scheduleProcessReport(settings.ReportingIntervalSecs * 1000);
     if (settings.EndpointReportingEnabled && !before.EndpointReportingEnabled) this.#ticksLeft = 0;
     this.#scheduleEndpointReport();
@@ -89,13 +86,11 @@ export class StatusReporter {
         this.#scheduleEndpointReport();
         return;
       case "WorkloadEndpointStatusUpdate":
-      case "WorkloadEndpointStatusRemove":
-        this.#setDesired((keys) => keys.workload(message.id), "status" in message ? message.status : undefined);
-        return;
       case "HostEndpointStatusUpdate":
+        return this.#setDesired(endpointKey(message.id), JSON.stringify({ status: message.status }));
+      case "WorkloadEndpointStatusRemove":
       case "HostEndpointStatusRemove":
-        this.#setDesired((keys) => keys.hostEndpoint(message.id), "status" in message ? message.status : undefined);
-        return;
+        return this.#setDesired(endpointKey(message.id), undefined);
       default:
     }
   }
@@ -108,10 +103,12 @@ export class StatusReporter {
     await store?.close();
   }
 
-  #setDesired(key: (keys: StatusKeys) => string, status: string | undefined): void {
-    const id = key(NO_REGION);
-    if (status === undefined) this.#desired.delete(id);
-    else this.#desired.set(id, { key, status });
+  get #prefix(): string {
+    return statusPrefix(this.#options.hostname, this.#settings.OpenstackRegion);
+  }
+
+  #setDesired(id: string, status: string | undefined): void {
+    setOrDelete(this.#desired, id, status);
     // Otherwise, the resync that starts the reports finds the differences.
     if (this.#settings.EndpointReportingEnabled) this.#dirty.add(id);
   }
@@ -134,8 +131,8 @@ export class StatusReporter {
       first_update: this.#isFirst,
     });
     const done = await this.#withStore("Failed to report agent status", async (store, signal) => {
-      await store.put(this.#keys.status, value, signal, this.#settings.ReportingTTLSecs);
-      await store.put(this.#keys.lastStatus, value, signal);
+      await store.put(`${this.#prefix}status`, value, signal, this.#settings.ReportingTTLSecs);
+      await store.put(`${this.#prefix}last_reported_status`, value, signal);
     });
     if (done) this.#isFirst = false;
   }
@@ -166,26 +163,21 @@ export class StatusReporter {
     if (id === undefined) return;
     const desired = this.#desired.get(id);
     this.#dirty.delete(id);
-    const key = desired?.key(this.#keys) ?? this.#keys.host + id.slice(NO_REGION.host.length);
+    const key = this.#prefix + id;
     const done = await this.#withStore("Failed to report endpoint status", (store, signal) =>
-      desired === undefined ? store.delete(key, signal) : store.put(key, encodeStatus(desired.status), signal),
+      desired === undefined ? store.delete(key, signal) : store.put(key, desired, signal),
     );
     if (!done) this.#dirty.add(id);
   }
 
   /** Marks this host's endpoint keys as dirty if their stored status differs from the desired status. */
   async #resync(store: StatusStore, signal: AbortSignal): Promise<void> {
-    const stored = await store.list(this.#keys.host, signal);
-    const keys = new Set<string>();
-    for (const [id, { key, status }] of this.#desired) {
-      const name = key(this.#keys);
-      keys.add(name);
-      if (stored.get(name) === encodeStatus(status)) this.#dirty.delete(id);
+    const prefix = this.#prefix;
+    const stored = await store.list(prefix, signal);
+    const storedIds = [...stored.keys()].map((key) => key.slice(prefix.length)).filter(isEndpointKey);
+    for (const id of [...this.#desired.keys(), ...storedIds])
+      if (stored.get(prefix + id) === this.#desired.get(id)) this.#dirty.delete(id);
       else this.#dirty.add(id);
-    }
-    for (const key of stored.keys())
-      if (this.#keys.isEndpoint(key) && !keys.has(key))
-        this.#dirty.add(NO_REGION.host + key.slice(this.#keys.host.length));
   }
 
   /** Runs `work` on the status store with a timeout. Returns false on failure; a repeated error is logged once. */
@@ -195,10 +187,6 @@ export class StatusReporter {
   ): Promise<boolean> {
     const { clock, logger } = this.#options;
     if (this.#stopped) return false;
-    const timeout = new AbortController();
-    const cancel = clock.after(WRITE_TIMEOUT_MS, () =>
-      timeout.abort(new Error(`Status store operation timed out after ${WRITE_TIMEOUT_MS} ms`)),
-    );
     try {
       this.#store ??= this.#options.open();
       const store = await this.#store;
@@ -207,7 +195,7 @@ export class StatusReporter {
         logger.debug("Status reporting is disabled because the datastore does not support it");
         return false;
       }
-      await work(store, timeout.signal);
+      await withTimeout(clock, WRITE_TIMEOUT_MS, (signal) => work(store, signal));
       this.#lastFailure = "";
       return true;
     } catch (error) {
@@ -217,15 +205,6 @@ export class StatusReporter {
       // If the store failed to open, discard the cached promise so that the next call retries.
       if ((await this.#store?.catch(() => undefined)) === undefined) this.#store = undefined;
       return false;
-    } finally {
-      cancel();
     }
   }
 }
-
-function encodeStatus(status: string): string {
-  return JSON.stringify({ status });
-}
-
-/** Builds endpoint keys that stay the same when the OpenstackRegion setting changes. */
-const NO_REGION: StatusKeys = new StatusKeys("", "");
