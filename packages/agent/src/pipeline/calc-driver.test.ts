@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CalcMessage } from "@bulrush/calc";
+import { CalcGraph, type CalcGraphOptions, type CalcMessage } from "@bulrush/calc";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import { CalcDriver, type CalcDriverOptions, type GraphSetup } from "./calc-driver.ts";
@@ -44,6 +44,30 @@ function rig(options: { slowDataplane?: boolean; shedSteps?: number; store?: Cal
       mark: (sequence) => void log.push(`mark ${sequence}`),
     },
   };
+  class ScriptedGraph extends CalcGraph {
+    readonly #sink: CalcGraphOptions["sink"];
+    constructor(graphOptions: CalcGraphOptions) {
+      super(graphOptions);
+      this.#sink = graphOptions.sink;
+    }
+    override onUpdates(updates: readonly Update[]): void {
+      log.push(`graph ${updates.map(({ key }) => ("name" in key ? key.name : "")).join(" ")}`);
+    }
+    override onStatusUpdated(status: SyncStatus): void {
+      log.push(`graph ${status}`);
+    }
+    override get isRestoring(): boolean {
+      return shedSteps > 0;
+    }
+    override flush(maxRestoredSets = Infinity): void {
+      log.push("flush");
+      if (shedSteps > 0 && maxRestoredSets > 0) {
+        shedSteps--;
+        this.#sink(message("restored"));
+      }
+      for (const queued of queue.splice(0)) this.#sink(queued);
+    }
+  }
   const state = { ready: true };
   const driver = new CalcDriver({
     hostname: "h",
@@ -59,30 +83,7 @@ function rig(options: { slowDataplane?: boolean; shedSteps?: number; store?: Cal
       onEncapsulation: () => void log.push("encapsulation"),
       onDatastoreNotReady: () => void log.push("not ready"),
     },
-    createGraph: ({ sink }) => ({
-      stats: {
-        hosts: 0,
-        workloadEndpoints: 0,
-        hostEndpoints: 0,
-        policies: 0,
-        profiles: 0,
-        tiers: 0,
-      },
-      onUpdates: (updates) =>
-        void log.push(`graph ${updates.map(({ key }) => ("name" in key ? key.name : "")).join(" ")}`),
-      onStatusUpdated: (status) => void log.push(`graph ${status}`),
-      get isRestoring() {
-        return shedSteps > 0;
-      },
-      flush(maxRestoredSets = Infinity) {
-        log.push("flush");
-        if (shedSteps > 0 && maxRestoredSets > 0) {
-          shedSteps--;
-          sink(message("restored"));
-        }
-        for (const message of queue.splice(0)) sink(message);
-      },
-    }),
+    createGraph: (graphOptions) => new ScriptedGraph(graphOptions),
   });
   return {
     driver,

@@ -49,24 +49,6 @@ export interface GraphSetup {
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
 }
 
-/** The subset of `CalcGraph` that `CalcDriver` uses. */
-export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
-  Partial<
-    Pick<
-      CalcGraph,
-      | "describeIpSet"
-      | "isRestoring"
-      | "isScoped"
-      | "itemsAt"
-      | "onAddressChanges"
-      | "rejections"
-      | "replacedByStaged"
-      | "setSandboxes"
-      | "addressHolders"
-      | "inheritAddressHolders"
-    >
-  >;
-
 export interface CalcDriverEvents {
   /** Called after the graph has processed a batch of updates. */
   onProcessed?(updates: readonly Update[], durationMs: number): void;
@@ -99,7 +81,7 @@ export interface CalcDriverOptions {
   readonly store?: Pick<StateStore, "append" | "begin"> | undefined;
   readonly events: CalcDriverEvents;
   /** Graph factory that tests can override. Defaults to creating a `CalcGraph`. */
-  readonly createGraph?: (options: CalcGraphOptions) => DrivenGraph;
+  readonly createGraph?: (options: CalcGraphOptions) => CalcGraph;
 }
 
 const FEED_BATCH_SIZE = 1000;
@@ -118,7 +100,7 @@ interface Collecting {
 
 interface Running {
   readonly phase: "running";
-  readonly graph: DrivenGraph;
+  readonly graph: CalcGraph;
   readonly setup: GraphSetup;
   readonly throttle: Throttle;
   /** True if the graph has received input since its last flush. */
@@ -151,7 +133,7 @@ export class CalcDriver implements SourceCallbacks {
   readonly #addressChanges = new Map<string, AddressChange>();
   #state: Collecting | Running | { readonly phase: "stopped" };
   /** The newest fully loaded calculation graph. It keeps answering queries while a new graph is being built. */
-  #graph: DrivenGraph | undefined;
+  #graph: CalcGraph | undefined;
   #status: SyncStatus = "wait-for-ready";
   #sequence: number | undefined;
   #sandboxes: readonly Sandbox[] = [];
@@ -192,7 +174,7 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   rejections(): readonly Rejection[] {
-    return this.#graph?.rejections?.() ?? [];
+    return this.#graph?.rejections() ?? [];
   }
 
   /** The lookups in the current graph that an explanation needs. */
@@ -200,10 +182,10 @@ export class CalcDriver implements SourceCallbacks {
     readonly replacedByStaged: ReadonlySet<string>;
   } {
     return {
-      describeIpSet: (id) => this.#graph?.describeIpSet?.(id),
+      describeIpSet: (id) => this.#graph?.describeIpSet(id),
       isScoped: this.#graph?.isScoped ?? false,
-      itemsAt: (address, kind) => this.#graph?.itemsAt?.(address, kind) ?? [],
-      replacedByStaged: this.#graph?.replacedByStaged?.() ?? new Set(),
+      itemsAt: (address, kind) => this.#graph?.itemsAt(address, kind) ?? [],
+      replacedByStaged: this.#graph?.replacedByStaged() ?? new Set(),
     };
   }
 
@@ -326,7 +308,7 @@ export class CalcDriver implements SourceCallbacks {
   setSandboxes(sandboxes: readonly Sandbox[]): void {
     this.#sandboxes = sandboxes;
     if (this.#state.phase !== "running") return;
-    this.#state.graph.setSandboxes?.(sandboxes);
+    this.#state.graph.setSandboxes(sandboxes);
     this.#state.isDirty = true;
     this.#maybeFlush();
   }
@@ -372,8 +354,8 @@ export class CalcDriver implements SourceCallbacks {
       await new Promise<void>((resolve) => setImmediate(resolve));
       if (this.#state !== state) return;
     }
-    graph.setSandboxes?.(this.#sandboxes);
-    graph.inheritAddressHolders?.(this.#superseded?.values() ?? this.#graph?.addressHolders?.() ?? []);
+    graph.setSandboxes(this.#sandboxes);
+    graph.inheritAddressHolders(this.#superseded?.values() ?? this.#graph?.addressHolders() ?? []);
     this.#superseded = undefined;
     graph.onStatusUpdated("in-sync");
     void base?.done();
@@ -388,7 +370,7 @@ export class CalcDriver implements SourceCallbacks {
    * Passes updates to the calculation graph, after replacing any that this node's settings forbid. Returns the updates
    * to save, which keep both versions of a policy with an unconfirmed change.
    */
-  #feed(graph: DrivenGraph, { filter }: GraphSetup, updates: readonly Update[]): readonly Update[] {
+  #feed(graph: CalcGraph, { filter }: GraphSetup, updates: readonly Update[]): readonly Update[] {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();
     const accepted = updates.map(filter);
@@ -411,10 +393,10 @@ export class CalcDriver implements SourceCallbacks {
 
   #flush(state: Running): void {
     state.isDirty = false;
-    if (this.#addressChanges.size > 0) state.graph.onAddressChanges?.([...this.#addressChanges.values()]);
+    if (this.#addressChanges.size > 0) state.graph.onAddressChanges([...this.#addressChanges.values()]);
     this.#addressChanges.clear();
     state.graph.flush(this.#cancelRestore === undefined ? RESTORED_SETS_PER_STEP : 0);
-    if (state.graph.isRestoring === true)
+    if (state.graph.isRestoring)
       this.#cancelRestore ??= this.#options.clock.after(RESTORE_INTERVAL_MS, () => {
         this.#cancelRestore = undefined;
         if (this.#state.phase === "running") this.#state.isDirty = true;

@@ -288,10 +288,7 @@ export class LiveDataplane implements DataplaneHandle {
   reconfigure(settings: DataplaneConfig): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#stopped) return;
-      if (this.#replacement !== undefined) {
-        await this.#startReplacement(settings);
-        return;
-      }
+      if (this.#replacement !== undefined) return this.#startReplacement(settings);
       await this.#activate(await this.#startNext(settings));
       for (const slice of slicesOf(replay(this.#state))) await this.#active.handle.send(slice);
       if (this.#mark !== undefined) this.#active.handle.mark(this.#mark);

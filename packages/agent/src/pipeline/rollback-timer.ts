@@ -15,7 +15,7 @@ export class RollbackTimer {
   readonly #pending = new Map<string, Update>();
   #cancel: CancelTimer | undefined;
 
-  /** @param onDue Called when {@link takeDue} has updates. */
+  /** @param onDue Called when {@link takeDue} may have updates. The timer resumes with that call. */
   constructor(clock: Clock, onDue: () => void) {
     this.#clock = clock;
     this.#onDue = onDue;

@@ -11,15 +11,15 @@ const MAX_RULES = 1000;
  */
 export function registerRuleMetrics(metrics: Metrics, logger: Logger, open: () => NftConnection): () => void {
   let nft: NftConnection | undefined;
-  let snapshot: { readonly counters: ReturnType<typeof busiest> } = { counters: [] };
+  let counters: ReturnType<typeof busiest> = [];
   // Each scrape reads the rule counters from the kernel once, for the packet metric. The byte metric reuses the result.
   const refresh = (): void => {
     try {
       nft ??= open();
-      snapshot = { counters: busiest(readRuleCounters(nft), MAX_RULES) };
+      counters = busiest(readRuleCounters(nft), MAX_RULES);
     } catch (error) {
       logger.warn("Failed to read rule counters", { error });
-      snapshot = { counters: [] };
+      counters = [];
     }
   };
   const labels = ["tier", "policy", "direction", "rule"] as const;
@@ -28,7 +28,7 @@ export function registerRuleMetrics(metrics: Metrics, logger: Logger, open: () =
       { name: `bulrush_rule_${unit}_total`, help: `Number of ${unit} matched by each policy or profile rule`, labels },
       () => {
         if (unit === "packets") refresh();
-        return snapshot.counters.map(
+        return counters.map(
           ({ direction, policy, rule, tier, ...values }) =>
             [{ tier, policy, direction, rule }, Number(values[unit])] as const,
         );

@@ -8,8 +8,8 @@ export type AgentVerdict = FlowVerdict & { readonly problems?: readonly Reported
 const BETWEEN_NODES: ReadonlySet<string> = new Set(["TunnelUnavailable", "StaleNodeAddress"]);
 
 /**
- * Annotates a flow's verdict with the enforcement problems and BlockedPod notices that affect its endpoints or the node. Problems between nodes
- * are omitted for a flow between local pods.
+ * Annotates a flow's verdict with the enforcement problems and BlockedPod notices that affect its endpoints or the
+ * node. Problems between nodes are omitted for a flow between local pods.
  */
 export function withProblems(
   verdict: FlowVerdict,

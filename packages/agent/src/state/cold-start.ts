@@ -1,3 +1,4 @@
+import { podCidrsOf } from "@bulrush/calc";
 import type { FelixConfig } from "@bulrush/config";
 import { blockWorkloads, type WorkloadScope } from "@bulrush/dataplane";
 import type { NodeResource } from "@bulrush/model";
@@ -46,7 +47,7 @@ export function recordWorkloadScope(config: FelixConfig, logger: Logger): AgentL
     onUpdates(updates) {
       for (const { key, value } of updates)
         if (key.type === "Resource" && key.kind === "Node" && key.name === FelixHostname && value !== undefined)
-          update({ podCidrs: (value as NodeResource).status?.podCIDRs ?? [] });
+          update({ podCidrs: podCidrsOf(value as NodeResource) });
     },
   };
 }
