@@ -64,9 +64,8 @@ export class AddressReleases {
     const old = this.#holdingAt(path);
     const oldNets = old?.nets ?? NO_NETS;
     if (hostname === this.#hostname) {
-      const held = this.#heldLocally;
-      for (const net of nets) held.set(net, (held.get(net) ?? 0) + 1);
-      for (const net of oldNets) addCount(held, net, -1);
+      for (const net of nets) addCount(this.#heldLocally, net, 1);
+      for (const net of oldNets) addCount(this.#heldLocally, net, -1);
     }
     for (const net of oldNets) {
       const bucket = this.#bucketOf(net);

@@ -334,7 +334,7 @@ export class CalcGraph {
       activePolicies: this.#sequencer.policies.sentCount,
       activeProfiles: this.#sequencer.profiles.sentCount,
       activeIpSets: this.#sets.size,
-      indexedItems: this.#members.itemCount,
+      indexedItems: this.#members.items.size,
       indexedSelectors: this.#members.selectorCount + this.#local.selectorCount,
       selectorEvaluations: this.#members.evaluations + this.#local.evaluations + this.#rules.evaluations,
     };
@@ -425,9 +425,8 @@ export class CalcGraph {
     const { kind, namespace, name } = key;
     switch (kind) {
       case "Profile": {
-        const map = profileLabels(value as ProfileResource | undefined);
-        const change = this.#profileLabels.set(name, map && makeLabelSet(map));
-        if (change === "none") return;
+        const map = value && new Map(Object.entries((value as ProfileResource).spec?.labelsToApply ?? {}));
+        if (!this.#profileLabels.set(name, map && makeLabelSet(map))) return;
         this.#rules.onProfileChanged(name);
         for (const index of [this.#members, this.#local]) index.onProfileChanged(name, () => this.#limitPending());
         decodeProfile(this.#sequencer, name, map);
@@ -528,12 +527,4 @@ function remoteNets({ hosts, nets }: PeerGroup, hostname: string): readonly stri
 function needsRoutes(config: CalcGraphConfig): boolean {
   const { ipipEnabled, noEncapNeeded, vxlanEnabled, vxlanEnabledV6, wireguardEnabled } = config;
   return ipipEnabled || vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded;
-}
-
-function profileLabels(profile: ProfileResource | undefined): LabelMap | undefined {
-  if (profile === undefined) return undefined;
-  const labels = profile.spec?.labelsToApply ?? {};
-  const out = new Map<string, string>();
-  for (const name of Object.keys(labels)) out.set(name, labels[name] ?? "");
-  return out;
 }

@@ -7,14 +7,14 @@ const labels = (value: string) => makeLabelSet(new Map([["a", value]]));
 
 test("set() reports whether a profile was added, changed or removed", () => {
   const profiles = new ProfileLabels();
-  assert.equal(profiles.set("p", undefined), "none");
-  assert.equal(profiles.set("p", NO_LABELS), "added");
+  assert.equal(profiles.set("p", undefined), false);
+  assert.equal(profiles.set("p", NO_LABELS), true);
   assert.equal(profiles.size, 1);
-  assert.equal(profiles.set("p", NO_LABELS), "none");
-  assert.equal(profiles.set("p", labels("1")), "changed");
-  assert.equal(profiles.set("p", labels("1")), "none");
+  assert.equal(profiles.set("p", NO_LABELS), false);
+  assert.equal(profiles.set("p", labels("1")), true);
+  assert.equal(profiles.set("p", labels("1")), false);
   assert.deepEqual(profiles.get("p"), labels("1"));
-  assert.equal(profiles.set("p", undefined), "removed");
+  assert.equal(profiles.set("p", undefined), true);
   assert.equal(profiles.size, 0);
   assert.deepEqual(profiles.get("p"), NO_LABELS);
 });

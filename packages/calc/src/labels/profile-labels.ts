@@ -1,8 +1,5 @@
 import { type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
 
-/** The effect of a profile update. */
-export type ProfileChange = "added" | "changed" | "removed" | "none";
-
 /**
  * Stores the inheritable labels of every profile, including profiles without labels. All label indexes share this store
  * and track only the profiles that their items reference.
@@ -21,14 +18,14 @@ export class ProfileLabels {
   }
 
   /**
-   * Sets a profile's labels; `undefined` deletes the profile. The caller must notify the label indexes unless the
-   * result is "none".
+   * Sets a profile's labels; `undefined` deletes the profile. Returns true if that is a change, of which the caller must
+   * notify the label indexes.
    */
-  set(name: string, labels: LabelSet | undefined): ProfileChange {
+  set(name: string, labels: LabelSet | undefined): boolean {
     const old = this.#labels.get(name);
-    if (labels === undefined) return this.#labels.delete(name) ? "removed" : "none";
-    if (old !== undefined && sameLabels(old, labels)) return "none";
+    if (labels === undefined) return this.#labels.delete(name);
+    if (old !== undefined && sameLabels(old, labels)) return false;
     this.#labels.set(name, labels);
-    return old === undefined ? "added" : "changed";
+    return true;
   }
 }

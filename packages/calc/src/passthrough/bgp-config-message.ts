@@ -6,11 +6,8 @@ import type { GlobalBGPConfigUpdate } from "@bulrush/proto";
  */
 export function globalBgpMessage(config: BGPConfigurationResource | undefined): GlobalBGPConfigUpdate {
   const spec = config?.spec;
-  const cidrs = (list: readonly { readonly cidr: string }[] | undefined): readonly string[] => {
-    const out: string[] = [];
-    for (const { cidr } of list ?? []) if (cidr) out.push(cidr);
-    return out;
-  };
+  const cidrs = (list: readonly { readonly cidr: string }[] | undefined): readonly string[] =>
+    (list ?? []).flatMap(({ cidr }) => cidr || []);
   return {
     msg: "GlobalBGPConfigUpdate",
     service_cluster_cidrs: cidrs(spec?.serviceClusterIPs),

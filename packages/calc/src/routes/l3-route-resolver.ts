@@ -47,8 +47,7 @@ const TYPES: readonly RouteType[] = [
 export class L3RouteResolver {
   readonly #sent: Forwarder<"Route">;
   readonly #hostname: string;
-  readonly #trie4 = new CidrTrie<RouteInfo>();
-  readonly #trie6 = new CidrTrie<RouteInfo>();
+  readonly #tries = { 4: new CidrTrie<RouteInfo>(), 6: new CidrTrie<RouteInfo>() };
   readonly #claims = new Map<string, readonly Claim[]>();
   readonly #nodes = new Map<string, MainAddresses>();
   #localSubnets: Partial<Record<4 | 6, Cidr | undefined>> = {};
@@ -65,7 +64,7 @@ export class L3RouteResolver {
 
   /** Number of retained entries, for leak checks. It is 0 after all inputs are deleted and flushed. */
   get size(): number {
-    const trieEntries = [...this.#trie4.entries(), ...this.#trie6.entries()].length;
+    const trieEntries = [...this.#tries[4].entries(), ...this.#tries[6].entries()].length;
     return trieEntries + this.#claims.size + this.#nodes.size + this.#networksOfNode.size + this.#sent.size;
   }
 
@@ -120,7 +119,7 @@ export class L3RouteResolver {
   /** Queues a dataplane message for each route that changed. */
   flush(): void {
     for (const [text, cidr] of this.#dirty) {
-      const route = this.#trie(cidr).get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
+      const route = this.#tries[cidr.family].get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
       this.#sent.set(text, route, { msg: "RouteRemove", dst: text });
     }
     this.#dirty.clear();
@@ -140,7 +139,7 @@ export class L3RouteResolver {
     let firstBlock: string | undefined;
     let borrowed = false;
     let leaf: RouteInfo | undefined;
-    for (const [, info] of this.#trie(cidr).ancestors(cidr)) {
+    for (const [, info] of this.#tries[cidr.family].ancestors(cidr)) {
       leaf = info;
       if (info.pool !== undefined) {
         if (info.pool.type !== "NONE") poolType = info.pool.type;
@@ -237,22 +236,18 @@ export class L3RouteResolver {
   }
 
   #infoAt(cidr: Cidr): RouteInfo {
-    const trie = this.#trie(cidr);
+    const trie = this.#tries[cidr.family];
     let info = trie.get(cidr);
     if (info === undefined) trie.set(cidr, (info = new RouteInfo(cidr)));
     return info;
   }
 
   #prune(info: RouteInfo): void {
-    if (info.isEmpty) this.#trie(info.cidr).delete(info.cidr);
-  }
-
-  #trie(cidr: Cidr): CidrTrie<RouteInfo> {
-    return cidr.family === 4 ? this.#trie4 : this.#trie6;
+    if (info.isEmpty) this.#tries[info.cidr.family].delete(info.cidr);
   }
 
   #markSubtreeDirty(cidr: Cidr): void {
-    for (const [inner] of this.#trie(cidr).descendants(cidr)) this.#dirty.set(formatCidr(inner), inner);
+    for (const [inner] of this.#tries[cidr.family].descendants(cidr)) this.#dirty.set(formatCidr(inner), inner);
   }
 
   #markCidrDirty(text: string): void {
@@ -264,7 +259,7 @@ export class L3RouteResolver {
   }
 
   #markAllDirty(): void {
-    for (const trie of [this.#trie4, this.#trie6])
+    for (const trie of [this.#tries[4], this.#tries[6]])
       for (const [cidr] of trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
   }
 }

@@ -1,3 +1,4 @@
+import { addCount, setOrDelete } from "@bulrush/base";
 import { formatAddress, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import { type IPPool, NETWORKING_ANNOTATION, type NodeResource, sameValue } from "@bulrush/model";
 
@@ -32,8 +33,7 @@ export class PodCidrPools {
   }
 
   setPool(cidr: string, pool: IPPool | undefined): void {
-    if (pool === undefined) this.#explicit.delete(cidr);
-    else this.#explicit.set(cidr, pool);
+    setOrDelete(this.#explicit, cidr, pool);
     this.#emit(cidr);
   }
 
@@ -49,9 +49,7 @@ export class PodCidrPools {
   }
 
   #count(cidr: string, change: 1 | -1): void {
-    const count = (this.#nodeCounts.get(cidr) ?? 0) + change;
-    if (count === 0) this.#nodeCounts.delete(cidr);
-    else this.#nodeCounts.set(cidr, count);
+    addCount(this.#nodeCounts, cidr, change);
     this.#emit(cidr);
   }
 

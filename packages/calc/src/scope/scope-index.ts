@@ -204,7 +204,7 @@ export class ScopeIndex {
 
   #relabel(name: string, profile: ProfileResource | undefined): void {
     const labels = profile && makeLabelSet(new Map(Object.entries(profile.spec?.labelsToApply ?? {})));
-    if (this.#profiles.set(name, labels) === "none") return;
+    if (!this.#profiles.set(name, labels)) return;
     this.#peers.onProfileChanged(name);
     this.#policies.onProfileChanged(name);
   }

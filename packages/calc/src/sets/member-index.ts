@@ -167,10 +167,6 @@ export class MemberIndex {
       .toArray();
   }
 
-  get itemCount(): number {
-    return this.#items.size;
-  }
-
   get selectorCount(): number {
     return this.#selectors.size;
   }

@@ -113,8 +113,7 @@ export class DataplaneState {
         return;
       case "IPSetRemove":
         assert(!this.#ipSetRefs.has(message.id), () => `IP set ${message.id} was removed while a rule uses it`);
-        remove(this.ipSets, message.id, "IP set");
-        return;
+        return remove(this.ipSets, message.id, "IP set");
       case "ActivePolicyUpdate": {
         const text = policyIdText(message.id);
         this.#useSets(text, ipSetsOfRules(message.policy));
@@ -169,93 +168,46 @@ export class DataplaneState {
         updateIndex(this.#hostEndpointsByNode, message.id.replace(/\/.*/, "/"), message.id, false);
         this.#dropEndpoint(`host/${message.id}`);
         return;
-      default:
-        this.#applyRest(message);
-    }
-  }
-
-  /** Returns the endpoints of a workload (`namespace/pod`), sorted by {@link workloadIdText}. */
-  endpointsOfWorkload(workload: string): readonly StateWorkload[] {
-    return this.#list(this.#workloadsByName.get(workload));
-  }
-
-  /**
-   * Returns the endpoints that have this canonical IP address. There may be several while the address is being reused.
-   */
-  endpointsWithAddress(address: string): readonly StateWorkload[] {
-    return this.#list(this.#workloadsByAddress.get(address));
-  }
-
-  /** Returns the sorted IDs of the form `node/name` in `hostEndpoints`. */
-  hostEndpointIds(node: string): string[] {
-    return [...(this.#hostEndpointsByNode.get(`${node}/`) ?? [])].sort();
-  }
-
-  #list(ids: ReadonlySet<string> | undefined): readonly StateWorkload[] {
-    const out: StateWorkload[] = [];
-    for (const text of [...(ids ?? [])].sort()) out.push(must(this.workloadEndpoints.get(text), text));
-    return out;
-  }
-
-  #indexWorkload(text: string, add: boolean): void {
-    const workload = this.workloadEndpoints.get(text);
-    if (workload === undefined) return;
-    const { id, endpoint } = workload;
-    updateIndex(this.#workloadsByName, id.workload, text, add);
-    for (const net of [...endpoint.ipv4_nets, ...endpoint.ipv6_nets])
-      updateIndex(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text, add);
-  }
-
-  #applyRest(message: Exclude<ToDataplane, { msg: PolicyMessage }>): void {
-    switch (message.msg) {
       case "HostMetadataUpdate":
         this.hostMetadata.set(message.hostname, message);
         return;
       case "HostMetadataRemove":
-        remove(this.hostMetadata, message.hostname, "host metadata");
-        return;
+        return remove(this.hostMetadata, message.hostname, "host metadata");
       case "IPAMPoolUpdate":
         this.ipamPools.set(message.id, message);
         return;
       case "IPAMPoolRemove":
-        remove(this.ipamPools, message.id, "pool");
-        return;
+        return remove(this.ipamPools, message.id, "pool");
       case "ServiceAccountUpdate":
         this.serviceAccounts.set(`${message.id.namespace}/${message.id.name}`, message);
         return;
       case "ServiceAccountRemove":
-        remove(this.serviceAccounts, `${message.id.namespace}/${message.id.name}`, "service account");
-        return;
+        return remove(this.serviceAccounts, `${message.id.namespace}/${message.id.name}`, "service account");
       case "NamespaceUpdate":
         this.namespaces.set(message.id, message);
         return;
       case "NamespaceRemove":
-        remove(this.namespaces, message.id, "namespace");
-        return;
+        return remove(this.namespaces, message.id, "namespace");
       case "RouteUpdate":
         this.routes.set(message.dst, message);
         return;
       case "RouteRemove":
-        remove(this.routes, message.dst, "route");
-        return;
+        return remove(this.routes, message.dst, "route");
       case "VXLANTunnelEndpointUpdate":
         this.vteps.set(message.node, message);
         return;
       case "VXLANTunnelEndpointRemove":
-        remove(this.vteps, message.node, "VTEP");
-        return;
+        return remove(this.vteps, message.node, "VTEP");
       case "WireguardEndpointUpdate":
         this.wireguard.set(message.hostname, message);
         return;
       case "WireguardEndpointRemove":
-        remove(this.wireguard, message.hostname, "wireguard endpoint");
-        return;
+        return remove(this.wireguard, message.hostname, "wireguard endpoint");
       case "WireguardEndpointV6Update":
         this.wireguardV6.set(message.hostname, message);
         return;
       case "WireguardEndpointV6Remove":
-        remove(this.wireguardV6, message.hostname, "IPv6 wireguard endpoint");
-        return;
+        return remove(this.wireguardV6, message.hostname, "IPv6 wireguard endpoint");
       case "GlobalBGPConfigUpdate":
         this.globalBgpConfig = message;
         return;
@@ -277,11 +229,40 @@ export class DataplaneState {
         this.services.set(`${message.namespace}/${message.name}`, message);
         return;
       case "ServiceRemove":
-        remove(this.services, `${message.namespace}/${message.name}`, "service");
-        return;
+        return remove(this.services, `${message.namespace}/${message.name}`, "service");
       default:
         unreachable(message);
     }
+  }
+
+  /** Returns the endpoints of a workload (`namespace/pod`), sorted by {@link workloadIdText}. */
+  endpointsOfWorkload(workload: string): readonly StateWorkload[] {
+    return this.#list(this.#workloadsByName.get(workload));
+  }
+
+  /**
+   * Returns the endpoints that have this canonical IP address. There may be several while the address is being reused.
+   */
+  endpointsWithAddress(address: string): readonly StateWorkload[] {
+    return this.#list(this.#workloadsByAddress.get(address));
+  }
+
+  /** Returns the sorted IDs of the form `node/name` in `hostEndpoints`. */
+  hostEndpointIds(node: string): string[] {
+    return [...(this.#hostEndpointsByNode.get(`${node}/`) ?? [])].sort();
+  }
+
+  #list(ids: ReadonlySet<string> | undefined): readonly StateWorkload[] {
+    return [...(ids ?? [])].sort().map((text) => must(this.workloadEndpoints.get(text), text));
+  }
+
+  #indexWorkload(text: string, add: boolean): void {
+    const workload = this.workloadEndpoints.get(text);
+    if (workload === undefined) return;
+    const { id, endpoint } = workload;
+    updateIndex(this.#workloadsByName, id.workload, text, add);
+    for (const net of [...endpoint.ipv4_nets, ...endpoint.ipv6_nets])
+      updateIndex(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text, add);
   }
 
   #applyDelta(message: IPSetDeltaUpdate): void {
@@ -313,21 +294,6 @@ export class DataplaneState {
     this.#profileRefs.set(owner, new Set());
   }
 }
-
-type PolicyMessage =
-  | "InSync"
-  | "ConfigUpdate"
-  | "IPSetUpdate"
-  | "IPSetDeltaUpdate"
-  | "IPSetRemove"
-  | "ActivePolicyUpdate"
-  | "ActivePolicyRemove"
-  | "ActiveProfileUpdate"
-  | "ActiveProfileRemove"
-  | "WorkloadEndpointUpdate"
-  | "WorkloadEndpointRemove"
-  | "HostEndpointUpdate"
-  | "HostEndpointRemove";
 
 function remove(map: Map<string, unknown>, id: string, kind: string): void {
   assert(map.delete(id), () => `Cannot remove ${kind} ${id}, which was not sent`);

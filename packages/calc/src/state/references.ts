@@ -1,4 +1,4 @@
-import { assert, memoize, pushAll } from "@bulrush/base";
+import { addCount, memoize, pushAll } from "@bulrush/base";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
@@ -57,20 +57,13 @@ export class ReferenceCounts {
   /** Replaces the set of names that `owner` references. */
   set(owner: string, names: ReadonlySet<string>): void {
     const old = this.#byOwner.get(owner);
-    for (const name of names) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
+    for (const name of names) addCount(this.#counts, name, 1);
     if (names.size === 0) this.#byOwner.delete(owner);
     else this.#byOwner.set(owner, names);
-    if (old !== undefined) for (const name of old) this.#drop(name);
+    if (old !== undefined) for (const name of old) addCount(this.#counts, name, -1);
   }
 
   has(name: string): boolean {
     return this.#counts.has(name);
-  }
-
-  #drop(name: string): void {
-    const count = this.#counts.get(name);
-    assert(count !== undefined, () => `Cannot release ${name}: it has no references`);
-    if (count === 1) this.#counts.delete(name);
-    else this.#counts.set(name, count - 1);
   }
 }
