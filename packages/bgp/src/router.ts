@@ -68,6 +68,10 @@ export class Router {
         this.#settled = undefined;
       }
       this.#logTransitions(state);
+      // BIRD disables a session and never retries if it cannot listen, as when an earlier BGP daemon still has the port.
+      for (const session of state.sessions)
+        if (session.state === "Down" && session.error.includes("No listening socket"))
+          await this.#bird.enable(session.name);
       const sessions = state.sessions.map((session) => {
         const origin = this.#origins.get(session.name);
         return { ...session, ...(origin && { type: origin.type, source: origin.source }) };

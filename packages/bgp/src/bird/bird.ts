@@ -45,6 +45,11 @@ export class Bird {
     return parseState(await this.#command("show status"), await this.#command("show protocols all"));
   }
 
+  /** Starts a disabled protocol. */
+  async enable(protocol: string): Promise<void> {
+    await this.#command(`enable ${protocol}`);
+  }
+
   /** Returns the first `limit` routes of an IP family, with one entry per next hop. */
   async routes(family: 4 | 6, limit: number): Promise<BirdRoute[]> {
     // A route takes at most two lines per next hop, after the table's heading.
