@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync } from "node:fs";
+import { appendFileSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ManualClock, tempDirectory } from "@bulrush/testkit";
@@ -140,4 +140,19 @@ test("certificate rotation under load keeps streams open, serves new certificate
   ).length;
   assert.match(text, new RegExp(`bulrush_typha_certificate_reloads\\{result="reloaded"\\} ${good}\\n`));
   assert.match(text, new RegExp(`bulrush_typha_certificate_reloads\\{result="refused"\\} ${SWAPS - good}\\n`));
+});
+
+test("a certificate with a corrupt chain is reported, and not counted as in use", { timeout: 60_000 }, async (t) => {
+  const directory = tempDirectory();
+  const file = (name: string): string => join(directory, name);
+  for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
+  const clock = new ManualClock(Date.now());
+  const { listener } = await serve({ commonName: "typha-client" }, {}, clock, file);
+  const material = listener.tlsMaterial();
+  appendFileSync(file("server.crt"), "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+  while (listener.certificateProblem() === undefined && !t.signal.aborted) {
+    await clock.advance(10_000);
+    await yieldToEventLoop();
+    assert.ok(listener.tlsMaterial() === material, "the previous certificate is still in use");
+  }
 });

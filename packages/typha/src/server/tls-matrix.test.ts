@@ -8,7 +8,8 @@ import { test } from "node:test";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import type { IdentityRule } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
-import { certificateFile } from "../testing/websocket-client.ts";
+import { serve } from "../testing/listening-server.ts";
+import { certificateFile, dial } from "../testing/websocket-client.ts";
 import { clientCertificateProblem } from "./client-identity.ts";
 import { checkTlsFiles, tlsServerOptions } from "./tls-material.ts";
 
@@ -98,4 +99,15 @@ for (const signer of SIGNERS)
           }
         }
       }
+  });
+
+for (const [title, subject] of [
+  ["no subject or issuer", "/"],
+  ["a very long name", "/OU=éééééééééé".repeat(100)],
+] as const)
+  test(`the sync port rejects a self-signed certificate with ${title}`, { timeout: 60_000 }, async () => {
+    createCertificate("odd.crt", subject, "-utf8");
+    const { port } = await serve({ commonName: "good" });
+    const client = dial(port, { key: read("key"), cert: read("odd.crt"), rejectUnauthorized: false });
+    assert.equal((await client.next("reject")).code, "identity");
   });

@@ -8,7 +8,7 @@ export interface TlsReloaderOptions {
   readonly material: TlsMaterial;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called with the new key and certificates after they pass validation. */
+  /** Installs a validated key and certificates. Throws if OpenSSL refuses them, as it does a corrupt chain. */
   readonly onReloaded: (material: TlsMaterial) => void;
   /** Called each time that changed TLS files are loaded or refused. */
   readonly onResult: (result: "reloaded" | "refused") => void;
@@ -71,9 +71,9 @@ export class TlsReloader {
         return;
       }
       const material = checkTlsFiles(settings, files, clock.nowMs());
+      onReloaded(material);
       this.#failure = undefined;
       this.#material = material;
-      onReloaded(material);
       onResult("reloaded");
       logger.info("Reloaded TLS certificates", { expiresAt: new Date(material.expiresAtMs).toISOString() });
     } catch (error) {
