@@ -12,7 +12,6 @@ export {
   type LoadedManifests,
   loadManifests,
   type LoadOptions,
-  readStream,
   replacedProblem,
 } from "./manifest/load.ts";
 export {
@@ -28,4 +27,5 @@ export {
   type ManifestParser,
   failedManifest,
   readManifestFile,
+  readStream,
 } from "./manifest/read-file.ts";

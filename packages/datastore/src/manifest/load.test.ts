@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { formatProblem } from "@bulrush/convert";
@@ -115,4 +117,14 @@ test("loadManifests() throws for a missing path", async () => {
     assert.ok(error instanceof DatastoreError);
     return error.code === "DATASTORE_NOT_FOUND" && error.message.includes("nothing");
   });
+});
+
+test("loadManifests() reads a pipe, as in -f <(helm template)", { timeout: 60_000 }, async () => {
+  const pipe = join(root, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const loadPipe = async (text: string) =>
+    (await Promise.all([loadManifests(pipe, { maxFileBytes: 100 }), writeFile(pipe, text)]))[0];
+  assert.deepEqual(namesOf(await loadPipe(tier("a"))), ["pipe a"]);
+  assert.equal((await loadPipe("")).problems[0]?.message, "The pipe is empty");
+  assert.equal((await loadPipe("#".repeat(101))).problems[0]?.message, "Input exceeds the limit of 100 bytes");
 });

@@ -1,6 +1,6 @@
 import { promises as fs } from "node:fs";
 import { basename, relative } from "node:path";
-import { pushAll, readAtMost } from "@bulrush/base";
+import { pushAll } from "@bulrush/base";
 import {
   identityOf,
   type ManifestResource,
@@ -19,8 +19,8 @@ import {
   DEFAULT_MAX_FILES,
   failedManifest,
   type ManifestParser,
-  parseManifestBytes,
   readManifestFile,
+  readStream,
 } from "./read-file.ts";
 
 /** The loaded resources and any problems. An invalid file or object does not affect the other resources. */
@@ -122,15 +122,4 @@ export async function isDirectory(path: string): Promise<boolean> {
   } catch (error) {
     throw asDatastoreError(path, error);
   }
-}
-
-/** Reads and parses a stream of at most `maxBytes` as the file "-". */
-export async function readStream(
-  stream: AsyncIterable<Uint8Array>,
-  maxBytes: number,
-  parse?: ManifestParser,
-): Promise<ParsedManifest> {
-  const bytes = await readAtMost(stream, maxBytes);
-  if (bytes === undefined) return failedManifest("-", `Input exceeds the limit of ${maxBytes} bytes`);
-  return parseManifestBytes(bytes, "-", parse);
 }

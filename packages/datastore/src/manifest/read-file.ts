@@ -1,5 +1,5 @@
 import { promises as fs } from "node:fs";
-import { messageOf } from "@bulrush/base";
+import { messageOf, readAtMost } from "@bulrush/base";
 import { type ParsedManifest, parseManifest } from "./parse.ts";
 
 export const DEFAULT_MAX_FILE_BYTES: number = 16 * 1024 * 1024;
@@ -9,11 +9,7 @@ export const DEFAULT_MAX_FILES = 20_000;
 export type ManifestParser = (text: string, file: string) => ParsedManifest;
 
 /** Parses the bytes of a manifest. Never throws. */
-export function parseManifestBytes(
-  bytes: Uint8Array,
-  file: string,
-  parse: ManifestParser = parseManifest,
-): ParsedManifest {
+function parseManifestBytes(bytes: Uint8Array, file: string, parse: ManifestParser = parseManifest): ParsedManifest {
   let text: string;
   try {
     text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
@@ -38,7 +34,14 @@ export async function readManifestFile(
   try {
     const handle = await fs.open(absolute, "r");
     try {
-      const { size } = await handle.stat();
+      const stat = await handle.stat();
+      if (stat.isFIFO()) {
+        // A pipe, as in `-f <(helm template)`, has no size. If it is empty, its command has probably failed.
+        const stream = handle.createReadStream();
+        const parsed = await readStream(stream, maxBytes, parse, file);
+        return stream.bytesRead === 0 ? failedManifest(file, "The pipe is empty") : parsed;
+      }
+      const { size } = stat;
       if (size > maxBytes) return failedManifest(file, `File size is ${size} bytes, limit is ${maxBytes}`);
       return parseManifestBytes(await readBounded(handle, size, maxBytes), file, parse);
     } finally {
@@ -47,6 +50,18 @@ export async function readManifestFile(
   } catch (error) {
     return failedManifest(file, `Cannot read the file: ${messageOf(error)}`);
   }
+}
+
+/** Reads and parses a stream of at most `maxBytes`. */
+export async function readStream(
+  stream: AsyncIterable<Uint8Array>,
+  maxBytes: number,
+  parse?: ManifestParser,
+  file = "-",
+): Promise<ParsedManifest> {
+  const bytes = await readAtMost(stream, maxBytes);
+  if (bytes === undefined) return failedManifest(file, `Input exceeds the limit of ${maxBytes} bytes`);
+  return parseManifestBytes(bytes, file, parse);
 }
 
 /** Reads at most `maxBytes`, even if the file grows during the read. */
