@@ -308,7 +308,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       name: "bulrush_typha_certificate_expiry_timestamp_seconds",
       help: "Expiry of the server certificate in Unix seconds, or 0 without TLS",
     },
-    () => (listener.certificateExpiresAtMs() ?? 0) / 1000,
+    () => (tlsFiles()?.expiresAtMs ?? 0) / 1000,
   );
 
   const health: TyphaHealth = new TyphaHealth({

@@ -1,4 +1,4 @@
-import { type Clock, messageOf } from "@bulrush/base";
+import { type Clock, messageOf, putRecent } from "@bulrush/base";
 import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
 import { FairPool } from "@bulrush/service";
 import {
@@ -101,8 +101,7 @@ export class AdminAuthorizer {
     const { authenticated, user } = (response as { status: ReviewStatus }).status;
     if (authenticated !== true || user === undefined)
       return this.#unauthenticated("The token is invalid or has expired");
-    if (this.#users.size >= MAX_CACHED) this.#users.clear();
-    this.#users.set(token, { user, untilMs: clock.monotonicMs() + REVIEW_CACHE_MS });
+    putRecent(this.#users, token, { user, untilMs: clock.monotonicMs() + REVIEW_CACHE_MS }, MAX_CACHED);
     return { user };
   }
 

@@ -45,7 +45,7 @@ export async function identifyNode(
     const claim = claims["kubernetes.io"];
     return { node: claim.node.name, checkOlderAgent: () => checkOlderAgent(fetch, claim) };
   } catch (error) {
-    return { refusal: `Failed to verify the token: ${printable(error)}` };
+    return { refusal: `Failed to verify the token: ${safeMessageOf(error)}` };
   }
 }
 
@@ -60,12 +60,12 @@ async function checkOlderAgent(fetch: KubeFetch, claim: unknown): Promise<string
     const isScoped = variables.some(({ name, value }) => name === SCOPED_VARIABLE && value !== "false");
     return isScoped ? `its pod sets ${SCOPED_VARIABLE}` : undefined;
   } catch (error) {
-    return `cannot read its pod: ${printable(error)}`;
+    return `cannot read its pod: ${safeMessageOf(error)}`;
   }
 }
 
 /** An error can quote the untrusted token header, and must fit in the `reject` message. */
-function printable(error: unknown): string {
+function safeMessageOf(error: unknown): string {
   return messageOf(error)
     .slice(0, 300)
     .replace(/[^ -~]/g, "?");

@@ -23,19 +23,15 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
 /** Validates the node selector, the rebalancing mode and the completeness of the TLS settings. Returns error messages. */
 function typhaRules(config: TyphaConfig): readonly string[] {
   const selector = tryParseSelector(config.AgentNodeSelector);
-  const { WebhookCertFile, WebhookKeyFile } = config;
+  const { ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN, WebhookCertFile, WebhookKeyFile } = config;
   return [
-    ...tlsRules(config),
+    ...incompleteTls({ ServerKeyFile, ServerCertFile, CAFile, "ClientCN or ClientURISAN": ClientCN + ClientURISAN }),
     ...incompleteTls({ WebhookCertFile, WebhookKeyFile }),
     ...(config.ConnectionRebalancingMode === "peers" && config.Peers.length === 0
       ? ["ConnectionRebalancingMode peers needs the addresses of the replicas in Peers"]
       : []),
     ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`]),
   ];
-}
-
-function tlsRules({ ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN }: TyphaConfig): string[] {
-  return incompleteTls({ ServerKeyFile, ServerCertFile, CAFile, "ClientCN or ClientURISAN": ClientCN + ClientURISAN });
 }
 
 /** Returns the TLS settings of the sync port, or undefined if TLS is not configured. */

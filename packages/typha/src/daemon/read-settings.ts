@@ -13,15 +13,14 @@ import type { LoadedConfig } from "@bulrush/config";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 
+type Env = Readonly<Record<string, string | undefined>>;
+
 export interface ReadSettings extends SettingsReadResult {
   readonly loaded: LoadedConfig<TyphaConfig>;
 }
 
 /** Reads the settings from the environment and the optional settings file. */
-export function readSettings(
-  env: Readonly<Record<string, string | undefined>>,
-  configFile: string | undefined,
-): ReadSettings {
+export function readSettings(env: Env, configFile: string | undefined): ReadSettings {
   const loaded = loadTyphaConfig(readLocalSources(env, configFile ?? DEFAULT_CONFIG_FILE));
   return { loaded, problems: loaded.errors.map(({ message }) => message) };
 }
@@ -30,10 +29,7 @@ export function readSettings(
  * Returns the client configuration for the Kubernetes API that hosts Typha's Service. If the datastore is Kubernetes,
  * the datastore's configuration is reused.
  */
-export function servicesConfig(
-  env: Readonly<Record<string, string | undefined>>,
-  datastore: DatastoreConfig,
-): KubernetesDatastoreConfig {
+export function servicesConfig(env: Env, datastore: DatastoreConfig): KubernetesDatastoreConfig {
   if (datastore.type === "kubernetes") return datastore;
   return datastoreConfigFromEnvironment(
     { ...env, TYPHA_DATASTORETYPE: "kubernetes" },
@@ -46,10 +42,7 @@ export function servicesConfig(
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG
  */
-export function datastoreConfig(
-  env: Readonly<Record<string, string | undefined>>,
-  config: TyphaConfig,
-): DatastoreConfig {
+export function datastoreConfig(env: Env, config: TyphaConfig): DatastoreConfig {
   const { DatastoreType, EtcdAddr, EtcdScheme, EtcdEndpoints } = config;
   const mergedEnv = withEtcdSettings(env, config);
   const { CALICO_ETCD_ENDPOINTS: endpoints } = mergedEnv;
@@ -69,7 +62,7 @@ export function datastoreConfig(
   return { ...datastore, stateDirectory: config.StateDir === "auto" ? defaultStateDir(env) : config.StateDir };
 }
 
-function defaultStateDir(env: Readonly<Record<string, string | undefined>>): string {
+function defaultStateDir(env: Env): string {
   const system = "/var/lib/bulrush-typha";
   try {
     accessSync(existsSync(system) ? system : dirname(system), constants.W_OK);

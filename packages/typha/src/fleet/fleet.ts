@@ -153,12 +153,7 @@ export class Fleet {
       }
     }
     const [address = id] = addresses;
-    return {
-      name: name ?? address,
-      address,
-      error: errors.join("; "),
-      isTerminating: state === "terminating",
-    };
+    return { name: name ?? address, address, error: errors.join("; "), isTerminating: state === "terminating" };
   }
 
   /** Updates `#replicas`, or returns why it could not. */

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
+import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import { sameValue, type SyncerCallbacks, type SyncStatus, type Update } from "@bulrush/model";
 import type { PublishResult, SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FlushWindow } from "./flush-window.ts";
@@ -117,8 +117,7 @@ export class CacheFeeder implements SyncerCallbacks {
     this.#isUrgent ||= updates.some(
       (update) => !isPodChurn(update) && !sameValue(snapshot.get(update.path)?.value, update.value),
     );
-    if (this.#pending.length === 0) this.#pending = updates.slice();
-    else for (const update of updates) this.#pending.push(update);
+    pushAll(this.#pending, updates);
     if (this.#pending.length >= this.#options.maxBatch) this.flush();
     else this.#schedule();
   }

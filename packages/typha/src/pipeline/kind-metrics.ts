@@ -1,15 +1,10 @@
-import { ADDRESS_CONFLICT, type Problem } from "@bulrush/convert";
-import type { Backlog, KindReport } from "@bulrush/datastore";
+import { ADDRESS_CONFLICT } from "@bulrush/convert";
+import type { KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
+import type { Pipeline } from "./pipeline.ts";
 
-/** A pipeline that reports the status of each resource kind that it watches. */
-export interface KindSource {
-  readonly type: SyncerType;
-  kinds(): readonly KindReport[];
-  backlogs(): readonly Backlog[];
-  problems(): readonly Problem[];
-}
+type KindSource = Pick<Pipeline, "type" | "kinds" | "backlogs" | "problems">;
 
 /**
  * Registers the per-kind gauges, which are evaluated on each scrape. Call once per registry. Healthy kinds have no

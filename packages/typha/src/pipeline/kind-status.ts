@@ -1,4 +1,4 @@
-import { minOf } from "@bulrush/base";
+import { minOf, pluralize } from "@bulrush/base";
 import type { KindReport } from "@bulrush/datastore";
 import { formatProblem } from "@bulrush/convert";
 
@@ -35,9 +35,8 @@ function formatInvalidObjects({ kind, invalid }: KindReport): readonly string[] 
   if (invalid === undefined) return [];
   const { items, sinceMs, oldest } = invalid;
   const first = formatProblem(oldest).slice(0, MAX_REASON_LENGTH);
-  return [
-    `${items} invalid ${kind} object${items === 1 ? "" : "s"} (since ${formatTimestamp(sinceMs)})${items === 1 ? "" : ", the oldest"}: ${first}`,
-  ];
+  const count = pluralize(items, `invalid ${kind} object`);
+  return [`${count} (since ${formatTimestamp(sinceMs)})${items === 1 ? "" : ", the oldest"}: ${first}`];
 }
 
 /** Formats Unix milliseconds as an ISO 8601 timestamp with second precision, such as `2026-11-30T02:00:00Z`. */

@@ -29,12 +29,14 @@ export function createPipelineMetrics(
     { name: "typha_cache_size", help: "Keys in the cache", labels },
     perCache(({ head }) => head.snapshot.size),
   );
-  const updates = metrics.counterFamily({ name: "typha_updates_total", help: "Updates from the syncer", labels });
-  const skipped = metrics.counterFamily({
-    name: "typha_updates_skipped",
-    help: "Updates skipped because they did not change the cache",
-    labels,
-  });
+  metrics.counterFamilyFrom(
+    { name: "typha_updates_total", help: "Updates from the syncer", labels },
+    perCache(({ counters }) => counters.updates),
+  );
+  metrics.counterFamilyFrom(
+    { name: "typha_updates_skipped", help: "Updates skipped because they did not change the cache", labels },
+    perCache(({ counters }) => counters.skipped),
+  );
   const batch = metrics.summaryFamily({ name: "typha_breadcrumb_size", help: "KVs in a breadcrumb", labels });
   metrics.counterFamilyFrom(
     { name: "typha_snapshots_generated", help: "Snapshots built", labels },
@@ -66,17 +68,11 @@ export function createPipelineMetrics(
     perCache(({ history }) => history.bytes),
   );
   return (syncer) => {
-    for (const family of [updates, skipped, invalid]) family.with({ syncer }).inc(0);
-    const children = {
-      updates: updates.with({ syncer }),
-      skipped: skipped.with({ syncer }),
-      batch: batch.with({ syncer }),
-    };
+    invalid.with({ syncer }).inc(0);
+    const sizes = batch.with({ syncer });
     return {
-      onPublished({ crumbs, skipped: skippedCount }) {
-        children.updates.inc(crumbs.reduce((sum, crumb) => sum + crumb.deltas.length, skippedCount));
-        children.skipped.inc(skippedCount);
-        for (const crumb of crumbs) children.batch.observe(crumb.deltas.length);
+      onPublished({ crumbs }) {
+        for (const crumb of crumbs) sizes.observe(crumb.deltas.length);
       },
       onInvalid: () => invalid.with({ syncer }).inc(),
     };

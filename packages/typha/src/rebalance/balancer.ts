@@ -1,9 +1,9 @@
-import { assert, type CancelTimer, type Clock, messageOf, withTimeout } from "@bulrush/base";
+import { addCount, assert, type CancelTimer, type Clock, messageOf, withTimeout } from "@bulrush/base";
 import { type BalanceView, type ConnectionLimit, connectionLimit, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
 import { PeerTable } from "./peer-table.ts";
-import { pickTargets, planShed, type ShedPlan, type ShedTarget, type TypeCounts } from "./plan-shed.ts";
+import { pickTargets, planShed, type ShedPlan } from "./plan-shed.ts";
 import { RecentlyShed } from "./recently-shed.ts";
 import { Reservations } from "./reservations.ts";
 import { StreamTypes } from "./stream-types.ts";
@@ -160,9 +160,8 @@ export class Balancer {
   load(reserve: Reserve): ServerLoad {
     const { clock, instance, streams, acceptsClients } = this.#options;
     const all = streams();
-    const types = new Map(countTypes(all));
-    for (const [type, count] of this.#reservations.countTypes(clock.nowMs(), all))
-      types.set(type, (types.get(type) ?? 0) + count);
+    const types = countTypes(all);
+    for (const [type, count] of this.#reservations.countTypes(clock.nowMs(), all)) addCount(types, type, count);
     const load = {
       instance,
       streams: all.length + this.#reservations.count(clock.nowMs(), all),
@@ -182,7 +181,7 @@ export class Balancer {
       const weight = (limit - streams) / (1 + streams);
       return weight > 0 ? [{ address, weight }] : [];
     });
-    const names = pickPeers(targets, this.#options.random);
+    const names = pickTargets(targets, MAX_SUGGESTED_PEERS, this.#options.random);
     if (names[0] !== undefined) this.#peers.recordSent(names[0]);
     return names;
   }
@@ -313,14 +312,8 @@ export class Balancer {
     const ownTypes = countTypes(all);
     const limit = this.#ownLimit();
     const peers = this.#peers.available(clock.monotonicMs());
-    const plan = planShed({
-      own,
-      ownTypes,
-      limit,
-      peers,
-      rebalanceBelowLimit: this.#settings.rebalanceBelowLimit,
-      rounding: this.#rounding,
-    });
+    const { rebalanceBelowLimit } = this.#settings;
+    const plan = planShed({ own, ownTypes, limit, peers, rebalanceBelowLimit, rounding: this.#rounding });
     this.#reportStuck(plan.type === "idle" && plan.stuck, own, limit);
     return plan;
   }
@@ -432,11 +425,6 @@ export class Balancer {
   }
 }
 
-/** Picks up to three replicas to suggest in a goodbye or reject message. `random` returns a number in [0, 1). */
-export function pickPeers(targets: readonly ShedTarget[], random: () => number): readonly string[] {
-  return pickTargets(targets, MAX_SUGGESTED_PEERS, random);
-}
-
 function countNodeTypes(streams: readonly BalancedStream[]): Record<string, number> {
   const byType = Map.groupBy(
     streams.filter(({ node }) => node !== undefined),
@@ -445,8 +433,8 @@ function countNodeTypes(streams: readonly BalancedStream[]): Record<string, numb
   return Object.fromEntries([...byType].map(([type, group]) => [type, new Set(group.map(({ node }) => node)).size]));
 }
 
-function countTypes(streams: readonly BalancedStream[]): TypeCounts {
+function countTypes(streams: readonly BalancedStream[]): Map<string, number> {
   const counts = new Map<string, number>();
-  for (const { type } of streams) counts.set(type, (counts.get(type) ?? 0) + 1);
+  for (const { type } of streams) addCount(counts, type, 1);
   return counts;
 }

@@ -1,4 +1,3 @@
-import { pushAll } from "@bulrush/base";
 import { toleratedDifference } from "@bulrush/proto/admin";
 
 /** Stream counts by syncer type. A missing type has no streams. */
@@ -163,12 +162,8 @@ function typesBySurplus({ ownTypes, peers }: ShedInputs): readonly string[] | un
 
 /** Returns each peer's stream count for one syncer type, or undefined if a peer does not report counts by type. */
 function countsOf(peers: readonly KnownPeer[], syncer: string): readonly number[] | undefined {
-  const counts: number[] = [];
-  for (const { types } of peers) {
-    if (types === undefined) return undefined;
-    counts.push(types.get(syncer) ?? 0);
-  }
-  return counts;
+  if (peers.some(({ types }) => types === undefined)) return undefined;
+  return peers.map(({ types }) => types?.get(syncer) ?? 0);
 }
 
 /**
@@ -182,10 +177,7 @@ export function pickTargets(targets: readonly ShedTarget[], count: number, rando
     let index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
     // Floating-point error can make the weighted random choice miss every replica. Use the last replica then.
     if (index < 0) index = remaining.length - 1;
-    pushAll(
-      picked,
-      remaining.splice(index, 1).map(({ address }) => address),
-    );
+    for (const { address } of remaining.splice(index, 1)) picked.push(address);
   }
   return picked;
 }

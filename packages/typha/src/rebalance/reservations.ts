@@ -1,3 +1,5 @@
+import { addCount } from "@bulrush/base";
+
 /**
  * How long a connection slot stays reserved for a client that another Typha replica has redirected here. A client that
  * has not connected by then is assumed to have gone elsewhere.
@@ -53,8 +55,7 @@ export class Reservations {
    */
   countTypes(nowMs: number, arrivals: Iterable<Arrival>): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
-    for (const { type } of this.#outstanding(nowMs, arrivals))
-      if (type !== undefined) counts.set(type, (counts.get(type) ?? 0) + 1);
+    for (const { type } of this.#outstanding(nowMs, arrivals)) if (type !== undefined) addCount(counts, type, 1);
     return counts;
   }
 

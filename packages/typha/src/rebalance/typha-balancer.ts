@@ -1,30 +1,24 @@
-import type { Clock } from "@bulrush/base";
 import { isToolClient } from "@bulrush/proto";
 import type { LimitSettings } from "@bulrush/proto/admin";
-import type { Logger, Metrics } from "@bulrush/service";
+import type { Metrics } from "@bulrush/service";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { ServerMetrics } from "../server/server-metrics.ts";
 import { fetchLoad } from "./fetch-load.ts";
-import { type BalancedStream, Balancer, type BalancerSettings } from "./balancer.ts";
+import { type BalancedStream, Balancer, type BalancerOptions, type BalancerSettings } from "./balancer.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
 import { staticReplicas } from "./typha-endpoints.ts";
 import type { TyphaService } from "./typha-service.ts";
 
-export interface TyphaBalancerOptions {
+interface TyphaBalancerOptions
+  extends Pick<BalancerOptions, "clock" | "random" | "logger" | "instance" | "countNodes" | "acceptsClients"> {
   readonly config: TyphaConfig;
   readonly limits: LimitSettings;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly logger: Logger;
   readonly metrics: Metrics;
   readonly serverMetrics: ServerMetrics;
-  readonly instance: string;
   readonly sessions: () => readonly ClientSession[];
   readonly service: TyphaService;
-  readonly countNodes: () => number | undefined;
-  readonly acceptsClients: () => boolean;
   readonly onLimitChanged: (reason: string, message: string) => void;
 }
 
@@ -35,22 +29,16 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): Balancer | u
   const tls = syncTlsSettings(config);
   const isListStatic = config.ConnectionRebalancingMode === "peers";
   return new Balancer({
+    ...options,
     settings: balancerSettings(config, options.limits),
-    clock: options.clock,
-    random: options.random,
-    logger: options.logger,
     metrics: createBalancerMetrics(options.metrics, options.serverMetrics.dropped),
-    instance: options.instance,
     listTyphas: async (signal) =>
       isListStatic
         ? staticReplicas(config.Peers)
         : (await service.list(signal)).filter(({ state }) => state === "ready"),
     isListStatic,
-    countNodes: options.countNodes,
     fetchLoad: (address, reserve, signal) => fetchLoad(address, reserve, tls, signal),
     streams: () => options.sessions().flatMap((session) => balancedStream(session) ?? []),
-    acceptsClients: options.acceptsClients,
-    onLimitChanged: options.onLimitChanged,
   });
 }
 

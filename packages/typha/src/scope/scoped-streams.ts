@@ -179,7 +179,7 @@ export class ScopedStreams {
         if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
 
     const header = { fromSequence: previous.sequence, sequence, seenAtMs };
-    const isDue = status !== previous.status || (this.#hasNews && this.#broadcasts.take(nowMs) === 0);
+    const isDue = status !== previous.status || (this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0);
     const isForAll = isDue || this.#addresses.hasHandover;
     const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : this.#addresses.takeReused();
     if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
@@ -201,7 +201,7 @@ export class ScopedStreams {
       client.cursor.push([...frames, ...tail], span);
     }
     this.#parts = new Map();
-    if (this.#hasNews || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))
+    if (this.#hasPendingBroadcast || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))
       this.#scheduleTick();
   }
 
@@ -209,7 +209,7 @@ export class ScopedStreams {
     return this.#index.stats;
   }
 
-  get #hasNews(): boolean {
+  get #hasPendingBroadcast(): boolean {
     return this.#wasInSync && (this.#addresses.hasPending || !sameValue(this.#counts?.value, this.#index.stats));
   }
 

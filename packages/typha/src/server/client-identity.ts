@@ -1,5 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
+import { putRecent } from "@bulrush/base";
 import { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "@bulrush/proto";
 
 /** Maximum number of cached certificate identities. Agents usually share one certificate, and parsing it is slow. */
@@ -12,9 +13,7 @@ function cachedIdentity(certificate: X509Certificate): PeerIdentity & Certificat
   const cached = identities.get(bytes);
   if (cached !== undefined) return cached;
   const identity = { ...identityOf(certificate), ...expiryOf(certificate) };
-  const [oldest] = identities.keys();
-  if (identities.size >= MAX_CACHED_IDENTITIES && oldest !== undefined) identities.delete(oldest);
-  identities.set(bytes, identity);
+  putRecent(identities, bytes, identity, MAX_CACHED_IDENTITIES);
   return identity;
 }
 

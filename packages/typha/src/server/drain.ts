@@ -27,24 +27,22 @@ export class Drain {
   readonly done: Promise<void>;
   readonly #options: DrainOptions;
   readonly #gapMs: number;
-  readonly #resolve: () => void;
+  readonly #drained = Promise.withResolvers<void>();
 
   constructor(options: DrainOptions) {
     this.#options = options;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.done = promise;
-    this.#resolve = resolve;
+    this.done = this.#drained.promise;
     const { settings, logger } = options;
     const sessions = options.sessions();
     this.#gapMs = drainGapMs(sessions.length, settings.shutdownTimeoutMs, settings.shutdownMaxGapMs);
     logger.info("Draining clients", { connections: sessions.length, gapMs: Math.round(this.#gapMs) });
-    if (sessions.length === 0) resolve();
+    if (sessions.length === 0) this.onEmpty();
     else this.#scheduleNext();
   }
 
   /** Completes the drain. Call when the last session has closed. */
   onEmpty(): void {
-    this.#resolve();
+    this.#drained.resolve();
   }
 
   #scheduleNext(): void {

@@ -73,11 +73,6 @@ export class SyncListener {
     return this.#state.problem;
   }
 
-  /** Returns the expiry of the server certificate in Unix milliseconds, or undefined without TLS. */
-  certificateExpiresAtMs(): number | undefined {
-    return this.#endpoint?.certificates?.material.expiresAtMs;
-  }
-
   /** Returns the certificates in use, or undefined without TLS. */
   tlsMaterial(): TlsMaterial | undefined {
     return this.#endpoint?.certificates?.material;

@@ -124,6 +124,8 @@ const STALE_HANDOVER_MS = 60_000;
  * Invariant: `#sessions` contains every session from `accept` to its close; `#registry` contains the admitted sessions.
  */
 export class SyncServer {
+  /** Rate-limited log for events that unauthenticated peers can trigger. */
+  readonly log: RateLimitedLog;
   readonly #options: SyncServerOptions;
   readonly #context: SessionContext;
   readonly #sessions = new Set<ClientSession>();
@@ -133,7 +135,6 @@ export class SyncServer {
   readonly #rejected = new RejectedClients();
   readonly #streams: ReadonlyMap<SyncerType, ServedStream>;
   readonly #unsubscribes: (() => void)[] = [];
-  readonly #log: RateLimitedLog;
   readonly #sweepMs: number;
   readonly #idPrefix: string;
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
@@ -153,7 +154,7 @@ export class SyncServer {
     const { clock, random, defer, logger, metrics, settings } = options;
     // A node that must give up one of its streams keeps the one that carries its policy.
     this.#slots = new FairPool(settings.maxConnections, ({ hello }) => hello !== undefined && hello.syncer !== "felix");
-    this.#log = new RateLimitedLog(clock, logger);
+    this.log = new RateLimitedLog(clock, logger);
     this.#idPrefix = Math.floor(random() * 0x1_0000_0000)
       .toString(16)
       .padStart(8, "0");
@@ -165,7 +166,7 @@ export class SyncServer {
       logger,
       metrics,
       settings,
-      log: this.#log,
+      log: this.log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
       open: (hello, cache, isAbandoned) => {
@@ -223,11 +224,6 @@ export class SyncServer {
   /** Returns whether another connected client uses this session's node name. */
   isDuplicate(session: ClientSession): boolean {
     return this.#registry.isDuplicate(session);
-  }
-
-  /** Rate-limited log for events that unauthenticated peers can trigger. */
-  get log(): RateLimitedLog {
-    return this.#log;
   }
 
   /**
@@ -403,7 +399,7 @@ export class SyncServer {
     const { duplicates, superseded } = this.#registry.add(session);
     for (const old of superseded) old.goodbye("superseded", "The same client has connected again");
     if (duplicates.length > 0) {
-      this.#log.warn("Multiple clients use the same node name", {
+      this.log.warn("Multiple clients use the same node name", {
         ...session.describe(),
         otherPeers: duplicates.slice(0, 8).map((other) => other.transport.peer),
       });
@@ -461,6 +457,6 @@ export class SyncServer {
  * Identifies a connection's owner, so that connection slots can be shared fairly among owners. The owner is the
  * authenticated node, or else the remote IP address.
  */
-export function ownerOf({ node, peer }: Pick<Transport, "node" | "peer">): string {
+function ownerOf({ node, peer }: Pick<Transport, "node" | "peer">): string {
   return node === undefined ? peer.replace(/:\d+$/, "") : `node ${node}`;
 }

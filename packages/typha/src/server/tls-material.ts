@@ -55,13 +55,8 @@ export function readTlsMaterial(settings: SyncTlsSettings): TlsMaterial {
 
 /** Reads the TLS files without validating them. Rejects with TYPHA_TLS_FILE if a file is unreadable. */
 export async function readTlsFiles(settings: SyncTlsSettings): Promise<TlsFiles> {
-  const read = async (file: string): Promise<Buffer> => {
-    try {
-      return await readFile(file);
-    } catch (cause) {
-      throw readError(file, cause);
-    }
-  };
+  const read = (file: string): Promise<Buffer> =>
+    readFile(file).catch((cause: unknown) => Promise.reject(readError(file, cause)));
   const [key, cert, ca] = await Promise.all([read(settings.keyFile), read(settings.certFile), read(settings.caFile)]);
   return { key, cert, ca };
 }
@@ -77,35 +72,27 @@ export function sameTlsFiles(a: TlsFiles, b: TlsFiles): boolean {
  * @throws TyphaError TYPHA_TLS_FILE if a check fails.
  */
 export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?: number): TlsMaterial {
+  const { keyFile, certFile, caFile } = settings;
   const { key, cert, ca } = files;
-  const certificate = parse(settings.certFile, () => new X509Certificate(cert));
-  parse(settings.caFile, () => new X509Certificate(ca));
-  const privateKey = parse(settings.keyFile, () => createPrivateKey(key));
+  const certificate = parse(certFile, () => new X509Certificate(cert));
+  parse(caFile, () => new X509Certificate(ca));
+  const privateKey = parse(keyFile, () => createPrivateKey(key));
   if (!certificate.checkPrivateKey(privateKey))
-    throw invalidFileError(
-      settings.keyFile,
-      `The key in ${settings.keyFile} does not match the certificate in ${settings.certFile}`,
-    );
+    throw fileError(keyFile, `The key in ${keyFile} does not match the certificate in ${certFile}`);
   const expiresAtMs = Date.parse(certificate.validTo);
   if (nowMs !== undefined && nowMs >= expiresAtMs)
-    throw invalidFileError(
-      settings.certFile,
-      `The certificate in ${settings.certFile} expired at ${certificate.validTo}`,
-    );
+    throw fileError(certFile, `The certificate in ${certFile} expired at ${certificate.validTo}`);
   if (nowMs !== undefined && nowMs < Date.parse(certificate.validFrom))
-    throw invalidFileError(
-      settings.certFile,
-      `The certificate in ${settings.certFile} is not valid before ${certificate.validFrom}`,
-    );
+    throw fileError(certFile, `The certificate in ${certFile} is not valid before ${certificate.validFrom}`);
   return { key, cert, ca, expiresAtMs, replicaRule: replicaRuleOf(certificate) };
 }
 
-function invalidFileError(file: string, message: string): TyphaError {
-  return new TyphaError(message, { code: "TYPHA_TLS_FILE", data: { file } });
+function fileError(file: string, message: string, cause?: unknown): TyphaError {
+  return new TyphaError(message, { code: "TYPHA_TLS_FILE", cause, data: { file } });
 }
 
 function readError(file: string, cause: unknown): TyphaError {
-  return new TyphaError(`Cannot read ${file}: ${messageOf(cause)}`, { code: "TYPHA_TLS_FILE", cause, data: { file } });
+  return fileError(file, `Cannot read ${file}: ${messageOf(cause)}`, cause);
 }
 
 function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {
@@ -150,10 +137,6 @@ function parse<T>(file: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new TyphaError(`${file} is not a valid PEM file: ${messageOf(cause)}`, {
-      code: "TYPHA_TLS_FILE",
-      cause,
-      data: { file },
-    });
+    throw fileError(file, `${file} is not a valid PEM file: ${messageOf(cause)}`, cause);
   }
 }

@@ -1,6 +1,6 @@
 /** Warns about the recorded connections that a write breaks. See docs/reference/admission.md#broken-connections. */
 import type { BrokenConnection } from "@bulrush/analysis/replay";
-import { abortable, type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
+import { type Clock, pluralize, printable, truncate, withTimeout } from "@bulrush/base";
 import { formatDeadline } from "@bulrush/model";
 import { isUnread, localEnd, type RecordedFlow } from "@bulrush/proto/flows";
 import type { UserInfo } from "../auth/access-reviewer.ts";
@@ -152,5 +152,5 @@ function within<T>(
   context: ReplayContext,
   run: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return withTimeout(context.clock, remainingMs(phase, context), (signal) => abortable(run(signal), signal));
+  return withTimeout(context.clock, remainingMs(phase, context), run);
 }

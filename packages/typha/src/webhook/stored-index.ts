@@ -1,5 +1,5 @@
 import type { StoredObjects } from "@bulrush/analysis/lint";
-import { must } from "@bulrush/base";
+import { must, setOrDelete } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import {
   formatKey,
@@ -167,15 +167,14 @@ export class StoredIndex {
 
   #apply(kv: KV): void {
     const key = keyOf(kv.path);
-    if (key.type === "ProfileLabels" && kv.value === undefined) this.#profiles.delete(key.name);
-    else if (key.type === "ProfileLabels") this.#profiles.set(key.name, kv.value as LabelMap);
+    if (key.type === "ProfileLabels") setOrDelete(this.#profiles, key.name, kv.value as LabelMap | undefined);
     const [group, namespace = ""] = locate(key);
-    if (group !== undefined) this.#file(kv, group, namespace);
-    if (key.type === "NetworkSet") this.#file(kv, "set", "");
-    if (key.type === "HostEndpoint") this.#file(kv, "host", key.hostname);
+    if (group !== undefined) this.#updateGroup(kv, group, namespace);
+    if (key.type === "NetworkSet") this.#updateGroup(kv, "set", "");
+    if (key.type === "HostEndpoint") this.#updateGroup(kv, "host", key.hostname);
   }
 
-  #file(kv: KV, group: Group, namespace: string): void {
+  #updateGroup(kv: KV, group: Group, namespace: string): void {
     const byNamespace = this.#groups.get(group) ?? new Map<string, Map<string, KV>>();
     const kvs = byNamespace.get(namespace) ?? new Map<string, KV>();
     this.#templates.delete(kvs);

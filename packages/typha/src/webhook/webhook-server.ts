@@ -40,15 +40,8 @@ const SMALL_BODY_BYTES = 64 * 1024;
  * API servers rarely present a client certificate, so the token identifies them. Without a token file, the answers do
  * not use the cluster's state, which would otherwise be open to anyone who can reach the port.
  */
-export function serveWebhook({
-  config,
-  pipeline,
-  flows,
-  budget,
-  clock,
-  logger,
-  metrics,
-}: WebhookOptions): HttpServerHandle {
+export function serveWebhook(options: WebhookOptions): HttpServerHandle {
+  const { config, pipeline, flows, budget, clock, logger, metrics } = options;
   const index = new StoredIndex(pipeline.cache);
   const queue = new ReviewQueue(clock, yieldToEventLoop);
   const results = metrics.counterFamily({
