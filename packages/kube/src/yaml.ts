@@ -1,3 +1,2 @@
-export { documentValue } from "./yaml/document-value.ts";
 export { readYamlDocument, readYamlDocuments, type YamlDocument } from "./yaml/read.ts";
 export { formatInlineYaml, formatYaml } from "./yaml/schema.ts";

@@ -51,7 +51,7 @@ export function nextClusterInformation(
 
 /** Appends missing tokens to a comma-separated list, preserving order and dropping empty tokens. */
 function appendTokens(type: string, added: string): string {
-  const tokens = type.replace(/,+$/, "").split(",");
+  const tokens = type.split(",");
   for (const token of added.split(",")) if (!tokens.includes(token)) tokens.push(token);
   return tokens.filter((token) => token !== "").join(",");
 }

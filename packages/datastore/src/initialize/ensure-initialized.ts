@@ -25,17 +25,11 @@ const CONFLICT_RETRY_MS = 1000;
  */
 export async function ensureInitialized(writer: DatastoreWriter, options: InitializeOptions): Promise<void> {
   const errors: unknown[] = [];
-  const attempt = async (work: () => Promise<void>): Promise<void> => {
-    try {
-      await work();
-    } catch (error) {
-      errors.push(error);
-    }
-  };
-  await attempt(() => ensureClusterInformation(writer, options));
+  const record = (error: unknown): void => void errors.push(error);
+  await ensureClusterInformation(writer, options).catch(record);
   for (const [name, spec] of Object.entries(BUILT_IN_TIERS)) {
     const tier: Resource = { apiVersion: CALICO_V3, kind: "Tier", metadata: { name }, spec };
-    await attempt(() => ensureTier(writer, tier, options.signal));
+    await ensureTier(writer, tier, options.signal).catch(record);
   }
   if (errors.length > 0) throw errors[0];
 }

@@ -11,6 +11,7 @@ import { withDeletedAsBoolean, withDeletedAsString } from "../api/deleted-field.
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../api/original-name.ts";
 import { withStoredTypes } from "../api/stored-types.ts";
 import { translateUid } from "./uid.ts";
+import { withoutNulls } from "../api/without-nulls.ts";
 
 /**
  * Matches the label and annotation keys that stay in a stored custom resource's own metadata, where Kubernetes clients
@@ -78,13 +79,13 @@ export function writeCrd(resource: Resource): Resource {
 /**
  * Parses the metadata annotation, dropping server-managed and null fields. Returns {} if it is missing or malformed.
  */
-function parseMetadataAnnotation(text: string | undefined): JsonObject {
+export function parseMetadataAnnotation(text: string | undefined): JsonObject {
   if (text === undefined) return {};
   try {
     const value: unknown = JSON.parse(text);
     if (!isObject(value)) return {};
     const { namespace: _, resourceVersion: __, uid: ___, managedFields: ____, ...stored } = value;
-    return Object.fromEntries(Object.entries(stored).filter(([, entry]) => entry !== null));
+    return withoutNulls(stored);
   } catch {
     return {};
   }

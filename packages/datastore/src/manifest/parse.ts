@@ -19,6 +19,7 @@ import {
 import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
 import { salvagePolicy } from "./salvage.ts";
+import { withoutNulls } from "../api/without-nulls.ts";
 
 /**
  * The result of parsing a manifest. If there are errors, `resources` contains the objects that could still be parsed.
@@ -107,7 +108,7 @@ export function readObject({ value: written, position, lineOf }: ManifestObject,
   const value = namespace === undefined ? written : withNamespace(written, namespace);
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
-  const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
+  const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(toResource(sanitized)));
   return {
     resources: resource ? [{ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) }] : [],
     problems: issues.map((issue) => problemOf(issue, resource ?? value, { ...position, line: lineOf(issue.path) })),
@@ -121,10 +122,8 @@ function withNamespace(value: unknown, namespace: string): unknown {
 }
 
 /** Removes null fields from the top level and from `metadata`, because null is equivalent to absent. */
-function withoutNulls(object: JsonObject): Resource {
-  const omitNulls = (fields: JsonObject): JsonObject =>
-    Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
-  return omitNulls({ ...object, metadata: omitNulls(object["metadata"] as JsonObject) }) as unknown as Resource;
+function toResource(object: JsonObject): Resource {
+  return withoutNulls({ ...object, metadata: withoutNulls(object["metadata"] as JsonObject) }) as unknown as Resource;
 }
 
 function problemOf(issue: Issue, value: unknown, source: SourcePosition): Problem {

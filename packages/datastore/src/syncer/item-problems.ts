@@ -108,16 +108,8 @@ export class ItemProblems {
 
   /** Summarizes the invalid items, or returns undefined if there are no invalid items. Warnings are excluded. */
   invalidItems(): InvalidItems | undefined {
-    let oldest: Entry | undefined;
-    let items = 0;
-    for (const entry of this.#byItem.values()) {
-      if (!entry.isError) continue;
-      items++;
-      oldest ??= entry;
-    }
-    const problem = oldest?.problems[0];
-    return oldest === undefined || problem === undefined
-      ? undefined
-      : { items, sinceMs: oldest.sinceMs, oldest: problem };
+    const invalid = [...this.#byItem.values()].filter(({ isError }) => isError);
+    const [first] = invalid;
+    return first?.problems[0] && { items: invalid.length, sinceMs: first.sinceMs, oldest: first.problems[0] };
   }
 }

@@ -24,11 +24,11 @@ const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
  *   length.
  * @throws YAMLParseError for a syntax error, an invalid or duplicate key, or an unknown or excessive alias.
  */
-export function documentValue(document: Document, fileLength?: number): unknown {
+export function documentValue(document: Document, fileLength: number): unknown {
   const [syntaxError] = document.errors;
   if (syntaxError !== undefined) throw syntaxError;
   const [start = 0, end = 0] = document.range ?? [];
-  const share = Math.max(2, MAX_EXPANDED_SIZE / (fileLength ?? end - start));
+  const share = Math.max(2, MAX_EXPANDED_SIZE / fileLength);
   const maxSize = Math.min(MAX_EXPANSION_FACTOR, share) * (end - start);
   const anchors = new Map<string, { readonly value: unknown; readonly size: number }>();
   let size = 0;

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { type Clock, pushAll } from "@bulrush/base";
 import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
-import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, type Resource } from "@bulrush/model";
+import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, objectName, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
 import { hasOriginalName } from "../../api/original-name.ts";
 import { withWriteDefaults } from "../../api/write-defaults.ts";
@@ -185,9 +185,7 @@ function notSupported({ apiVersion, kind }: ResourceType): DatastoreError {
 }
 
 function errorFor(id: ResourceId, code: DatastoreErrorCode, message: string): DatastoreError {
-  const { kind, namespace, name } = id;
-  const path = namespace === "" ? name : `${namespace}/${name}`;
-  return new DatastoreError(`${kind} ${path}: ${message}`, { code, data: { ...id } });
+  return new DatastoreError(`${objectName(id)}: ${message}`, { code, data: { ...id } });
 }
 
 function mustKeyOf(kind: DatastoreKind, id: ResourceId, resource: Resource): Buffer {

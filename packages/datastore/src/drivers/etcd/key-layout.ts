@@ -24,7 +24,7 @@ const AFFINITIES: KeyRange = { key: "/calico/ipam/v2/host/", end: "/calico/ipam/
 export const LEGACY_VERSION_KEY = "/calico/v1/config/CalicoVersion";
 
 /** Returns the range of keys under `prefix`, which must end in "/". The range ends at "0", the next ASCII character. */
-function prefixRange(prefix: string): KeyRange {
+export function prefixRange(prefix: string): KeyRange {
   return { key: prefix, end: `${prefix.slice(0, -1)}0` };
 }
 

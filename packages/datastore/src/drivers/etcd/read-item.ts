@@ -17,6 +17,8 @@ import {
 import type { Item } from "../../api/driver.ts";
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../../api/original-name.ts";
 import { withStoredTypes } from "../../api/stored-types.ts";
+import { withoutNulls } from "../../api/without-nulls.ts";
+import { parseMetadataAnnotation } from "../../manifest/crd-codec.ts";
 import { salvagePolicy } from "../../manifest/salvage.ts";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
@@ -113,23 +115,9 @@ function withOriginalName(resource: Resource): Resource {
   if (!hasOriginalName(resource.kind)) return resource;
   const { annotations, ...metadata } = resource.metadata;
   const { [METADATA_ANNOTATION]: annotation, ...others } = annotations ?? {};
-  const name = originalName(resource, parseAnnotatedName(annotation));
+  const name = originalName(resource, parseMetadataAnnotation(annotation)["name"]);
   const hasOthers = Object.keys(others).length > 0;
   return { ...resource, metadata: { ...metadata, name, ...(hasOthers && { annotations: others }) } };
-}
-
-function parseAnnotatedName(text: string | undefined): unknown {
-  try {
-    const annotation: unknown = JSON.parse(text ?? "null");
-    return isObject(annotation) ? annotation["name"] : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Removes top-level null fields, which are equivalent to absent fields. */
-function withoutNulls(object: JsonObject): JsonObject {
-  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== null));
 }
 
 function formatValue(value: unknown): string {

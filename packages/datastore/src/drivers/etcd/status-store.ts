@@ -5,6 +5,7 @@ import { EtcdClient } from "./client/etcd-client.ts";
 import type { RequestOp } from "./client/messages.ts";
 import { LEASE_GRANT, TXN } from "./client/rpc.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
+import { prefixRange } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
 
 /** Stores status reports as etcd keys. Connects on the first call. */
@@ -27,9 +28,7 @@ export class EtcdStatusStore implements StatusStore {
 
   async list(prefix: string, signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, string>();
-    // The key prefix ends in "/". Replace that with "0", the next ASCII character, to get the end of the etcd range.
-    const range = { key: prefix, end: `${prefix.slice(0, -1)}0` };
-    for await (const { entries } of rangePages(this.#client, range, { signal }))
+    for await (const { entries } of rangePages(this.#client, prefixRange(prefix), { signal }))
       for (const { key, value } of entries) found.set(key.toString("utf8"), value.toString("utf8"));
     return found;
   }

@@ -18,6 +18,7 @@ import pMap from "p-map";
 import type { FileDatastoreConfig } from "./file-config.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import type { DatastoreDriver, ListPage, ListRequest, WatchRequest, WatchStream } from "../../api/driver.ts";
+import { omitUndefined } from "../../api/environment.ts";
 import { DatastoreError } from "../../api/errors.ts";
 import {
   FILE_CONCURRENCY,
@@ -300,11 +301,7 @@ export class FileDriver implements DatastoreDriver {
   #itemOf(resource: Resource): ConvertedItem | undefined {
     if (this.#items.has(resource)) return this.#items.get(resource);
     const { interfacePrefix } = this.#config;
-    const conversion = {
-      usePodCIDR: this.usePodCIDR,
-      ...(interfacePrefix !== undefined && { interfacePrefix }),
-    };
-    const item = toItem(resource, conversion);
+    const item = toItem(resource, omitUndefined({ usePodCIDR: this.usePodCIDR, interfacePrefix }));
     this.#items.set(resource, item);
     return item;
   }

@@ -3,7 +3,7 @@ import { promises as fs } from "node:fs";
 import { join, resolve } from "node:path";
 import { deserialize, serialize } from "node:v8";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { ignoreMissing, messageOf } from "@bulrush/base";
+import { ignoreMissing, messageOf, setOrDelete } from "@bulrush/base";
 import type { ManifestResource, Problem } from "@bulrush/convert";
 import pMap from "p-map";
 import { FILE_CONCURRENCY } from "../../manifest/list-files.ts";
@@ -134,8 +134,7 @@ export class SavedManifests {
 
   #put(path: string, version: string | undefined): void {
     this.#bytes += (version?.length ?? 0) - (this.#versions.get(path)?.length ?? 0);
-    if (version === undefined) this.#versions.delete(path);
-    else this.#versions.set(path, version);
+    setOrDelete(this.#versions, path, version);
   }
 
   async #write(): Promise<void> {

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
-import { Backoff, type Clock, ignoreMissing, sleep } from "@bulrush/base";
+import { Backoff, type Clock, hasCode, ignoreMissing, sleep } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
 import { isStaleLock, type LockOwner, parseOwner, currentOwner } from "./lock-owner.ts";
@@ -84,7 +84,7 @@ async function tryLink(from: string, to: string): Promise<boolean> {
     await fs.link(from, to);
     return true;
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EEXIST") return false;
+    if (hasCode(error, "EEXIST")) return false;
     throw error;
   }
 }

@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { hasCode } from "@bulrush/base";
 import { isObject } from "@bulrush/model";
 
 /** Identifies the process that holds a lock, in enough detail to check whether it is still running. */
@@ -86,7 +87,7 @@ function isRunning(pid: number): boolean {
     return true;
   } catch (error) {
     // EPERM means that the process exists but belongs to another user.
-    return error instanceof Error && "code" in error && error.code === "EPERM";
+    return hasCode(error, "EPERM");
   }
 }
 

@@ -8,7 +8,6 @@ import {
   openTransport,
   openWatch,
   operationName,
-  type WatchEnd,
 } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
@@ -135,7 +134,7 @@ export class KubernetesDriver implements DatastoreDriver {
       conversion: this.#conversion,
       skipped: this.#skipped,
       name,
-      onEnd: (watch, end) => this.#watchEnded(watch, end),
+      onIdle: (watch) => this.#logIdle(watch),
     });
   }
 
@@ -209,8 +208,7 @@ export class KubernetesDriver implements DatastoreDriver {
     return items;
   }
 
-  #watchEnded({ selection }: SourceWatch, end: WatchEnd): void {
-    if (end !== "idle") return;
+  #logIdle({ selection }: SourceWatch): void {
     const watch = operationName("Watch", collectionOf(selection));
     this.#logger?.warn("Watch idle timeout expired; restarting the watch", { watch, idleMs: this.#watchIdleMs });
   }

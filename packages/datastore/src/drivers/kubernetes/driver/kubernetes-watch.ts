@@ -23,11 +23,8 @@ interface KubernetesWatchOptions {
   readonly skipped: SkippedObjects;
   /** If set, only events for the item with this name are delivered. */
   readonly name: string | undefined;
-  /**
-   * Called once for each merged Kubernetes watch as soon as any of them ends. Watches that were still open are reported
-   * as "completed". Not called after `close`.
-   */
-  readonly onEnd: (watch: SourceWatch, end: WatchEnd) => void;
+  /** Called with the watch whose idle timeout has ended the stream. */
+  readonly onIdle: (watch: SourceWatch) => void;
 }
 
 /**
@@ -48,7 +45,7 @@ export class KubernetesWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { watches, controller, onEnd } = this.#options;
+    const { controller, onIdle } = this.#options;
     while (!controller.signal.aborted) {
       const ready = this.#ready.shift();
       if (ready === undefined) {
@@ -58,7 +55,7 @@ export class KubernetesWatch implements WatchStream {
       const [watch, result] = ready;
       if (result.done === true) {
         this.#wasDisconnected = result.value !== "completed";
-        for (const sourceWatch of watches) onEnd(sourceWatch, sourceWatch === watch ? result.value : "completed");
+        if (result.value === "idle") onIdle(watch);
         this.close();
       } else {
         void this.#prefetch(watch);

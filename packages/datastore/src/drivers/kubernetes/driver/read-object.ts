@@ -1,4 +1,4 @@
-import type { ConversionOptions, ConvertedItem } from "@bulrush/convert";
+import { type ConversionOptions, type ConvertedItem, toItem } from "@bulrush/convert";
 import {
   applyDefaults,
   errorAt,
@@ -11,6 +11,7 @@ import {
 import type { Item } from "../../../api/driver.ts";
 import { readCrd } from "../../../manifest/crd-codec.ts";
 import type { Source } from "./source.ts";
+import { withoutNulls } from "../../../api/without-nulls.ts";
 
 /** The result of converting an API server object. */
 export type ReadResult =
@@ -67,29 +68,17 @@ function convert(
   // List items of native kinds omit apiVersion and kind.
   raw["apiVersion"] = source.apiVersion;
   raw["kind"] = source.kind;
-  if (!source.isCalico) return source.convert(raw as unknown as Resource, options);
-  const resource = withoutNulls({ ...raw, metadata: withoutNulls(withoutManagedFields(metadata)) });
+  if (!source.isCalico) return toItem(raw as unknown as Resource, options);
+  // managedFields is unused, and often half of an object's size.
+  const { managedFields: _, ...usedMetadata } = metadata;
+  const resource = withoutNulls({ ...raw, metadata: withoutNulls(usedMetadata) });
   const issue = plainDataIssue(resource, MAX_RESOURCE_NESTING);
   const sanitized = issue === undefined ? resource : { ...resource, spec: {}, status: undefined };
-  const item = source.convert(applyDefaults(readCrd(sanitized as unknown as Resource)), options);
+  const item = toItem(applyDefaults(readCrd(sanitized as unknown as Resource)), options);
   if (item === undefined) return undefined;
   // Key the item by its stored name, because a policy's original name may not be unique.
   if (issue === undefined) return { ...item, name };
   return { ...item, name, value: undefined, issues: [errorAt(issue.path, issue.message)] };
-}
-
-/** Removes managedFields, which is unused and often half of an object's size. */
-function withoutManagedFields(metadata: JsonObject): JsonObject {
-  const { managedFields: _, ...rest } = metadata;
-  return rest;
-}
-
-/** Removes top-level null fields, which are equivalent to absent fields. */
-function withoutNulls(object: JsonObject): JsonObject {
-  for (const value of Object.values(object)) {
-    if (value === null) return Object.fromEntries(Object.entries(object).filter(([, entry]) => entry !== null));
-  }
-  return object;
 }
 
 function formatName(name: unknown): string {

@@ -1,5 +1,4 @@
-import { type ConversionOptions, type ConvertedItem, toItem } from "@bulrush/convert";
-import { CALICO_V3, type DatastoreKind, KINDS, type Resource } from "@bulrush/model";
+import { CALICO_V3, type DatastoreKind, KINDS } from "@bulrush/model";
 import type { Collection } from "@bulrush/kube";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
@@ -15,8 +14,6 @@ export interface Source {
   readonly namespaced: boolean;
   /** True for a Calico CRD, which may be installed after startup. */
   readonly isCalico: boolean;
-  /** Converts a Kubernetes object to its Calico form, or returns undefined if it has none. Never throws. */
-  readonly convert: (resource: Resource, options: ConversionOptions) => ConvertedItem | undefined;
 }
 
 /** A resource type, or the object of that type with this name. */
@@ -34,7 +31,7 @@ export function isCalicoKind(kind: DatastoreKind): boolean {
 export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
   return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
     const { apiVersion, plural, namespaced, crd } = facts;
-    const source = { kind: facts.kind, listedAs: kind, plural, namespaced, convert: toItem };
+    const source = { kind: facts.kind, listedAs: kind, plural, namespaced };
     if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, apiVersions: facts.apiVersions, isCalico: false }];
     const isStored = crd !== undefined && (crd.only ?? group) === group;
     return isStored ? [{ ...source, apiVersion: group, isCalico: true }] : [];

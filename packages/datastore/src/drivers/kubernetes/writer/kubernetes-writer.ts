@@ -25,12 +25,13 @@ import type { DatastoreContext } from "../../../api/context.ts";
 import { hasOriginalName } from "../../../api/original-name.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
-import { datastoreCodeOf, DatastoreError } from "../../../api/errors.ts";
+import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 import { Discovery } from "../discovery.ts";
 import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
+import { withoutNulls } from "../../../api/without-nulls.ts";
 
 /** The resources in which Calico before 3.0 stored one setting per object. The first that has objects is used. */
 const LEGACY_PLURALS = { felix: ["globalfelixconfigs", "globalconfigs"], bgp: ["globalbgpconfigs"] };
@@ -91,7 +92,7 @@ export class KubernetesWriter implements DatastoreWriter {
     const target = await this.#targetOf(id, signal);
     // The API server would not detect a duplicate policy stored under the `default.` prefix.
     if (target.isCrd && hasOriginalName(id.kind) && (await this.#find(target, id, signal)) !== undefined)
-      throw alreadyExistsError(id);
+      throw errorFor(id, "DATASTORE_ALREADY_EXISTS", "already exists");
     const { resourceVersion: _, uid: __, ...metadata } = resource.metadata;
     const body = bodyOf(target, { ...resource, metadata });
     const created = await this.#client
@@ -104,7 +105,7 @@ export class KubernetesWriter implements DatastoreWriter {
     const id = resourceIdOf(resource);
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    if (found === undefined) throw notFoundError(id);
+    if (found === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "does not exist");
     const reference = referenceTo(target, id, found.name);
     // Admission policies limit what an agent may change, so fields that the caller kept retain their stored spelling.
     const stored = this.#toStoredOrThrow(id, found.object).resource;
@@ -122,7 +123,8 @@ export class KubernetesWriter implements DatastoreWriter {
     const existing = stored.metadata;
     const { uid: _, creationTimestamp: __, ...userMetadata } = resource.metadata;
     const { uid = existing.uid } = resource.metadata;
-    if (uid !== existing.uid) throw uidMismatchError(id);
+    if (uid !== existing.uid)
+      throw errorFor(id, "DATASTORE_CONFLICT", "has a different UID; it may have been deleted and recreated");
     const metadata = {
       ...userMetadata,
       resourceVersion: revision,
@@ -149,7 +151,7 @@ export class KubernetesWriter implements DatastoreWriter {
     if (isCalicoNode(id)) throw notSupported(id, "deleted");
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    if (found === undefined) throw notFoundError(id);
+    if (found === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "does not exist");
     const { uid } = metadataOf(found.object);
     const preconditions = {
       ...(typeof uid === "string" && { uid }),
@@ -198,10 +200,7 @@ export class KubernetesWriter implements DatastoreWriter {
 
   async #targetOf(type: ResourceType, signal: AbortSignal): Promise<WriteTarget> {
     const isCalico = type.apiVersion === CALICO_V3;
-    const target = writeTargetOf(
-      type,
-      isCalico ? await this.#discovery.calicoGroup(signal) : "crd.projectcalico.org/v1",
-    );
+    const target = writeTargetOf(type, isCalico ? await this.#discovery.calicoGroup(signal) : CALICO_CRD_V1);
     const versions = lookupKind(type.apiVersion, type.kind)?.apiVersions;
     const served = versions && (await this.#discovery.servedVersion(versions, target.plural, signal));
     return { ...target, apiVersion: served ?? target.apiVersion };
@@ -271,9 +270,9 @@ export class KubernetesWriter implements DatastoreWriter {
       const node = { ...object, apiVersion: "v1", kind, metadata } as unknown as KubernetesNodeResource;
       return { resource: convertKubernetesNode(node, { usePodCIDR: this.#usePodCIDR }).resource, revision };
     }
-    const isCrd = object["apiVersion"] === "crd.projectcalico.org/v1";
+    const isCrd = object["apiVersion"] === CALICO_CRD_V1;
     // The API server sends null for some empty lists, such as an EndpointSlice's ports. Manifests drop such fields.
-    const fields = Object.fromEntries(Object.entries(object).filter(([, value]) => value !== null));
+    const fields = withoutNulls(object);
     const stored = { ...fields, apiVersion: object["apiVersion"] ?? apiVersion, metadata } as unknown as Resource;
     const resource = isCrd ? readCrd(stored) : stored;
     // Report the version that the server uses, so that kubectl can apply the result.
@@ -299,16 +298,6 @@ function referenceTo({ apiVersion, plural, namespaced }: WriteTarget, id: Resour
   return { apiVersion, plural, namespace: namespaced ? id.namespace : "", name };
 }
 
-function notFoundError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${objectName(id)} does not exist`, { code: "DATASTORE_NOT_FOUND" });
-}
-
-function uidMismatchError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${objectName(id)} has a different UID; it may have been deleted and recreated`, {
-    code: "DATASTORE_CONFLICT",
-  });
-}
-
-function alreadyExistsError(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${objectName(id)} already exists`, { code: "DATASTORE_ALREADY_EXISTS" });
+function errorFor(id: ResourceId, code: DatastoreErrorCode, problem: string): DatastoreError {
+  return new DatastoreError(`${objectName(id)} ${problem}`, { code });
 }
