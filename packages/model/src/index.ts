@@ -104,8 +104,6 @@ export {
   type BGPFilterResource,
   type BGPFilterRule,
   type BGPPeerResource,
-  INCOMPLETE_PEER,
-  intendedProtection,
   parsePeerAddress,
 } from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";

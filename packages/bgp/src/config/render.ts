@@ -4,7 +4,6 @@ import { parseDurationNs } from "@bulrush/base";
 import { addressFromBytes, canonicalAddress, type Cidr, cidrOf, formatAddress, formatCidr } from "@bulrush/ip";
 import type { Update } from "@bulrush/model";
 import { type Cluster, type Host, inFamily, readCluster } from "./cluster.ts";
-import { findDowngrades } from "./downgrade.ts";
 import { Filters } from "./filters.ts";
 import { readResources } from "./resources.ts";
 import { nextHopMode, PREFERENCES, RoutePolicy } from "./route-policy.ts";
@@ -41,8 +40,6 @@ export function render({ updates, password, ...host }: RenderInput): Rendered {
   const cluster = readCluster(readResources(updates), host, problems);
   if (cluster === undefined) return { text: undefined, sessions: [], problems: [...problems] };
   const sessions = planSessions(cluster, password, problems);
-  const downgrades = findDowngrades(cluster, sessions);
-  if (downgrades.length > 0) return { text: undefined, sessions: [], problems: [...downgrades, ...problems] };
   const { self, settings } = cluster;
   const logging = LOGGING.get(settings.logSeverityScreen?.toLowerCase() || "info");
   if (logging === undefined)

@@ -6,7 +6,6 @@ import {
   type BGPPeerResource,
   CALICO_V3,
   formatIssue,
-  INCOMPLETE_PEER,
   type IPPool,
   type Issue,
   type NodeResource,
@@ -21,8 +20,6 @@ export interface Resources {
   readonly nodes: Map<string, NodeResource>;
   readonly configurations: Map<string, BGPConfigurationResource>;
   readonly peers: Map<string, BGPPeerResource>;
-  /** The invalid BGPPeers from which Typha dropped fields. They are not in `peers`. */
-  readonly incompletePeers: Map<string, BGPPeerResource>;
   readonly filters: Map<string, BGPFilterResource>;
   /** Keyed by CIDR. */
   readonly serviceAddresses: Map<string, ValueOf["ServiceAddress"]>;
@@ -34,7 +31,6 @@ export function readResources(updates: readonly Update[]): Resources {
     nodes: new Map(),
     configurations: new Map(),
     peers: new Map(),
-    incompletePeers: new Map(),
     filters: new Map(),
     serviceAddresses: new Map(),
     unexportedPools: [],
@@ -50,11 +46,6 @@ export function readResources(updates: readonly Update[]): Resources {
     if (key.type === "Resource") byKind[key.kind]?.set(key.name, value);
     if (key.type === "ServiceAddress") resources.serviceAddresses.set(key.cidr, value as ValueOf["ServiceAddress"]);
     if (key.type === "IPPool" && (value as IPPool).disableBGPExport) resources.unexportedPools.push(key.cidr);
-  }
-  for (const [name, peer] of resources.peers) {
-    if (!Object.hasOwn(peer.spec ?? {}, INCOMPLETE_PEER)) continue;
-    resources.peers.delete(name);
-    resources.incompletePeers.set(name, peer);
   }
   return resources;
 }

@@ -18,7 +18,6 @@ import {
 } from "@bulrush/model";
 import { checkConverted, validateWithinLimits } from "../budget/object-limits.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
-import { failClosedPeer } from "../fail-closed/bgp-peer.ts";
 import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import { PROFILE_SYNTAX } from "../fail-closed/policy-syntax.ts";
@@ -156,7 +155,6 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
   if (kind === "Tier") return { ...resource, spec: failClosedTier(name, resource.spec ?? {}, findInvalid(resource)) };
   // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
   if (kind === "FelixConfiguration") return isUnscoped(name) ? resource : failClosedConfiguration(name, resource);
-  if (kind === "BGPPeer") return failClosedPeer(resource, findInvalid);
   const invalid = issues.filter(isBlocking).map(({ path }) => path);
   const { policy, repair } = RECOVERY[kind] ?? {};
   const syntax = resource.kind === "Profile" ? PROFILE_SYNTAX : policy;

@@ -30,7 +30,7 @@ interface Recovery {
 
 /**
  * How to recover from an invalid object received from the datastore or from Typha, by kind. The result depends only on
- * the object. Tiers, profiles, BGPPeers and FelixConfigurations have their own fallbacks. Other kinds count as absent.
+ * the object. Tiers, profiles and FelixConfigurations have their own fallbacks, and other kinds are treated as absent.
  */
 export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   NetworkPolicy: { policy: CALICO_SYNTAX },

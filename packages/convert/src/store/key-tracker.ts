@@ -275,5 +275,5 @@ function idOf({ namespace, name }: ItemKey): string {
 }
 
 function failsClosed({ kind }: ItemKey): boolean {
-  return ["Tier", "Profile", "BGPPeer"].includes(kind) || RECOVERY[kind]?.policy !== undefined;
+  return kind === "Tier" || kind === "Profile" || RECOVERY[kind]?.policy !== undefined;
 }

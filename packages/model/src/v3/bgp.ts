@@ -2,7 +2,7 @@
  * BGP resources. An invalid field that only `bulrush-bgp` reads is passed through, so that it can fail closed. The
  * checks here also keep strings from injecting BIRD configuration.
  */
-import { nearestName, parseDurationNs } from "@bulrush/base";
+import { parseDurationNs } from "@bulrush/base";
 import { type Address, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import * as v from "valibot";
 import {
@@ -213,16 +213,6 @@ export const bgpPeerSpec = tolerantObject(
   }),
 );
 export type BGPPeerResource = ResourceOf<Infer<typeof bgpPeerSpec>>;
-
-/** The spec field that marks a streamed BGPPeer whose invalid fields were dropped. Such a peer opens no session. */
-export const INCOMPLETE_PEER = "incomplete";
-
-/** Returns what a BGPPeer's spec asks for, even if the spec is invalid or the field's name is misspelled. */
-export function intendedProtection(spec: JsonObject): { hasPassword: boolean; filters: unknown[] } {
-  const valuesOf = (field: string) =>
-    Object.entries(spec).flatMap(([name, value]) => (value && nearestName(name, [field]) ? value : []));
-  return { hasPassword: valuesOf("password").length > 0, filters: valuesOf("filters") };
-}
 
 const filterOperation = tolerantObject(
   {
