@@ -145,6 +145,13 @@ test("names an unusable peer, and changes nothing else", () => {
   }
 });
 
+test("names a BFD peer that is too distant for sourceAddress None", () => {
+  const problemsOf = (peerIP: string) =>
+    renderFor(1, [...PAIR, resource("BGPPeer", "r", { ...ROUTER, peerIP, sourceAddress: "None" }, BFD)]).problems;
+  assert.match(problemsOf("203.0.113.9").join(), /BGPPeer r: BFD.*subnets/);
+  assert.deepEqual(problemsOf("192.0.2.9"), []);
+});
+
 test("falls back from an unusable peering only to one that is as strict", () => {
   const withPeer = (spec: object) => peersOf(1, [...PAIR, peer("p", { peerSelector: "all()", ...spec })]);
   assert.deepEqual(withPeer({ ttlSecurity: "x" }), ["2 mesh"]);
@@ -163,6 +170,19 @@ test("renders nothing from an invalid critical setting, except for other nodes",
 test("keeps a router's session if a Node claims its address", () => {
   const updates = [node(1), node(254), peer("a", { peerSelector: "all()" }), peer("r", { ...ROUTER, node: "n1" })];
   assert.deepEqual(peersOf(1, updates), ["254 BGPPeer r"]);
+});
+
+test("keeps the options of an iBGP router's session if a Node claims its address", () => {
+  const updates = [node(1), NO_MESH, peer("r", { ...ROUTER, asNumber: 64_512 })];
+  const optionsOf = (all: Update[]) => must(renderFor(1, all).text?.match(/peer_192_0_2_254.*?ipv4/s), "a session")[0];
+  assert.equal(optionsOf([...updates, node(254)]), optionsOf(updates));
+});
+
+test("reports a BGPPeer that takes a session from the mesh without its password", () => {
+  const mesh = [...PAIR, configuration({ nodeMeshPassword: PASSWORD })];
+  const problemsOf = (spec: object) => renderFor(1, [...mesh, peer("p", { peerSelector: "all()", ...spec })]).problems;
+  assert.match(problemsOf({}).join(), /BGPConfiguration default: .*password.*BGPPeer p/);
+  assert.deepEqual(problemsOf({ password: PASSWORD }), []);
 });
 
 test("splits a pod CIDR around a server", () => {

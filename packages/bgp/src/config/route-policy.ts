@@ -78,10 +78,7 @@ export class RoutePolicy {
 
   /** The guard comes first, so that no BGPFilter can accept what it refuses. */
   importFilter(session: Session): string {
-    const guard = session.isRelay
-      ? `guard_relay${this.#family}(${session.node !== undefined})`
-      : this.#nodeGuard(session);
-    return [guard, ...this.#filters.calls(session, "import")].join(" && ");
+    return [this.#guard(session), ...this.#filters.calls(session, "import")].join(" && ");
   }
 
   exportFilter(session: Session): string {
@@ -98,13 +95,18 @@ export class RoutePolicy {
     return inFamily(cidrs, this.#family);
   }
 
-  #nodeGuard({ address }: Session): string {
+  #guard({ address, isRelay, node: peer }: Session): string {
+    // Checking a reflector's Service routes again would cost every client a route refresh whenever an endpoint moves.
+    if (peer?.clusterId) return `guard_relay${this.#family}(true, leads_to_node${this.#family}())`;
+    if (peer === undefined) return `guard_relay${this.#family}(false, false)`;
     const holders = this.#holders.get(formatAddress(address)) ?? [];
     const pods = netIs(this.#only(holders.flatMap((node) => node.pods)));
     const local = netIs(this.#only(holders.flatMap((node) => node.localServices)));
     const services =
       holders.some((node) => node.advertisesServices) && `is_shared_service${this.#family}() || ${local}`;
-    return `guard_node${this.#family}(${pods}, ${services})`;
+    return isRelay
+      ? `guard_relay${this.#family}(false, bgp_next_hop = from && (${services}))`
+      : `guard_node${this.#family}(${pods}, ${services})`;
   }
 
   #relayGuard(): string[] {
@@ -124,7 +126,8 @@ export class RoutePolicy {
         owners.length > 0 && block("case net.ip", owners),
         `return ${noOwner};`,
       ]),
-      block(`function guard_relay${family}(bool is_node)`, [
+      block(`function leads_to_node${family}()`, [`return ${isIn("bgp_next_hop", [...this.#holders.keys()])};`]),
+      block(`function guard_relay${family}(bool is_reflector; bool is_valid_service)`, [
         block(`if owner${family}() = bgp_next_hop && bgp_next_hop != ${noOwner} then`, [
           "preference = PODS_VIA_OWNER;",
           "return true;",
@@ -132,7 +135,7 @@ export class RoutePolicy {
         block(`if owner${family}() = ${noOwner} then`, [
           `if ${netWithin(podsOf(nodes))} then reject;`,
           block(`if ${netWithin(this.#only(serviceRanges))} then`, [
-            "if !is_node then reject;",
+            "if !is_valid_service then reject;",
             "preference = SERVICE;",
             "return true;",
           ]),
@@ -141,9 +144,9 @@ export class RoutePolicy {
         block("else", [
           "preference = PODS_VIA_RELAY;",
           // A router's third-party next hop can be right only on the way to another AS.
-          `if bgp_next_hop != from && !is_node && !(${netIs(podsOf(nodes.filter(({ as }) => as !== self.as)))}) then reject;`,
+          `if bgp_next_hop != from && !is_reflector && !(${netIs(podsOf(nodes.filter(({ as }) => as !== self.as)))}) then reject;`,
         ]),
-        `if bgp_next_hop != from && ${isIn("bgp_next_hop", [...this.#holders.keys()])} then reject;`,
+        `if bgp_next_hop != from && leads_to_node${family}() then reject;`,
         "return true;",
       ]),
     ];

@@ -61,17 +61,22 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, problems:
     const hasBfd = bfd === "true";
     if (!hasBfd && bfd !== "false") report(`the annotation ${BFD_ANNOTATION} must be "true" or "false"`);
 
+    // This holds at both ends of a reversed peering, and no Node can change it by claiming a router's address.
+    const isByAddress = type !== "NodeMesh" && !spec.peerSelector;
     for (const remote of remotes) {
       const name = `peer_${formatAddress(remote.address).replaceAll(/[.:]/g, "_")}`;
       const first = preferred.get(name) ?? peering;
       preferred.set(name, first);
       if (fault !== undefined) continue;
       const existing = sessions.get(name);
-      // An explicit BGPPeer is the usual way to override the mesh or a reverse peering.
-      if (existing && spec === resource?.spec && !isAsStrict(existing.spec, spec))
+      // An explicit BGPPeer is the usual way to override a reverse peering.
+      if (existing && (type === "NodeMesh" || spec === resource?.spec) && !isAsStrict(existing.spec, spec))
         report(`its password or filters are not used where ${existing.source} has the same peer`);
       if (existing || !isAsStrict(spec, first.spec)) continue;
-      const isAdjacent = spec.ttlSecurity ? spec.ttlSecurity === 1 : isOnSubnet(self, remote.address);
+      // BIRD leaves a single-hop session idle, with no error, if the peer is on none of the node's subnets.
+      const isAdjacent = isOnSubnet(self, remote.address) && (spec.ttlSecurity ?? 0) <= 1;
+      if (hasBfd && spec.sourceAddress === "None" && !isOnSubnet(self, remote.address))
+        report("BFD with spec.sourceAddress None needs a peer on one of the node's subnets");
       sessions.set(name, {
         ...remote,
         name,
@@ -82,7 +87,7 @@ export function planSessions(cluster: Cluster, lookup: PasswordLookup, problems:
         hasBfd,
         localAs: parseAsNumber(spec.localASNumber ?? "") ?? self.as,
         // BIRD has no multihop BFD without a source address.
-        isDirect: (isAdjacent && !remote.node && !spec.reachableBy) || (hasBfd && spec.sourceAddress === "None"),
+        isDirect: (isAdjacent && isByAddress && !spec.reachableBy) || (hasBfd && spec.sourceAddress === "None"),
         isRelay: Boolean(spec.peerIP || remote.node?.clusterId),
       });
     }
