@@ -21,4 +21,5 @@ export { hashSuffix, InternPool, internString } from "./intern.ts";
 export { memoize, weakCache } from "./weak-cache.ts";
 export { Throttle } from "./throttle.ts";
 export { withTimeout } from "./with-timeout.ts";
+export type { Writable } from "./writable.ts";
 export { base64Url, sha1, sha224 } from "./hash.ts";

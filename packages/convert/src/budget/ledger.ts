@@ -1,5 +1,5 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { compareStrings, must } from "@bulrush/base";
+import { addCount, compareStrings, must, setOrDelete } from "@bulrush/base";
 import type { Issue } from "@bulrush/model";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { RollbackResource } from "../rollback/attach.ts";
@@ -162,8 +162,7 @@ export class BudgetLedger {
     const [removed, added] = [entries.get(idOf(key))?.versions ?? [], entry?.versions ?? []];
     for (const { charge } of removed) account.setSelectors -= charge.setSelectors;
     for (const { charge } of added) account.setSelectors += charge.setSelectors;
-    if (entry) entries.set(idOf(key), entry);
-    else entries.delete(idOf(key));
+    setOrDelete(entries, idOf(key), entry);
     if (entries.size > 0) this.#accounts.set(key.namespace, account);
     else this.#accounts.delete(key.namespace);
 
@@ -187,8 +186,7 @@ export class BudgetLedger {
 
   /** Returns what an entry keeps of `item`, which excludes the contents of the rejected `versions`. */
   #retained(item: ConvertedItem, versions: readonly Version[]): Pick<Entry, "item" | "packed"> {
-    const { value, readyNodes } = this.#outcome(item, versions);
-    return { item: { ...item, value: undefined, ...(readyNodes && { readyNodes }) }, packed: pack(value) };
+    return { item: { ...item, value: undefined }, packed: pack(this.#outcome(item, versions).value) };
   }
 
   /** Returns `item` with a placeholder and an error for each of its rejected versions. */
@@ -204,7 +202,7 @@ export class BudgetLedger {
       const subject = isPrevious ? "The previous version's" : "This object's";
       const cause = `${subject} ${formatUse(count, amountOf(charge[count]))} do not fit in the budget of namespace ${item.namespace}, which is ${formatUse(count, this.budget[count])} for all its objects`;
       const issues = [overBudgetIssue(count, cause), ...(result.issues ?? [])];
-      return { ...result, value: next as RollbackResource, issues, ...(result.readyNodes && { readyNodes: [] }) };
+      return { ...result, value: next as RollbackResource, issues };
     }, item);
   }
 }
@@ -299,11 +297,7 @@ class Tally {
 
   add(use: Use, sign: 1 | -1): void {
     if (typeof use === "number") return void (this.total += sign * use);
-    for (const id of use) {
-      const references = (this.#references.get(id) ?? 0) + sign;
-      if (references === 0) this.#references.delete(id);
-      else this.#references.set(id, references);
-    }
+    for (const id of use) addCount(this.#references, id, sign);
     this.total = this.#references.size;
   }
 }

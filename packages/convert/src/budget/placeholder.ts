@@ -9,6 +9,7 @@ import {
   NAMESPACE_LABEL,
   namespaceTerm,
   SERVICE_ACCOUNT_LABEL_PREFIX,
+  SERVICE_NAME_LABEL,
   UNKNOWN_TIER,
   ORCHESTRATOR_LABEL,
   type ProfileResource,
@@ -39,7 +40,7 @@ const ENDPOINT_FIELDS = [
   "profiles",
   "serviceAccountName",
 ];
-const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, "kubernetes.io/service-name"];
+const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_NAME_LABEL];
 const MAX_LABELS = 32;
 /**
  * Starts a label that only one placeholder has, for its quarantine policy to select. With a shared label, each such

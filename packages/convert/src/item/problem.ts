@@ -1,5 +1,5 @@
 import { printable, truncate } from "@bulrush/base";
-import { type FieldPath, formatPath, type Issue } from "@bulrush/model";
+import { type FieldPath, formatPath, type Issue, objectName } from "@bulrush/model";
 import type { ItemSubject } from "./item.ts";
 
 /** A location in a manifest file. */
@@ -67,16 +67,13 @@ export function truncateProblem(problem: Problem): Problem {
  * shop/web: spec.order: ...`.
  */
 export function formatProblem(problem: Problem): string {
-  const { source } = problem;
+  const { source, kind, namespace, name = "" } = problem;
   const parts: string[] = [];
   if (source !== undefined) {
     const line = source.line > 0 ? `:${source.line}` : "";
     parts.push(`${source.file}${line}${source.document > 1 ? ` (document ${source.document})` : ""}`);
   }
-  if (problem.kind !== undefined) {
-    const name = problem.name ?? "";
-    parts.push(`${problem.kind} ${problem.namespace ? `${problem.namespace}/` : ""}${name}`.trim());
-  }
+  if (kind !== undefined) parts.push(objectName({ kind, namespace, name }).trim());
   if (problem.path?.length) parts.push(formatPath(problem.path));
   parts.push(problem.effect === undefined ? problem.message : `${problem.message}; ${problem.effect}`);
   return printable(parts.join(": "));

@@ -73,14 +73,8 @@ export function joinRules(expansions: Record<Direction, readonly RuleSpec[][]>):
  * numeric ports in ascending order.
  */
 export function mergePorts(ports: readonly KubernetesPort[]): Port[] {
-  const names = new Set<string>();
-  const ranges: (readonly [low: number, high: number])[] = [];
-  for (const port of ports) {
-    if (typeof port !== "string") ranges.push(port);
-    else names.add(port);
-  }
-  const out: Port[] = [...names];
-  if (ranges.length > 1) ranges.sort((a, b) => a[0] - b[0]);
+  const out: Port[] = [...new Set(ports.filter((port) => typeof port === "string"))];
+  const ranges = ports.filter((port) => typeof port !== "string").sort((a, b) => a[0] - b[0]);
   let [low, high] = ranges[0] ?? [0, 0];
   for (const range of ranges) {
     if (range[0] > high + 1) {

@@ -1,44 +1,23 @@
 import { type LabelSelector, ORCHESTRATOR_LABEL } from "@bulrush/model";
 
-function quoted(values: readonly string[] | undefined): string {
-  return (values ?? []).map((value) => `'${value}'`).join(", ");
-}
-
-/**
- * Converts a validated Kubernetes label selector to Calico syntax and prepends the term `first`. Returns "" if there
- * are no terms.
- */
-function labelSelectorText(selector: LabelSelector | undefined | null, first = ""): string {
-  let text = first;
-  const add = (term: string): void => {
-    text = text === "" ? term : `${text} && ${term}`;
-  };
-  const labels = selector?.matchLabels;
-  if (labels) for (const name of Object.keys(labels).sort()) add(`${name} == '${labels[name]}'`);
-  for (const { key, operator, values } of selector?.matchExpressions ?? []) {
-    switch (operator) {
-      case "In":
-        add(`${key} in { ${quoted(values)} }`);
-        break;
-      case "NotIn":
-        add(`${key} not in { ${quoted(values)} }`);
-        break;
-      case "Exists":
-        add(`has(${key})`);
-        break;
-      case "DoesNotExist":
-        add(`! has(${key})`);
-        break;
-    }
-  }
-  return text;
+/** Converts a validated Kubernetes label selector to terms in Calico's syntax, all of which must hold. */
+function termsOf(selector: LabelSelector | undefined | null): string[] {
+  const labels = selector?.matchLabels ?? {};
+  const names = Object.keys(labels).sort();
+  const expressions = (selector?.matchExpressions ?? []).map(({ key, operator, values }) => {
+    if (operator === "Exists") return `has(${key})`;
+    if (operator === "DoesNotExist") return `! has(${key})`;
+    const quoted = (values ?? []).map((value) => `'${value}'`);
+    return `${key} ${operator === "In" ? "in" : "not in"} { ${quoted.join(", ")} }`;
+  });
+  return [...names.map((name) => `${name} == '${labels[name]}'`), ...expressions];
 }
 
 const IS_POD = `${ORCHESTRATOR_LABEL} == 'k8s'`;
 
 /** Converts a pod selector to Calico syntax. The result matches only Kubernetes pods, even for an empty selector. */
 export function podSelectorText(selector: LabelSelector | undefined | null): string {
-  return labelSelectorText(selector, IS_POD);
+  return [IS_POD, ...termsOf(selector)].join(" && ");
 }
 
 /**
@@ -46,5 +25,5 @@ export function podSelectorText(selector: LabelSelector | undefined | null): str
  */
 export function namespaceSelectorText(selector: LabelSelector | undefined | null): string {
   if (selector === undefined || selector === null) return "";
-  return labelSelectorText(selector) || "all()";
+  return termsOf(selector).join(" && ") || "all()";
 }

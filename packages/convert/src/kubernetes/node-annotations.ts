@@ -1,6 +1,5 @@
 import { isObject, type NodeResource, type NodeSpec } from "@bulrush/model";
-
-const PREFIX = "projectcalico.org/";
+import { PREFIX } from "./node.ts";
 
 /** A merge patch for annotations. A null value removes the annotation. */
 export type AnnotationPatch = Readonly<Record<string, string | null>>;

@@ -13,9 +13,10 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
+import { tryParseJson } from "../item/json.ts";
 import { derivedMetadata } from "../item/resource.ts";
 
-const PREFIX = "projectcalico.org/";
+export const PREFIX = "projectcalico.org/";
 /** A Node is sent to every agent again whenever a pod takes one of its addresses. AWS lists up to 750 for a node. */
 const MAX_STATUS_ADDRESSES = 1024;
 
@@ -63,7 +64,7 @@ export function convertKubernetesNode(
     ipv6VXLANTunnelAddr: read("IPv6VXLANTunnelAddr", familyAddress(6)),
     vxlanTunnelMACAddrV6: read("VXLANTunnelMACAddrV6", macAddress),
     wireguard: undefinedIfEmpty(wireguard),
-    interfaces: interfacesOf(metadata.annotations?.[`${PREFIX}Interfaces`], issues),
+    interfaces: read("Interfaces", json(isInterfaceList), "a JSON list of interfaces"),
     orchRefs: [{ nodeName: metadata.name, orchestrator: "k8s" }],
     addresses: addresses.length > 0 ? addresses : undefined,
   });
@@ -78,7 +79,7 @@ export function convertKubernetesNode(
     kind: "Node",
     metadata: {
       ...derivedMetadata(node, metadata.name),
-      labels: labelsOf(metadata.annotations?.[`${PREFIX}labels`], metadata.labels, issues),
+      labels: { ...read("labels", json(isStringMap), "a JSON object of strings"), ...metadata.labels },
       ...(metadata.annotations !== undefined && { annotations: metadata.annotations }),
     },
     spec,
@@ -88,7 +89,7 @@ export function convertKubernetesNode(
 }
 
 /** Parses an annotation value. Returns undefined if the value is invalid. */
-type AnnotationParser = (text: string) => string | undefined;
+type AnnotationParser<T = string> = (text: string) => T | undefined;
 
 const macAddress: AnnotationParser = (text) => (/^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? text : undefined);
 
@@ -109,13 +110,14 @@ function familyAddress(family: 4 | 6): AnnotationParser {
 const asNumber: AnnotationParser = (text) => parseAsNumber(text)?.toString();
 
 function annotationReader(annotations: Readonly<Record<string, string>>, issues: Issue[]) {
-  return (name: string, parse: AnnotationParser): string | undefined => {
+  return <T>(name: string, parse: AnnotationParser<T>, expected?: string): T | undefined => {
     const text = annotations[PREFIX + name];
     if (text === undefined || text === "") return undefined;
     const value = parse(text);
-    if (value === undefined)
-      issues.push(warningAt(["metadata", "annotations", `${PREFIX}${name}`], `Ignoring invalid value "${text}"`));
-    return value;
+    if (value !== undefined) return value;
+    const message = expected ? `Ignoring annotation: must be ${expected}` : `Ignoring invalid value "${text}"`;
+    issues.push(warningAt(["metadata", "annotations", PREFIX + name], message));
+    return undefined;
   };
 }
 
@@ -159,53 +161,29 @@ function addressesOf(
     issues.push(warningAt(["status", "addresses"], `Ignoring all but the first ${MAX_STATUS_ADDRESSES} addresses`));
   for (const { type, address } of listed.slice(0, MAX_STATUS_ADDRESSES)) {
     // A `nodes` peer matches every IP address in the list, even one that is reported as a Hostname.
-    if (type && address !== undefined && parseAddress(address) !== undefined) out.push({ address, type });
+    if (type && address && parseAddress(address) !== undefined) out.push({ address, type });
   }
   return out;
 }
 
-/** Parses the Interfaces annotation, a JSON list of the host's interfaces. */
-function interfacesOf(annotation: string | undefined, issues: Issue[]): NodeSpec["interfaces"] {
-  if (annotation === undefined || annotation === "") return undefined;
-  try {
-    const list: unknown = JSON.parse(annotation);
-    if (Array.isArray(list) && list.every(isInterface)) return list;
-  } catch {
-    // Malformed JSON is reported as a warning below.
-  }
-  issues.push(
-    warningAt(
-      ["metadata", "annotations", `${PREFIX}Interfaces`],
-      "Ignoring annotation: must be a JSON list of interfaces",
-    ),
-  );
-  return undefined;
+/** Returns a parser for an annotation that holds JSON. */
+function json<T>(isValid: (value: unknown) => value is T): AnnotationParser<T> {
+  return (text) => {
+    const value = tryParseJson(text);
+    return isValid(value) ? value : undefined;
+  };
 }
 
-type Interface = NonNullable<NodeSpec["interfaces"]>[number];
+function isInterfaceList(value: unknown): value is NodeSpec["interfaces"] {
+  return Array.isArray(value) && value.every(isInterface);
+}
 
-function isInterface(value: unknown): value is Interface {
+function isInterface(value: unknown): boolean {
   if (!isObject(value) || typeof value["name"] !== "string") return false;
   const addresses = value["addresses"] ?? [];
   return Array.isArray(addresses) && addresses.every((address) => typeof address === "string");
 }
 
-/** Merges the labels in Calico's annotation with the Kubernetes labels, which take precedence. */
-function labelsOf(
-  annotation: string | undefined,
-  labels: Readonly<Record<string, string>> = {},
-  issues: Issue[],
-): Readonly<Record<string, string>> {
-  if (annotation === undefined) return labels;
-  try {
-    const calicoLabels: unknown = JSON.parse(annotation);
-    if (isObject(calicoLabels) && Object.values(calicoLabels).every((value) => typeof value === "string"))
-      return { ...(calicoLabels as Record<string, string>), ...labels };
-  } catch {
-    // Malformed JSON is reported as a warning below.
-  }
-  issues.push(
-    warningAt(["metadata", "annotations", `${PREFIX}labels`], "Ignoring annotation: must be a JSON object of strings"),
-  );
-  return labels;
+function isStringMap(value: unknown): value is Record<string, string> {
+  return isObject(value) && Object.values(value).every((entry) => typeof entry === "string");
 }

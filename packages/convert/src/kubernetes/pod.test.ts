@@ -290,6 +290,12 @@ test("convertPod() prefers Calico's bandwidth annotation to the Kubernetes annot
   assert.equal(specOf({ annotations: { ...kubernetes, ...calico } }).qosControls?.["ingressBandwidth"], 2e7);
 });
 
+test("convertPod() names the Kubernetes bandwidth annotation if that is the invalid one", () => {
+  const metadata = { name: "p", annotations: { "kubernetes.io/ingress-bandwidth": "fast" } };
+  const { issues } = convertPod({ apiVersion: "v1", kind: "Pod", metadata, spec: { nodeName: "n" } });
+  assert.deepEqual(issues[0]?.path, ["metadata", "annotations", "kubernetes.io/ingress-bandwidth"]);
+});
+
 test("marks an address as unconfirmed only if it comes from an annotation", () => {
   const marker = "bulrush.io/unconfirmed-addresses";
   for (const name of [`${CNI}podIP`, `${CNI}podIPs`, "vpc.amazonaws.com/pod-ips"]) {

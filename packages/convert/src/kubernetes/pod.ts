@@ -1,4 +1,5 @@
-import { canonicalCidr, type Cidr, cidrOf, formatCidr, parseAddress, parseCidr, isHostCidr } from "@bulrush/ip";
+import type { Writable } from "@bulrush/base";
+import { canonicalCidr, type Cidr, formatAddress, formatCidr, parseAddress, parseCidr, isHostCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
   EARLY_ADDRESSES_ANNOTATION,
@@ -18,6 +19,7 @@ import {
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
+import { tryParseJson } from "../item/json.ts";
 import { qosControlsOf } from "./qos.ts";
 import { formatWorkloadName, workloadInterfaceName } from "./workload-name.ts";
 
@@ -107,8 +109,6 @@ class InvalidPodError extends Error {
   }
 }
 
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
-
 // This is a hot path. Optional fields are assigned individually because conditional spreads are three times slower.
 function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[]): WorkloadEndpointResource {
   const { metadata, spec = {} } = pod;
@@ -170,15 +170,12 @@ function metadataOf(pod: PodResource, namespace: string, account: string, unconf
 
 /** Splits a comma-separated list, trims the entries and drops empty entries. */
 function splitList(text: string | undefined): readonly string[] {
-  if (text === undefined || text === "") return EMPTY_LIST;
-  if (!text.includes(",")) return text.trim() === "" ? EMPTY_LIST : [text.trim()];
+  if (!text) return [];
   return text
     .split(",")
     .map((part) => part.trim())
     .filter((part) => part !== "");
 }
-
-const EMPTY_LIST: readonly string[] = [];
 
 /** The fields that can hold a pod's IP addresses, in order of precedence. */
 const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodResource) => readonly string[]])[] = [
@@ -237,12 +234,8 @@ function addressesOf(
 
 function parseJsonStrings(field: string, text: string | undefined): readonly string[] {
   if (text === undefined || text === "") return [];
-  try {
-    const value: unknown = JSON.parse(text);
-    if (Array.isArray(value) && value.every((entry) => typeof entry === "string")) return value;
-  } catch {
-    // Malformed JSON is reported by the error below.
-  }
+  const value = tryParseJson(text);
+  if (Array.isArray(value) && value.every((entry) => typeof entry === "string")) return value;
   throw new InvalidPodError(
     ["metadata", "annotations", field],
     `Expected a JSON list of strings, found ${text.slice(0, 60)}`,
@@ -260,8 +253,7 @@ function natsOf(text: string | undefined, networks: readonly Cidr[]): readonly N
     if (address === undefined) throw new InvalidPodError(field, `Expected an address, found "${external}"`);
     const podNetwork = byFamily.get(address.family)?.[0];
     if (podNetwork === undefined) continue;
-    const [internal = ""] = formatCidr(podNetwork).split("/");
-    out.push({ internalIP: internal, externalIP: formatCidr(cidrOf(address)).split("/")[0] ?? "" });
+    out.push({ internalIP: formatAddress(podNetwork), externalIP: formatAddress(address) });
   }
   return out;
 }

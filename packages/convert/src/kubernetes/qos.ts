@@ -52,45 +52,42 @@ function controlsForDirection(
   issues: Issue[],
 ): Record<string, number> {
   const out: Record<string, number> = {};
-  const warn = (control: QosControl, message: string): void => {
-    issues.push(warningAt(["metadata", "annotations", `${PREFIX}${direction}${control}`], message));
-  };
-  const parse = (control: QosControl, text: string | undefined): number | undefined => {
+  const nameOf = (control: QosControl): string => `${PREFIX}${direction}${control}`;
+  const warn = (name: string, message: string) => issues.push(warningAt(["metadata", "annotations", name], message));
+  const read = (control: QosControl, name = nameOf(control)): number | undefined => {
+    const text = annotations[name];
     if (text === undefined) return undefined;
     const value = parseQuantity(text);
     if (value === undefined) {
-      warn(control, `Ignoring invalid quantity "${text}"`);
+      warn(name, `Ignoring invalid quantity "${text}"`);
       return undefined;
     }
     const [low, high] = QOS_BOUNDS[control];
     const clamped = Math.min(high, Math.max(low, value));
-    if (clamped !== value) warn(control, `"${text}" is outside the range ${low} to ${high}; using ${clamped}`);
+    if (clamped !== value) warn(name, `"${text}" is outside the range ${low} to ${high}; using ${clamped}`);
     return clamped;
   };
-  const readAnnotation = (control: QosControl): number | undefined =>
-    parse(control, annotations[`${PREFIX}${direction}${control}`]);
   const set = (control: QosControl, value: number | undefined): void => {
     if (value !== undefined) out[`${direction}${control}`] = value;
   };
-  const bandwidth =
-    readAnnotation("Bandwidth") ?? parse("Bandwidth", annotations[`kubernetes.io/${direction}-bandwidth`]);
-  const burst = readAnnotation("Burst");
-  let peakrate = readAnnotation("Peakrate");
+  const bandwidth = read("Bandwidth") ?? read("Bandwidth", `kubernetes.io/${direction}-bandwidth`);
+  const burst = read("Burst");
+  let peakrate = read("Peakrate");
   if (peakrate !== undefined && peakrate <= (bandwidth ?? 0)) {
-    warn("Peakrate", "Ignoring peak rate: must be greater than the bandwidth");
+    warn(nameOf("Peakrate"), "Ignoring peak rate: must be greater than the bandwidth");
     peakrate = undefined;
   }
   set("Bandwidth", bandwidth);
   if (bandwidth !== undefined) set("Burst", burst ?? DEFAULT_BURST);
   set("Peakrate", peakrate);
-  const minburst = readAnnotation("Minburst");
+  const minburst = read("Minburst");
   if (peakrate !== undefined) set("Minburst", minburst);
-  else if (minburst !== undefined) warn("Minburst", "Ignoring minimum burst: requires a peak rate");
-  const packetRate = readAnnotation("PacketRate");
-  const packetBurst = readAnnotation("PacketBurst");
+  else if (minburst !== undefined) warn(nameOf("Minburst"), "Ignoring minimum burst: requires a peak rate");
+  const packetRate = read("PacketRate");
+  const packetBurst = read("PacketBurst");
   set("PacketRate", packetRate);
   if (packetRate !== undefined) set("PacketBurst", packetBurst ?? DEFAULT_PACKET_BURST);
-  set("MaxConnections", readAnnotation("MaxConnections"));
+  set("MaxConnections", read("MaxConnections"));
   return out;
 }
 

@@ -47,8 +47,8 @@ export function trimEndpointSlice(slice: EndpointSliceResource): EndpointSliceRe
 const internNodeName = memoize(16_384, (name: string) => name);
 
 /** Returns the distinct nodes of the ready endpoints, with "" for no node. An endpoint is ready unless it says otherwise. */
-export function readyNodesOf({ endpoints = [] }: EndpointSliceResource): string[] {
-  const ready = endpoints.filter(({ conditions }) => conditions?.ready !== false);
+export function readyNodesOf({ endpoints }: EndpointSliceResource): string[] {
+  const ready = (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false);
   return [...new Set(ready.map(({ nodeName }) => internNodeName(nodeName ?? "")))];
 }
 

@@ -1,4 +1,4 @@
-import { compareStrings, setOrDelete } from "@bulrush/base";
+import { addCount, compareStrings, setOrDelete } from "@bulrush/base";
 import { type Cidr, formatCidr, maskCidr, maxPrefixLength, parseCidr } from "@bulrush/ip";
 import {
   type Block,
@@ -183,8 +183,7 @@ export class AddressOwnership {
     if (claim.use !== "node" && claim.use !== "node-annotation") return;
     const subnet = subnetOf(cidrOfClaim(claim));
     const nodes = this.#nodesBySubnet.get(formatCidr(subnet)) ?? new Map<string, number>();
-    const count = (nodes.get(claim.claimant.node) ?? 0) + change;
-    setOrDelete(nodes, claim.claimant.node, count === 0 ? undefined : count);
+    addCount(nodes, claim.claimant.node, change);
     setOrDelete(this.#nodesBySubnet, formatCidr(subnet), nodes.size === 0 ? undefined : nodes);
     if (nodes.size <= 2) this.#staleRanges.push(subnet);
   }

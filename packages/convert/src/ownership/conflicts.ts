@@ -1,3 +1,4 @@
+import { objectName } from "@bulrush/model";
 import type { ItemSubject } from "../item/item.ts";
 import { type Problem, problemOf } from "../item/problem.ts";
 import { isRange, type Use } from "./claims.ts";
@@ -50,13 +51,9 @@ function causeOf({ allocatedTo, outcome, rival, use }: Claim): string {
   if (outcome === "unallocated")
     return `is outside the node's pod CIDRs${use === "tunnel" ? " and IPAM allocations" : ""}`;
   if (rival === undefined) return `is allocated to node ${allocatedTo}`;
-  const { kind, namespace, name } = subjectOf(rival);
-  const other = `${kind} ${namespace === "" ? name : `${namespace}/${name}`}`;
-  return isRange(use)
-    ? `overlaps a range of ${other}`
-    : outcome === "lost"
-      ? `belongs to ${other}`
-      : `is also claimed by ${other}`;
+  const other = objectName(subjectOf(rival));
+  if (isRange(use)) return `overlaps a range of ${other}`;
+  return outcome === "lost" ? `belongs to ${other}` : `is also claimed by ${other}`;
 }
 
 function subjectOf({ node, update: { key } }: Claimant): ItemSubject {

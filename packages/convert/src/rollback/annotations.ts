@@ -15,6 +15,7 @@ import {
   sameValue,
   warningAt,
 } from "@bulrush/model";
+import { tryParseJson } from "../item/json.ts";
 
 const DEADLINE_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.deadline];
 export const PREVIOUS_PATH: FieldPath = ["metadata", "annotations", ROLLBACK_ANNOTATIONS.previous];
@@ -56,12 +57,8 @@ function specOf(version: Resource | undefined): unknown {
 }
 
 function parseObject(text: string): JsonObject | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) && !plainDataIssue(value, MAX_RESOURCE_NESTING) ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(text);
+  return isObject(value) && !plainDataIssue(value, MAX_RESOURCE_NESTING) ? value : undefined;
 }
 
 /** Returns a resource with the annotations of `rollback`, or without any if it is undefined. */

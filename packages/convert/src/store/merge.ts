@@ -20,7 +20,7 @@ export function identityOf({ apiVersion, kind, metadata }: Resource): string {
 export function mergeManifests(files: Iterable<readonly ManifestResource[]>): MergedManifests {
   const byIdentity = new Map<string, ManifestResource>();
   const problems: Problem[] = [];
-  for (const entry of iterate(files)) {
+  for (const entry of [...files].flat()) {
     const identity = identityOf(entry.resource);
     const existing = byIdentity.get(identity);
     if (existing === undefined) {
@@ -40,8 +40,4 @@ export function mergeManifests(files: Iterable<readonly ManifestResource[]>): Me
     });
   }
   return { resources: [...byIdentity.values()], problems };
-}
-
-function* iterate(files: Iterable<readonly ManifestResource[]>): Iterable<ManifestResource> {
-  for (const file of files) yield* file;
 }

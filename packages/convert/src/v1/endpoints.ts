@@ -1,3 +1,4 @@
+import type { Writable } from "@bulrush/base";
 import {
   canonicalDomain,
   type EndpointPort,
@@ -33,8 +34,6 @@ import { sortedMap } from "./sorted-map.ts";
 
 const NONE: readonly string[] = [];
 const NO_LABELS: StringMap = {};
-
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const isIPv6 = (text: string): boolean => text.includes(":");
 const isIPv4 = (text: string): boolean => !isIPv6(text);

@@ -1,4 +1,4 @@
-import { isNonEmpty } from "@bulrush/base";
+import { isNonEmpty, type Writable } from "@bulrush/base";
 import {
   canonicalDomain,
   type EntityRule,
@@ -17,8 +17,6 @@ import { sortedMap } from "./sorted-map.ts";
 import { entitySelector } from "../item/selector.ts";
 
 const ACTIONS = { allow: "allow", deny: "deny", log: "log", pass: "next-tier" } as const;
-
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 function parsePorts(ports: readonly unknown[]): Port[] {
   return ports.map(parsePort).filter((port) => port !== undefined);

@@ -1,0 +1,8 @@
+/** Parses the JSON of an annotation. Returns undefined if it is malformed. */
+export function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
