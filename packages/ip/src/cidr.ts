@@ -28,7 +28,7 @@ export function parseCidr(text: string): Cidr | undefined {
   if (address === undefined) return undefined;
   // Reject CIDRs such as "::ffff:10.0.0.0/104", which would combine an IPv4 address with an IPv6 prefix length.
   if (slash >= 0 && address.family === 4 && text.includes(":")) return undefined;
-  if (slash < 0) return { family: address.family, words: address.words, prefixLength: maxPrefixLength(address.family) };
+  if (slash < 0) return cidrOf(address);
   const prefixLength = parseLength(text, slash + 1);
   if (prefixLength === undefined || prefixLength > maxPrefixLength(address.family)) return undefined;
   return { family: address.family, words: address.words, prefixLength };

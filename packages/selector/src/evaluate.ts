@@ -22,18 +22,12 @@ export function evaluateNode(node: SelectorNode, labels: LabelReader): boolean {
       return labels.get(node.label) === node.value;
     case Op.notEqual:
       return labels.get(node.label) !== node.value;
-    case Op.contains: {
-      const value = labels.get(node.label);
-      return value !== undefined && value.includes(node.value);
-    }
-    case Op.startsWith: {
-      const value = labels.get(node.label);
-      return value !== undefined && value.startsWith(node.value);
-    }
-    case Op.endsWith: {
-      const value = labels.get(node.label);
-      return value !== undefined && value.endsWith(node.value);
-    }
+    case Op.contains:
+      return labels.get(node.label)?.includes(node.value) === true;
+    case Op.startsWith:
+      return labels.get(node.label)?.startsWith(node.value) === true;
+    case Op.endsWith:
+      return labels.get(node.label)?.endsWith(node.value) === true;
     case Op.in: {
       const value = labels.get(node.label);
       return value !== undefined && node.values.has(value);

@@ -27,20 +27,6 @@ export function explainMismatch(selector: Selector, labels: LabelReader): readon
   return out;
 }
 
-/** Returns the label that a term reads, or `undefined` for constants and logical operators. */
-function labelOf(node: SelectorNode): string | undefined {
-  switch (node.op) {
-    case Op.all:
-    case Op.global:
-    case Op.and:
-    case Op.or:
-    case Op.not:
-      return undefined;
-    default:
-      return node.label;
-  }
-}
-
 /** Appends the mismatching terms under `node` to `out`. The node must evaluate to the opposite of `expected`. */
 function collect(node: SelectorNode, expected: boolean, labels: LabelReader, out: TermMismatch[]): void {
   if (node.op === Op.not) {
@@ -53,7 +39,7 @@ function collect(node: SelectorNode, expected: boolean, labels: LabelReader, out
     return;
   }
   const term = formatNode(node);
-  const label = labelOf(node);
+  const label = ("label" in node && node.label) || undefined;
   const actual = label === undefined ? undefined : labels.get(label);
   const state = label === undefined ? "" : `: ${label} is ${actual === undefined ? "missing" : JSON.stringify(actual)}`;
   out.push({ term, expected, label, actual, message: `${term} ${expected ? "does not hold" : "holds"}${state}` });

@@ -1,25 +1,18 @@
 import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "./node.ts";
 
-function writeQuoted(value: string, out: string[]): void {
-  const quote = value.includes('"') ? "'" : '"';
-  out.push(quote, value, quote);
-}
+const OPERATORS = {
+  [Op.equal]: " == ",
+  [Op.notEqual]: " != ",
+  [Op.contains]: " contains ",
+  [Op.startsWith]: " starts with ",
+  [Op.endsWith]: " ends with ",
+  [Op.in]: " in ",
+  [Op.notIn]: " not in ",
+};
 
-function writeValue(label: string, operator: string, value: string, out: string[]): void {
-  out.push(label, operator);
-  writeQuoted(value, out);
-}
-
-function writeSet(label: string, operator: string, values: ReadonlySet<string>, out: string[]): void {
-  out.push(label, operator, "{");
-  let isFirst = true;
-  for (const value of values) {
-    if (!isFirst) out.push(", ");
-    isFirst = false;
-    writeQuoted(value, out);
-  }
-  out.push("}");
+function quote(value: string): string {
+  return value.includes('"') ? `'${value}'` : `"${value}"`;
 }
 
 function writeGroup(operands: readonly SelectorNode[], joiner: string, out: string[]): void {
@@ -54,19 +47,16 @@ function writeNode(node: SelectorNode, out: string[]): void {
       out.push("has(", node.label, ")");
       return;
     case Op.equal:
-      return writeValue(node.label, " == ", node.value, out);
     case Op.notEqual:
-      return writeValue(node.label, " != ", node.value, out);
     case Op.contains:
-      return writeValue(node.label, " contains ", node.value, out);
     case Op.startsWith:
-      return writeValue(node.label, " starts with ", node.value, out);
     case Op.endsWith:
-      return writeValue(node.label, " ends with ", node.value, out);
+      out.push(node.label, OPERATORS[node.op], quote(node.value));
+      return;
     case Op.in:
-      return writeSet(node.label, " in ", node.values, out);
     case Op.notIn:
-      return writeSet(node.label, " not in ", node.values, out);
+      out.push(node.label, OPERATORS[node.op], "{", Array.from(node.values, quote).join(", "), "}");
+      return;
     case Op.and:
       return writeGroup(node.operands, " && ", out);
     case Op.or:

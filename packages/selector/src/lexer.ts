@@ -28,6 +28,15 @@ export const Token = {
 
 export type Token = (typeof Token)[keyof typeof Token];
 
+/** The operators of one or two words. Whitespace between the words is optional. */
+const OPERATOR_WORDS = [
+  [Token.in, "", "in"],
+  [Token.notIn, "not", "in"],
+  [Token.contains, "", "contains"],
+  [Token.startsWith, "starts", "with"],
+  [Token.endsWith, "ends", "with"],
+] as const;
+
 /** ASCII lookup table that is 1 for the characters allowed in label names: A-Z a-z 0-9 _ . / - */
 const LABEL_CHAR = new Uint8Array(128);
 for (const char of "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_./-")
@@ -174,29 +183,14 @@ export class Lexer {
   }
 
   #operatorWord(): Token {
-    const { start } = this;
-    let end = this.#word("in", start);
-    if (end > 0) return this.#consume(Token.in, end - start);
-    end = this.#twoWords("not", "in");
-    if (end > 0) return this.#consume(Token.notIn, end - start);
-    end = this.#word("contains", start);
-    if (end > 0) return this.#consume(Token.contains, end - start);
-    end = this.#twoWords("starts", "with");
-    if (end > 0) return this.#consume(Token.startsWith, end - start);
-    end = this.#twoWords("ends", "with");
-    if (end > 0) return this.#consume(Token.endsWith, end - start);
-    throw syntaxError(this.text, start, `an operator after label "${this.value}"`);
-  }
-
-  /** Returns the end offset of `word` if it occurs at `from` and ends at a word boundary, otherwise 0. */
-  #word(word: string, from: number): number {
-    const end = from + word.length;
-    return this.text.startsWith(word, from) && !isLabelChar(this.text.charCodeAt(end)) ? end : 0;
-  }
-
-  /** Matches a two-word operator with optional whitespace between the words. Returns its end offset, or 0. */
-  #twoWords(first: string, second: string): number {
-    if (!this.text.startsWith(first, this.start)) return 0;
-    return this.#word(second, this.#skipWhitespace(this.start + first.length));
+    const { text, start } = this;
+    for (const [token, first, last] of OPERATOR_WORDS) {
+      if (!text.startsWith(first, start)) continue;
+      const lastStart = this.#skipWhitespace(start + first.length);
+      const end = lastStart + last.length;
+      if (text.startsWith(last, lastStart) && !isLabelChar(text.charCodeAt(end)))
+        return this.#consume(token, end - start);
+    }
+    throw syntaxError(text, start, `an operator after label "${this.value}"`);
   }
 }

@@ -82,29 +82,8 @@ export type SelectorNode = ConstantNode | HasNode | ValueNode | SetNode | GroupN
 const NO_VALUES: ReadonlySet<string> = new Set();
 const NO_NODES: readonly SelectorNode[] = [];
 
-class NodeObject {
-  readonly op: Op;
-  readonly label: string;
-  readonly value: string;
-  readonly values: ReadonlySet<string>;
-  readonly operands: readonly SelectorNode[];
-  readonly depth: number;
-
-  constructor(
-    op: Op,
-    label: string,
-    value: string,
-    values: ReadonlySet<string>,
-    operands: readonly SelectorNode[],
-    depth: number,
-  ) {
-    this.op = op;
-    this.label = label;
-    this.value = value;
-    this.values = values;
-    this.operands = operands;
-    this.depth = depth;
-  }
+function createNode(op: Op, label = "", value = "", values = NO_VALUES, operands = NO_NODES, depth = 0): SelectorNode {
+  return { op, label, value, values, operands, depth } as SelectorNode;
 }
 
 /** Maximum length of a label name, in characters. */
@@ -147,32 +126,26 @@ function compareCodePoints(a: string, b: string): number {
   return a.length - b.length;
 }
 
-function sortedSet(values: Iterable<string>): ReadonlySet<string> {
-  const list = [...values];
-  if (list.length > 1) list.sort(compareCodePoints);
-  return new Set(list);
-}
-
 /** Creates the syntax tree node for `has(label)`. The caller must have validated the label. */
 export function parsedHas(label: string): SelectorNode {
-  return new NodeObject(Op.has, label, "", NO_VALUES, NO_NODES, 0) as HasNode;
+  return createNode(Op.has, label);
 }
 
 /** Creates a comparison node without validation. The caller must have validated the label and value. */
 export function parsedValue(op: ValueOp, label: string, value: string): SelectorNode {
-  return new NodeObject(op, label, value, NO_VALUES, NO_NODES, 0) as ValueNode;
+  return createNode(op, label, value);
 }
 
 /** Creates a set node without validation. The caller must have validated the label and values. */
 export function parsedSet(op: SetNode["op"], label: string, values: readonly string[]): SelectorNode {
-  return new NodeObject(op, label, "", sortedSet(values), NO_NODES, 0) as SetNode;
+  return createNode(op, label, "", new Set(values.toSorted(compareCodePoints)));
 }
 
 /** The shared `all()` node. */
-export const ALL: SelectorNode = new NodeObject(Op.all, "", "", NO_VALUES, NO_NODES, 0) as ConstantNode;
+export const ALL: SelectorNode = createNode(Op.all);
 
 /** The shared `global()` node. */
-export const GLOBAL: SelectorNode = new NodeObject(Op.global, "", "", NO_VALUES, NO_NODES, 0) as ConstantNode;
+export const GLOBAL: SelectorNode = createNode(Op.global);
 
 /** Creates a `has(label)` node. Throws SELECTOR_UNWRITABLE if the label name is invalid. */
 export function hasLabel(label: string): SelectorNode {
@@ -186,9 +159,7 @@ export function compareLabel(op: ValueOp, label: string, value: string): Selecto
 
 /** Creates an `in` or `not in` node. Throws SELECTOR_UNWRITABLE for an invalid label name or value. */
 export function labelInSet(op: SetNode["op"], label: string, values: Iterable<string>): SelectorNode {
-  const list = [...values];
-  for (const value of list) checkValue(value);
-  return parsedSet(op, checkLabel(label), list);
+  return parsedSet(op, checkLabel(label), Array.from(values, checkValue));
 }
 
 function group(op: GroupNode["op"], operands: readonly SelectorNode[]): SelectorNode {
@@ -196,7 +167,7 @@ function group(op: GroupNode["op"], operands: readonly SelectorNode[]): Selector
   if (operands.length === 1 && first !== undefined) return first;
   let depth = 0;
   for (const operand of operands) if (operand.depth > depth) depth = operand.depth;
-  return new NodeObject(op, "", "", NO_VALUES, operands, depth + 1) as GroupNode;
+  return createNode(op, "", "", NO_VALUES, operands, depth + 1);
 }
 
 /**
@@ -218,5 +189,5 @@ export function orNode(operands: readonly SelectorNode[]): SelectorNode {
 /** Negates a selector expression, canceling a double negation. */
 export function notNode(operand: SelectorNode): SelectorNode {
   if (operand.op === Op.not) return operand.operands[0];
-  return new NodeObject(Op.not, "", "", NO_VALUES, [operand], operand.depth) as unknown as NotNode;
+  return createNode(Op.not, "", "", NO_VALUES, [operand], operand.depth);
 }

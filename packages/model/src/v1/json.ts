@@ -1,4 +1,5 @@
 import { compareStrings } from "@bulrush/base";
+import { isObject } from "../v3/json-object.ts";
 import type { Key } from "./key.ts";
 import type { Value } from "./value.ts";
 
@@ -30,7 +31,7 @@ export function valueFromPlain(key: Key, plain: unknown): Value {
 }
 
 function toMap(plain: unknown): unknown {
-  return plain !== null && typeof plain === "object" && !Array.isArray(plain) ? new Map(Object.entries(plain)) : plain;
+  return isObject(plain) ? new Map(Object.entries(plain)) : plain;
 }
 
 function withMaps(plain: unknown): unknown {

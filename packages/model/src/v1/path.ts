@@ -84,7 +84,7 @@ export function formatKey(key: Key): string {
       return `/calico/resources/v3/projectcalico.org/${plural}/${name}`;
     }
     case "ServiceAddress":
-      return `/bulrush/v1/service-addresses/${key.cidr.replace("/", "-")}`;
+      return `/bulrush/v1/service-addresses/${cidrSegment(key.cidr)}`;
     case "PeerGroup":
       return `/bulrush/v1/peers/${key.name}`;
     case "Regrouping":

@@ -1,3 +1,4 @@
+import { addCount } from "@bulrush/base";
 import type { EndpointSliceResource } from "../v3/kubernetes-core.ts";
 import type { Policy } from "./value.ts";
 import { SERVICE_NAME_LABEL } from "./well-known.ts";
@@ -39,17 +40,10 @@ export class ServiceReferences {
    * first reference, and those that lost their last.
    */
   set(path: string, services: readonly string[]): { readonly added: string[]; readonly removed: string[] } {
-    const added = services.filter((service) => this.#count(service, 1) === 1);
-    const removed = this.of(path).filter((service) => this.#count(service, -1) === 0);
+    const added = services.filter((service) => addCount(this.#counts, service, 1) === 1);
+    const removed = this.of(path).filter((service) => addCount(this.#counts, service, -1) === 0);
     if (services.length === 0) this.#byPath.delete(path);
     else this.#byPath.set(path, services);
     return { added, removed };
-  }
-
-  #count(service: string, change: 1 | -1): number {
-    const count = (this.#counts.get(service) ?? 0) + change;
-    if (count === 0) this.#counts.delete(service);
-    else this.#counts.set(service, count);
-    return count;
   }
 }

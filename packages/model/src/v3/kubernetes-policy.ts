@@ -200,14 +200,11 @@ const clusterRuleFields = {
   action: required(oneOf("Accept", "Deny", "Pass")),
   protocols: list(clusterProtocol, maxItems(100)),
 };
-const ingressRule = strictObject({
-  ...clusterRuleFields,
-  from: required(list(clusterPeer(workloads), hasEntries, maxItems(100))),
-});
-const egressRule = strictObject(
-  { ...clusterRuleFields, to: required(list(egressPeer, hasEntries, maxItems(100))) },
-  domainNamesOnlyIn("Accept"),
-);
+const ingressPeers = required(list(clusterPeer(workloads), hasEntries, maxItems(100)));
+const egressPeers = required(list(egressPeer, hasEntries, maxItems(100)));
+const ingressRule = strictObject({ ...clusterRuleFields, from: ingressPeers });
+const egressRule = strictObject({ ...clusterRuleFields, to: egressPeers }, domainNamesOnlyIn("Accept"));
+
 /** An ingress or egress rule of a ClusterNetworkPolicy. */
 export type ClusterPolicyRule = Partial<Infer<typeof ingressRule> & Infer<typeof egressRule>>;
 
@@ -238,12 +235,10 @@ function adminPolicyFields(...actions: ("Allow" | "Deny" | "Pass")[]) {
     action: required(oneOf(...actions)),
     ports: list(adminPort, hasEntries, maxItems(100)),
   };
-  const from = required(list(clusterPeer(workloads), hasEntries, maxItems(100)));
-  const to = required(list(egressPeer, hasEntries, maxItems(100)));
   return {
     subject: required(subject),
-    ingress: list(strictObject({ ...rule, from }), maxItems(100)),
-    egress: list(strictObject({ ...rule, to }, domainNamesOnlyIn("Allow")), maxItems(100)),
+    ingress: list(strictObject({ ...rule, from: ingressPeers }), maxItems(100)),
+    egress: list(strictObject({ ...rule, to: egressPeers }, domainNamesOnlyIn("Allow")), maxItems(100)),
   };
 }
 
