@@ -25,15 +25,8 @@ export interface EncodeOptions {
 type AnyTable = MessageTable<SyncMessage>;
 
 const TABLES_BY_TYPE = MESSAGE_TABLES as unknown as Readonly<Record<string, AnyTable>>;
-const TABLES_BY_ID: ReadonlyMap<unknown, AnyTable> = new Map(
-  Object.values(TABLES_BY_TYPE).map((table) => [table.id, table]),
-);
-/** The array index of the `kvs` field, by message ID, for messages that carry KVs. */
-const KV_POSITIONS: ReadonlyMap<unknown, number> = new Map(
-  Object.values(TABLES_BY_TYPE).flatMap((table): [number, number][] => {
-    const index = Object.keys(table.fields).indexOf("kvs");
-    return index < 0 ? [] : [[table.id, index + 1]];
-  }),
+const TABLES_BY_ID = new Map<unknown, AnyTable & { readonly type: string }>(
+  Object.entries(TABLES_BY_TYPE).map(([type, table]) => [table.id, { ...table, type }]),
 );
 
 /**
@@ -94,20 +87,20 @@ export function decodeMessage(frame: Uint8Array, limits: DecodeLimits): SyncMess
     throw new ProtoError("PROTO_UNKNOWN_TYPE", `Unknown message number ${formatMessageId(items[0])}`);
   if (limits.from !== "either" && table.from !== limits.from)
     throw new ProtoError("PROTO_WRONG_DIRECTION", `A ${limits.from} must not send ${table.type} messages`);
-  const kvPosition = KV_POSITIONS.get(table.id);
-  if (kvPosition !== undefined) checkKVCount(items[kvPosition], limits.maxKVs, `${table.type}.kvs`);
+  const kvIndex = Object.keys(table.fields).indexOf("kvs");
+  if (kvIndex >= 0) checkKVCount(items[1 + kvIndex], limits.maxKVs, `${table.type}.kvs`);
   const fields = decodeFields(table.fields, items, 1, `${table.type}.`);
   return { type: table.type, ...fields } as SyncMessage;
 }
 
 /** Decodes a frame received from a client. Throws {@link ProtoError}. */
-export function decodeClientMessage(frame: Uint8Array, limits: DecodeLimits = CLIENT_MESSAGE_LIMITS): ClientMessage {
-  return decodeMessage(frame, { ...limits, from: "client" }) as ClientMessage;
+export function decodeClientMessage(frame: Uint8Array): ClientMessage {
+  return decodeMessage(frame, CLIENT_MESSAGE_LIMITS) as ClientMessage;
 }
 
 /** Decodes a frame received from a server. Throws {@link ProtoError}. */
-export function decodeServerMessage(frame: Uint8Array, limits: DecodeLimits = SERVER_MESSAGE_LIMITS): ServerMessage {
-  return decodeMessage(frame, { ...limits, from: "server" }) as ServerMessage;
+export function decodeServerMessage(frame: Uint8Array): ServerMessage {
+  return decodeMessage(frame, SERVER_MESSAGE_LIMITS) as ServerMessage;
 }
 
 function formatMessageId(raw: unknown): string {

@@ -13,10 +13,10 @@ const README = readFileSync(new URL("../../README.md", import.meta.url), "utf8")
 
 /** Describes the sync protocol's wire format, with one line per message type and field. */
 function describeMessages(): string {
-  return Object.values(MESSAGE_TABLES)
-    .sort((a, b) => a.id - b.id)
-    .flatMap((table) => [
-      `${table.id} ${table.type} from ${table.from}`,
+  return Object.entries(MESSAGE_TABLES)
+    .sort(([, a], [, b]) => a.id - b.id)
+    .flatMap(([message, table]) => [
+      `${table.id} ${message} from ${table.from}`,
       ...Object.entries(table.fields as Readonly<Record<string, FieldType<unknown>>>).map(
         ([name, type], index) => `  ${index + 1} ${name}: ${type.spec}`,
       ),

@@ -1,4 +1,5 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { hasCode } from "@bulrush/base";
 import { ProtoError } from "./errors.ts";
 import type { DecodeLimits } from "./limits.ts";
 
@@ -57,7 +58,7 @@ function decompressBody(body: Uint8Array, maxBodyBytes: number): Buffer {
       params: { [constants.ZSTD_d_windowLogMax]: MAX_WINDOW_LOG },
     });
   } catch (cause) {
-    if (cause instanceof Error && "code" in cause && cause.code === "ERR_BUFFER_TOO_LARGE")
+    if (hasCode(cause, "ERR_BUFFER_TOO_LARGE"))
       throw new ProtoError("PROTO_TOO_BIG", `The body decompresses to more than ${maxBodyBytes} bytes`, {
         cause,
         data: { limit: maxBodyBytes },

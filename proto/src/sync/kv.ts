@@ -6,7 +6,6 @@ import { isResourcePath, resourceFromWire, resourceToWire } from "./resource-map
 
 /** Update types, indexed by their number on the wire. */
 const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "deleted"];
-const UPDATE_TYPE_NUMBERS: Readonly<Record<UpdateType, number>> = { unknown: 0, new: 1, updated: 2, deleted: 3 };
 
 const MAX_PATH = 2048;
 const MAX_REVISION = 256;
@@ -39,7 +38,7 @@ function encodeKV(kv: KV): readonly unknown[] {
   if (path === "" || path.length > MAX_PATH) throw badField("path", `a string of length 1 to ${MAX_PATH}`, path);
   if (revision.length > MAX_REVISION) throw badField("revision", `a string of length 0 to ${MAX_REVISION}`, revision);
   const value = kv.value === undefined ? null : isResourcePath(kv.path) ? resourceToWire(kv.value) : kv.value;
-  return [kv.path, value, kv.revision, UPDATE_TYPE_NUMBERS[kv.updateType]];
+  return [kv.path, value, kv.revision, UPDATE_TYPES.indexOf(kv.updateType)];
 }
 
 function decodeKV(raw: unknown, field: string, index: number): KV {

@@ -273,12 +273,7 @@ export const GOODBYE_CODES = [
 export type GoodbyeCode = (typeof GOODBYE_CODES)[number];
 
 /** The message with which the server ends an established sync stream. */
-export interface Goodbye {
+export interface Goodbye extends Omit<Reject, "type" | "code"> {
   readonly type: "goodbye";
   readonly code: GoodbyeCode;
-  readonly reason: string;
-  /** The minimum delay before the client reconnects to this server. */
-  readonly retryAfterMs: number;
-  /** Alternative servers as "host:port". May be empty. */
-  readonly peers: readonly string[];
 }

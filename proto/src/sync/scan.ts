@@ -81,45 +81,33 @@ class Scanner {
       case 0xca: // float 32
       case 0xce: // uint 32
       case 0xd2: // int 32
-        this.#skip(4);
-        return;
+        return this.#skip(4);
       case 0xcb: // float 64
       case 0xcf: // uint 64
       case 0xd3: // int 64
-        this.#skip(8);
-        return;
+        return this.#skip(8);
       case 0xcc: // uint 8
       case 0xd0: // int 8
-        this.#skip(1);
-        return;
+        return this.#skip(1);
       case 0xcd: // uint 16
       case 0xd1: // int 16
-        this.#skip(2);
-        return;
+        return this.#skip(2);
       case 0xd4: // fixext 1
-        this.#scanExtension();
-        return;
+        return this.#scanExtension();
       case 0xd9: // str 8
-        this.#skip(this.#readUint(1));
-        return;
+        return this.#skip(this.#readUint(1));
       case 0xda: // str 16
-        this.#skip(this.#readUint(2));
-        return;
+        return this.#skip(this.#readUint(2));
       case 0xdb: // str 32
-        this.#skip(this.#readUint(4));
-        return;
+        return this.#skip(this.#readUint(4));
       case 0xdc: // array 16
-        this.#openContainer(ITEMS, this.#readUint(2));
-        return;
+        return this.#openContainer(ITEMS, this.#readUint(2));
       case 0xdd: // array 32
-        this.#openContainer(ITEMS, this.#readUint(4));
-        return;
+        return this.#openContainer(ITEMS, this.#readUint(4));
       case 0xde: // map 16
-        this.#openContainer(MAP, this.#readUint(2) * 2);
-        return;
+        return this.#openContainer(MAP, this.#readUint(2) * 2);
       case 0xdf: // map 32
-        this.#openContainer(MAP, this.#readUint(4) * 2);
-        return;
+        return this.#openContainer(MAP, this.#readUint(4) * 2);
       default:
         throw this.#malformed(`Unsupported MessagePack token 0x${token.toString(16)}`);
     }

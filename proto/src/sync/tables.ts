@@ -33,7 +33,6 @@ import { NODE_REPORT_LIMITS } from "./reports.ts";
  * append new fields as optional ones.
  */
 export interface MessageTable<M extends SyncMessage> {
-  readonly type: M["type"];
   /** The message number on the wire. Never reuse it for another message. */
   readonly id: number;
   readonly from: "client" | "server";
@@ -96,7 +95,6 @@ const closeDetails = {
 
 export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: MessageTable<M> } = {
   hello: {
-    type: "hello",
     id: 1,
     from: "client",
     fields: {
@@ -113,14 +111,8 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       addressesSinceMs: optional(milliseconds()),
     },
   },
-  pong: {
-    type: "pong",
-    id: 2,
-    from: "client",
-    fields: { pingSentAtMs: milliseconds() },
-  },
+  pong: { id: 2, from: "client", fields: { pingSentAtMs: milliseconds() } },
   ack: {
-    type: "ack",
     id: 3,
     from: "client",
     fields: {
@@ -136,7 +128,6 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     },
   },
   "node-report": {
-    type: "node-report",
     id: 4,
     from: "client",
     fields: {
@@ -151,32 +142,11 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       bgp: optional(bgp),
     },
   },
-  "flow-report": {
-    type: "flow-report",
-    id: 5,
-    from: "client",
-    fields: {},
-  },
-  scope: {
-    type: "scope",
-    id: 6,
-    from: "client",
-    fields: { scope },
-  },
-  "name-request": {
-    type: "name-request",
-    id: 7,
-    from: "client",
-    fields: { id: uint(), lookups: list(lookup, FLOW_LIMITS.lookups) },
-  },
-  "flow-page": {
-    type: "flow-page",
-    id: 8,
-    from: "client",
-    fields: { id: uint(), text: text(0, FLOW_LIMITS.page), isLast: boolean },
-  },
+  "flow-report": { id: 5, from: "client", fields: {} },
+  scope: { id: 6, from: "client", fields: { scope } },
+  "name-request": { id: 7, from: "client", fields: { id: uint(), lookups: list(lookup, FLOW_LIMITS.lookups) } },
+  "flow-page": { id: 8, from: "client", fields: { id: uint(), text: text(0, FLOW_LIMITS.page), isLast: boolean } },
   welcome: {
-    type: "welcome",
     id: 16,
     from: "server",
     fields: {
@@ -194,20 +164,9 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       scoped: optional(boolean),
     },
   },
-  snapshot: {
-    type: "snapshot",
-    id: 17,
-    from: "server",
-    fields: { kvs: kvList },
-  },
-  "snapshot-end": {
-    type: "snapshot-end",
-    id: 18,
-    from: "server",
-    fields: { sequence: uint(), count: uint() },
-  },
+  snapshot: { id: 17, from: "server", fields: { kvs: kvList } },
+  "snapshot-end": { id: 18, from: "server", fields: { sequence: uint(), count: uint() } },
   delta: {
-    type: "delta",
     id: 19,
     from: "server",
     fields: {
@@ -219,13 +178,11 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
     },
   },
   status: {
-    type: "status",
     id: 20,
     from: "server",
     fields: { sequence: uint(), status: oneOf(["wait-for-ready", "resync", "in-sync"]) },
   },
   ping: {
-    type: "ping",
     id: 21,
     from: "server",
     fields: {
@@ -235,28 +192,12 @@ export const MESSAGE_TABLES: { readonly [M in SyncMessage as M["type"]]: Message
       staleSinceMs: optional(milliseconds()),
     },
   },
-  reject: {
-    type: "reject",
-    id: 22,
-    from: "server",
-    fields: { code: openOneOf(REJECT_CODES, "internal"), ...closeDetails },
-  },
-  goodbye: {
-    type: "goodbye",
-    id: 23,
-    from: "server",
-    fields: { code: openOneOf(GOODBYE_CODES, "internal"), ...closeDetails },
-  },
+  reject: { id: 22, from: "server", fields: { code: openOneOf(REJECT_CODES, "internal"), ...closeDetails } },
+  goodbye: { id: 23, from: "server", fields: { code: openOneOf(GOODBYE_CODES, "internal"), ...closeDetails } },
   "name-reply": {
-    type: "name-reply",
     id: 24,
     from: "server",
     fields: { id: uint(), names: list(text(0, FLOW_LIMITS.line), FLOW_LIMITS.lookups) },
   },
-  "flow-request": {
-    type: "flow-request",
-    id: 25,
-    from: "server",
-    fields: { id: uint(), query: optional(text(0, FLOW_LIMITS.line)) },
-  },
+  "flow-request": { id: 25, from: "server", fields: { id: uint(), query: optional(text(0, FLOW_LIMITS.line)) } },
 };

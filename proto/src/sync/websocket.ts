@@ -6,20 +6,15 @@ export function websocketHeaderBytes(length: number): 2 | 4 | 10 {
   return length < 126 ? 2 : length < 65_536 ? 4 : 10;
 }
 
-/** Writes the WebSocket header for a `length`-byte message at the start of `target` and returns the header size. */
-export function writeWebsocketHeader(target: Buffer, length: number): number {
+/** Writes the WebSocket header for a `length`-byte message at the start of `target`. */
+export function writeWebsocketHeader(target: Buffer, length: number): void {
   target[0] = FIN_BINARY;
-  if (length < 126) {
-    target[1] = length;
-    return 2;
-  }
-  if (length < 65_536) {
+  if (length < 126) target[1] = length;
+  else if (length < 65_536) {
     target[1] = 126;
     target.writeUInt16BE(length, 2);
-    return 4;
+  } else {
+    target[1] = 127;
+    target.writeBigUInt64BE(BigInt(length), 2);
   }
-  target[1] = 127;
-  target.writeUInt32BE(Math.floor(length / 0x1_0000_0000), 2);
-  target.writeUInt32BE(length % 0x1_0000_0000, 6);
-  return 10;
 }
