@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { canonicalCidr } from "@bulrush/ip";
+import type { JsonObject } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 import type { ServerAddress } from "@bulrush/sync-client";
 import { render } from "./config/render.ts";
 import type { Context } from "./context.ts";
-import { fieldsOf, readFields } from "./json.ts";
+import { fieldsOf, readFields, writeFields } from "./json.ts";
 import { Readiness } from "./readiness.ts";
 import type { Router } from "./router.ts";
 import type { Secrets } from "./secrets.ts";
@@ -16,8 +17,8 @@ import type { Stream } from "./stream.ts";
 
 /** BIRD's reply grows with the number of sessions, so a large mesh is polled less often. */
 const POLL = { minMs: 1000, perSessionMs: 10 };
-/** BIRD starts after this process, so its absence is not logged at first. */
-const BIRD_START_MS = 30_000;
+/** BIRD and the agent can start after this process, so their absence is expected at first. */
+const START_MS = 30_000;
 
 interface ControllerOptions extends Context {
   readonly stream: Stream;
@@ -27,6 +28,8 @@ interface ControllerOptions extends Context {
   readonly problems: () => readonly string[];
   /** The agent's StateDir, or "". */
   readonly stateDirectory: string;
+  /** Tells the next pod which sessions were established. */
+  readonly sessionsFile: string;
 }
 
 function attachedSubnets(): Set<string> {
@@ -38,7 +41,12 @@ function attachedSubnets(): Set<string> {
 export class Controller {
   readonly #options: ControllerOptions;
   readonly #health: HealthReporter;
-  readonly #readiness = new Readiness();
+  readonly #readiness: Readiness;
+  readonly #startsUntilMs: number;
+  #savedSessions: ReadonlySet<string> | undefined;
+  #saveError: string | undefined;
+  /** The last list that could be read from the agent's file. */
+  #agentServers: JsonObject[] | undefined;
   #typhas: readonly string[] = [];
   #protected: readonly string[] = [];
   #subnets = attachedSubnets();
@@ -49,8 +57,21 @@ export class Controller {
 
   constructor(options: ControllerOptions) {
     this.#options = options;
-    this.#quietUntilMs = options.clock.monotonicMs() + BIRD_START_MS;
+    this.#readiness = new Readiness([readFields(options.sessionsFile)["established"] ?? []].flat().map(String));
+    this.#startsUntilMs = options.clock.monotonicMs() + START_MS;
+    this.#quietUntilMs = this.#startsUntilMs;
     this.#health = options.health.register("BGP", { timeoutMs: 120_000 });
+  }
+
+  problems(): string[] {
+    const { clock, stateDirectory } = this.#options;
+    const problems = this.#saveError === undefined ? [] : [this.#saveError];
+    if (this.#agentServers === undefined && clock.monotonicMs() >= this.#startsUntilMs)
+      problems.push(
+        `Cannot read the agent's servers.json in "${stateDirectory}", so a peer can divert traffic to the API server. ` +
+          "Check that the agent runs with this StateDir.",
+      );
+    return problems;
   }
 
   invalidate(): void {
@@ -72,8 +93,9 @@ export class Controller {
     if (clock.monotonicMs() < this.#pollAtMs) return;
     await router.observe();
     await router.configure();
-    this.#report();
     this.#updateProtected();
+    this.#report();
+    await this.#saveSessions();
     const subnets = attachedSubnets();
     if (!isDeepStrictEqual(subnets, this.#subnets)) this.invalidate();
     this.#subnets = subnets;
@@ -106,7 +128,8 @@ export class Controller {
   #updateProtected(): void {
     const { stateDirectory } = this.#options;
     const saved = stateDirectory === "" ? [] : readFields(join(stateDirectory, "servers.json"))["servers"];
-    const servers = [saved].flat().map(fieldsOf);
+    if (Array.isArray(saved)) this.#agentServers = saved.map(fieldsOf);
+    const servers = this.#agentServers ?? [];
     const addresses = new Set([...this.#typhas, ...servers.map(({ address }) => String(address))]);
     // These are reached through the routes of pod and Service ranges.
     for (const { address, kind } of servers)
@@ -115,6 +138,18 @@ export class Controller {
     if (isDeepStrictEqual(sorted, this.#protected)) return;
     this.#protected = sorted;
     this.invalidate();
+  }
+
+  async #saveSessions(): Promise<void> {
+    const { established } = this.#readiness;
+    if (isDeepStrictEqual(established, this.#savedSessions)) return;
+    try {
+      await writeFields(this.#options.sessionsFile, { established: [...established] });
+      this.#savedSessions = established;
+      this.#saveError = undefined;
+    } catch (error) {
+      this.#saveError = `Cannot save the list of established sessions: ${messageOf(error)}`;
+    }
   }
 
   #report(): void {

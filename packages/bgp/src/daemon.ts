@@ -80,9 +80,10 @@ export function runDaemon(env: Env): Promise<number> {
   const file = join(directory, "passwords.json");
   const secrets = new Secrets({ ...context, namespace: config.TyphaK8sNamespace, file, onChange });
   const statusWriter = new NodeStatusWriter(context, bird);
-  const problems = (): string[] => [router, secrets, statusWriter].flatMap((part) => part.problems());
+  const problems = (): string[] => [router, secrets, statusWriter, controller].flatMap((part) => part.problems());
   const health = new HealthAggregator(clock);
-  const parts = { stream, router, secrets, problems, health, stateDirectory: config.StateDir };
+  const sessionsFile = join(directory, "sessions.json");
+  const parts = { stream, router, secrets, problems, health, sessionsFile, stateDirectory: config.StateDir };
   const controller: Controller = new Controller({ ...context, ...parts });
 
   if (config.HealthEnabled) serveHealth({ health, host: config.HealthHost, port: config.HealthPort, clock, logger });

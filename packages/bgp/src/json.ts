@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
 import { isObject, type JsonObject } from "@bulrush/model";
 
 /** Returns an object's fields, or none for any other value. */
@@ -13,4 +14,10 @@ export function readFields(file: string): JsonObject {
   } catch {
     return {};
   }
+}
+
+/** Replaces a JSON file atomically. Only its owner can read it. */
+export async function writeFields(file: string, fields: JsonObject): Promise<void> {
+  await writeFile(`${file}.new`, JSON.stringify(fields), { mode: 0o600 });
+  await rename(`${file}.new`, file);
 }

@@ -1,6 +1,6 @@
 import { type BirdState, isEstablished, isSameProcess } from "./bird/replies.ts";
 
-/** How long after BIRD's start a session that is down delays readiness. */
+/** How long after BIRD's start a session that was already down delays readiness. */
 const SESSION_WAIT_MS = 30_000;
 /** BIRD starts to advertise when recovery ends, and does not show when it has finished. */
 const ADVERTISE_MS = 1000;
@@ -11,6 +11,12 @@ const ADVERTISE_MS = 1000;
  */
 export class Readiness {
   #run: { readonly first: BirdState; readonly sinceMs: number; convergedAtMs?: number } | undefined;
+  /** The names of the sessions that were established when the node was last ready. They must come back. */
+  established: ReadonlySet<string>;
+
+  constructor(established: Iterable<string>) {
+    this.established = new Set(established);
+  }
 
   /** Returns what the node is waiting for, or undefined if it is ready. `state` is undefined if BIRD does not answer. */
   waitingFor(state: BirdState | undefined, nowMs: number): string | undefined {
@@ -18,10 +24,14 @@ export class Readiness {
     if (this.#run === undefined || !isSameProcess(state, this.#run.first)) this.#run = { first: state, sinceMs: nowMs };
     const run = this.#run;
     if (state.isRecovering) return "graceful restart recovery";
-    const down = state.sessions.find((session) => !isEstablished(session));
-    if (down !== undefined && run.convergedAtMs === undefined && nowMs - run.sinceMs < SESSION_WAIT_MS)
-      return `the session with ${down.address}`;
-    run.convergedAtMs ??= nowMs;
+    if (run.convergedAtMs === undefined) {
+      const down = state.sessions.filter((session) => !isEstablished(session));
+      const lost = down.find(({ name }) => this.established.has(name));
+      if (lost) return `the session with ${lost.address}, which was established before the restart`;
+      if (down[0] && nowMs - run.sinceMs < SESSION_WAIT_MS) return `the session with ${down[0].address}`;
+      run.convergedAtMs = nowMs;
+    }
+    this.established = new Set(state.sessions.filter(isEstablished).map(({ name }) => name));
     return nowMs - run.convergedAtMs < ADVERTISE_MS ? "BIRD to advertise its routes" : undefined;
   }
 }

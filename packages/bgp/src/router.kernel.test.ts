@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { must } from "@bulrush/base";
@@ -60,6 +61,21 @@ kernelTests(import.meta.filename, () => {
     });
   }
 
+  test("starts a session once another program has released the BGP port", async (t) => {
+    const { router, configure, start } = setUp(t);
+    const untilSession = (pattern: RegExp) =>
+      waitFor(() => router.observe().then(() => assert.match(JSON.stringify(router.state?.sessions), pattern)), {
+        timeoutMs: 10_000,
+      });
+    const other = createServer().listen(179, "0.0.0.0").unref();
+    await once(other, "listening");
+    await configure(GOOD);
+    await start();
+    await untilSession(/No listening socket/);
+    other.close();
+    await untilSession(/"state":"(Active|Connect)"/);
+  });
+
   test("lists each next hop of the best and the other routes, up to a limit", async (t) => {
     const { bird, configure, start } = setUp(t);
     await configure(GOOD);
@@ -75,9 +91,20 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(await bird.routes(6, 10), []);
   });
 
+  test("readiness waits without a limit for a session that worked before the restart", async (t) => {
+    const { router, configure, start } = setUp(t);
+    const readiness = new Readiness(["absent"]);
+    await configure(GOOD);
+    await start();
+    const state = must(router.state, "BIRD's state");
+    for (const nowMs of [0, 60_000, 3_600_000])
+      assert.match(readiness.waitingFor(state, nowMs) ?? "", /192.0.2.2, which was established/);
+    assert.equal(readiness.waitingFor({ ...state, sessions: [] }, 3_600_000), "BIRD to advertise its routes");
+  });
+
   test("readiness waits 30 s for a dead peer, and for recovery after a restart", async (t) => {
     const { router, configure, start } = setUp(t);
-    const readiness = new Readiness();
+    const readiness = new Readiness([]);
     await configure(GOOD);
     const stop = await start();
     const first = must(router.state, "BIRD's state");

@@ -1,10 +1,9 @@
-import { rename, writeFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
 import { listPages, openWatch } from "@bulrush/kube";
 import type { JsonObject } from "@bulrush/model";
 import type { Context } from "./context.ts";
-import { fieldsOf, readFields } from "./json.ts";
+import { fieldsOf, readFields, writeFields } from "./json.ts";
 
 const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
 /** How long the first read of a Secret may delay a new configuration. */
@@ -67,8 +66,7 @@ export class Secrets {
     }
     if (awaited.size > 0) return undefined;
     if (!isDeepStrictEqual(used, this.#saved)) {
-      await writeFile(`${file}.new`, JSON.stringify(used), { mode: 0o600 });
-      await rename(`${file}.new`, file);
+      await writeFields(file, used);
       this.#saved = used;
     }
     return result;

@@ -14,6 +14,7 @@ import { CRDS, REPOSITORY } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 
 const CONFIG = "/run/bulrush/bgp/bird.conf";
+const SERVERS = '{"servers": [{"address": "203.0.113.9", "kind": "host"}]}';
 const sh = (script: string): string => execFileSync("sh", ["-ec", script], { encoding: "utf8" });
 const get = async (port: number, path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
 const isReady = async () => (await fetch("http://127.0.0.1:9089/readiness")).ok;
@@ -107,8 +108,9 @@ kernelTests(import.meta.filename, () => {
 
     await t.test("drops a route to one of the agent's servers", async () => {
       assert.match(sh("ip route"), /203.0.113.9/);
-      writeFileSync(join(directory, "servers.json"), '{"servers": [{"address": "203.0.113.9", "kind": "host"}]}');
+      writeFileSync(join(directory, "servers.json"), SERVERS);
       await until(() => assert.doesNotMatch(sh("ip route"), /203.0.113.9/));
+      writeFileSync(join(directory, "servers.json"), "{");
     });
 
     await t.test("answers only this node's CalicoNodeStatus, with the requested classes", async () => {
@@ -139,6 +141,11 @@ kernelTests(import.meta.filename, () => {
       await untilMatch(advertised, /10.65.1.0/);
     });
 
+    await t.test("keeps protecting a server after the agent's file became unreadable", () => {
+      assert.match(readFileSync(CONFIG, "utf8"), /203.0.113.9/);
+      writeFileSync(join(directory, "servers.json"), SERVERS);
+    });
+
     await t.test("keeps routes and passwords through a restart without the API server", async () => {
       await kube.apiserver.kill();
       const before = readFileSync(CONFIG, "utf8");
@@ -153,6 +160,15 @@ kernelTests(import.meta.filename, () => {
       assert.match(readFileSync(logFile, "utf8"), /Graceful restart done/);
       assert.equal(readFileSync(CONFIG, "utf8"), before);
       assert.doesNotMatch(await report(), /hunter/);
+    });
+
+    await t.test("stays unready until a session that worked before the restart is back", async () => {
+      await Promise.all([daemon.stop(), bird.stop()]);
+      sh("birdc -s /run/router.ctl disable bgp1");
+      [daemon, bird] = [startDaemon(), startBird()];
+      await untilMatch(() => get(9089, "/readiness"), /192.0.2.254, which was established before the restart/);
+      sh("birdc -s /run/router.ctl enable bgp1");
+      await until(isReady);
     });
 
     await t.test("restores the session after a restart without Typha", async () => {
