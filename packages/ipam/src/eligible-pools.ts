@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { type Cidr, parseCidr } from "@bulrush/ip";
+import { type Cidr, parseCidr, maxPrefixLength } from "@bulrush/ip";
 import { isObject, type NodeResource, type Resource } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import { type TunnelKind, tunnelDescriptor } from "./tunnel-kind.ts";
@@ -17,7 +17,7 @@ export function parsePool({ metadata, spec }: Resource): AddressPool | undefined
   if (!isObject(spec) || typeof spec["cidr"] !== "string") return undefined;
   const cidr = parseCidr(spec["cidr"]);
   if (cidr === undefined) return undefined;
-  const max = cidr.family === 4 ? 32 : 128;
+  const max = maxPrefixLength(cidr.family);
   const { blockSize = cidr.family === 4 ? 26 : 122 } = spec;
   if (typeof blockSize !== "number" || !Number.isInteger(blockSize)) return undefined;
   // A block of more than 65,536 addresses would take megabytes to store.

@@ -9,7 +9,7 @@ export interface IpamSettings {
   readonly strictAffinity: boolean;
   /** If true, nodes claim new blocks as needed. Defaults to true. */
   readonly autoAllocate: boolean;
-  /** Maximum number of blocks per node, or 0 for no limit. Defaults to 20. */
+  /** Maximum number of blocks that a node has in the eligible pools. As in Calico, unset or 0 means 20. */
   readonly maxBlocksPerHost: number;
   /** Time before a released address can be reused. Defaults to 0. */
   readonly cooldownSeconds: number;
@@ -22,14 +22,14 @@ const CONFIG_KINDS = ["IPAMConfiguration", "IPAMConfig"] as const;
 
 export async function readIpamSettings(context: IpamContext): Promise<IpamSettings> {
   const spec = await readConfigSpec(context);
-  const nonNegativeOr = (value: unknown, fallback: number): number =>
-    typeof value === "number" && value >= 0 ? value : fallback;
+  const positiveOr = (value: unknown, fallback: number): number =>
+    typeof value === "number" && value > 0 ? value : fallback;
   const reservations = await listAll(context, "IPReservation");
   return {
     strictAffinity: spec["strictAffinity"] === true,
     autoAllocate: spec["autoAllocateBlocks"] !== false,
-    maxBlocksPerHost: nonNegativeOr(spec["maxBlocksPerHost"], 20),
-    cooldownSeconds: nonNegativeOr(spec["ipCooldownSeconds"], 0),
+    maxBlocksPerHost: positiveOr(spec["maxBlocksPerHost"], 20),
+    cooldownSeconds: positiveOr(spec["ipCooldownSeconds"], 0),
     reserved: reservations.flatMap(({ resource }) => parseReservedCidrs(resource.spec)),
   };
 }

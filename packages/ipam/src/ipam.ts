@@ -8,6 +8,7 @@ import {
   formatAddress,
   formatCidr,
   maskCidr,
+  maxPrefixLength,
   parseCidr,
 } from "@bulrush/ip";
 import { sameValue } from "@bulrush/model";
@@ -41,7 +42,7 @@ import type { IpamSettings } from "./ipam-settings.ts";
  * Returns the CIDR of the IPAM block that contains an address. If the address is in no IP pool, searches the existing
  * blocks.
  */
-export async function findBlockCidr(
+async function findBlockCidr(
   context: IpamContext,
   pools: readonly AddressPool[],
   address: Address,
@@ -52,19 +53,27 @@ export async function findBlockCidr(
   return block && formatCidr(block.cidr);
 }
 
-/** Returns the assignment of an address in the block with CIDR `network`, or undefined if it is unassigned. */
-export async function lookUpAddress(
-  context: IpamContext,
-  network: string,
-  address: Address,
-): Promise<Assignment | undefined> {
-  const parsed = await getBlock(context, network);
-  return parsed && assignmentIn(parsed, address);
+/** An assigned address, as it was when its block was read. */
+export interface Allocation {
+  readonly address: Address;
+  /** The CIDR of the block. */
+  readonly network: string;
+  readonly observed: Assignment;
 }
 
-function assignmentIn(parsed: ParsedBlock, address: Address): Assignment | undefined {
+/** Returns the allocation of an address, or undefined if it is unassigned. */
+export async function findAllocation(
+  context: IpamContext,
+  pools: readonly AddressPool[],
+  address: Address,
+): Promise<Allocation | undefined> {
+  const network = await findBlockCidr(context, pools, address);
+  if (network === undefined) return undefined;
+  const parsed = await getBlock(context, network);
+  if (parsed === undefined) return undefined;
   const ordinal = ordinalOf(parsed, address);
-  return ordinal === undefined ? undefined : assignmentAt(parsed, ordinal);
+  const observed = ordinal === undefined ? undefined : assignmentAt(parsed, ordinal);
+  return observed && { address, network, observed };
 }
 
 export interface AssignRequest {
@@ -89,8 +98,7 @@ export async function assignAddress(context: IpamContext, request: AssignRequest
     const address = await assignFromBlock(context, network, request);
     if (address !== undefined) return address;
   }
-  const isBelowBlockLimit = settings.maxBlocksPerHost === 0 || affineCidrs.length < settings.maxBlocksPerHost;
-  if (settings.autoAllocate && isBelowBlockLimit) {
+  if (settings.autoAllocate && eligibleCidrs.length < settings.maxBlocksPerHost) {
     for (const network of unclaimedNetworks(request, await listBlocks(context))) {
       if (!(await claimBlock(context, node, network))) continue;
       const address = await assignFromBlock(context, network, request);
@@ -136,13 +144,20 @@ function* unclaimedNetworks(
     const existingCidrs = new Set(inPool.map((block) => formatCidr(block.cidr)));
     const otherSizeBlocks = inPool.filter((block) => block.cidr.prefixLength !== blockSize);
     const count = 1n << BigInt(blockSize - cidr.prefixLength);
-    const size = 1n << BigInt((cidr.family === 4 ? 32 : 128) - blockSize);
+    const size = 1n << BigInt(maxPrefixLength(cidr.family) - blockSize);
     for (let i = 0n; i < count && attempts < MAX_IPAM_ATTEMPTS; i++) {
-      const network: Cidr = { ...addressAtOffset(cidr, ((start + i) % count) * size), prefixLength: blockSize };
+      const index = (start + i) % count;
+      const network: Cidr = { ...addressAtOffset(cidr, index * size), prefixLength: blockSize };
+      const reservation = settings.reserved.find((reserved) => containsCidr(reserved, network));
+      if (reservation !== undefined) {
+        // Skip to its last block, because an IPv6 reservation has too many blocks to visit.
+        const span = 1n << BigInt(blockSize - reservation.prefixLength);
+        i += span - 1n - (index % span);
+        continue;
+      }
       const isUnavailable =
         existingCidrs.has(formatCidr(network)) ||
-        otherSizeBlocks.some((block) => containsCidr(block.cidr, network) || containsCidr(network, block.cidr)) ||
-        settings.reserved.some((reserved) => containsCidr(reserved, network));
+        otherSizeBlocks.some((block) => containsCidr(block.cidr, network) || containsCidr(network, block.cidr));
       if (isUnavailable) continue;
       attempts++;
       yield formatCidr(network);
@@ -186,9 +201,8 @@ async function assignFromBlock(
 /** Transfers an address to `owner`. Returns false if the address's assignment no longer equals `observed`. */
 export async function claimAddress(
   context: IpamContext,
-  network: string,
-  address: Address,
-  { owner, observed }: { readonly owner: Owner; readonly observed: Assignment },
+  { address, network, observed }: Allocation,
+  owner: Owner,
 ): Promise<boolean> {
   const isCounted = observed.handle === owner.handle;
   if (!isCounted) await adjustHandleCount(context, owner.handle, network, 1);
@@ -216,9 +230,8 @@ export function releaseHandle(context: IpamContext, handle: string, settings: Ip
 /** Releases an address if its assignment still equals `observed`. */
 export async function releaseAddress(
   context: IpamContext,
-  network: string,
-  address: Address,
-  { observed, settings }: { readonly observed: Assignment; readonly settings: IpamSettings },
+  { address, network, observed }: Allocation,
+  settings: IpamSettings,
 ): Promise<void> {
   const isReleased = await updateBlock(context, network, (parsed) => {
     const ordinal = ordinalOf(parsed, address);

@@ -210,6 +210,42 @@ test("does not claim more than maxBlocksPerHost blocks", async () => {
   await assert.rejects(reconcile(writer), { message: "Cannot assign an address: no free addresses in IP pools: p" });
 });
 
+test("does not count the blocks of another IP family toward maxBlocksPerHost", async () => {
+  const writer = createWriter({
+    others: [
+      resource("IPPool", "v6", { cidr: "fd00::/122", vxlanMode: "Always" }),
+      resource("IPAMConfig", "default", { strictAffinity: true, maxBlocksPerHost: 1 }),
+    ],
+  });
+  await reconcile(writer);
+  assert.equal(nodeSpec(writer)?.ipv6VXLANTunnelAddr, "fd00::");
+});
+
+test("finds the unreserved half of a large IPv6 pool", async () => {
+  for (const [reserved, expected] of [
+    ["fd00::/49", /^fd00:0:0:[89a-f]\w{3}:/],
+    ["fd00:0:0:8000::/49", /^fd00:(:|0:0:[1-7]?\w{1,3}:)/],
+  ] as const) {
+    const writer = createWriter({
+      pool: { cidr: "fd00::/48", blockSize: 122, vxlanMode: "Always" },
+      others: [resource("IPReservation", "r", { reservedCIDRs: [reserved] })],
+    });
+    await reconcile(writer);
+    assert.match(nodeSpec(writer)?.ipv6VXLANTunnelAddr ?? "", expected);
+  }
+});
+
+test("keeps a reclaimed address when another device gets no address", async () => {
+  const writer = createWriter({
+    node: { bgp: { ipv4IPIPTunnelAddr: ADDRESS } },
+    pool: { vxlanMode: "Always" },
+    blocks: [withOwner(EMPTY_BLOCK, 0, { handle: "", attributes: {} })],
+    others: [AFFINITY, resource("IPReservation", "r", { reservedCIDRs: ["10.0.0.0/8"] })],
+  });
+  await assert.rejects(reconcile(writer), /no free addresses/);
+  assert.deepEqual((await blocksIn(writer)).flatMap(allocationsOf), [[0, IPIP.handle, IPIP.attributes]]);
+});
+
 test("reserved addresses are never assigned", async () => {
   const writer = createWriter({
     blocks: [EMPTY_BLOCK],

@@ -1,9 +1,9 @@
 import { DatastoreError, type DatastoreWriter } from "@bulrush/datastore";
-import { type Address, parseAddress } from "@bulrush/ip";
+import { parseAddress } from "@bulrush/ip";
 import { isObject, type NodeResource, sameValue } from "@bulrush/model";
-import type { Assignment, Owner } from "./block.ts";
+import type { Owner } from "./block.ts";
 import { parsePool, type AddressPool, eligiblePools } from "./eligible-pools.ts";
-import { assignAddress, findBlockCidr, claimAddress, lookUpAddress, releaseAddress, releaseHandle } from "./ipam.ts";
+import { assignAddress, claimAddress, releaseAddress, releaseHandle, findAllocation, type Allocation } from "./ipam.ts";
 import { calicoId, type IpamContext, listAll, retryOnConflict } from "./ipam-records.ts";
 import { type IpamSettings, readIpamSettings } from "./ipam-settings.ts";
 import { planTunnelAddress, type TunnelPlan } from "./plan-tunnel-address.ts";
@@ -65,7 +65,7 @@ export async function reconcileTunnelAddresses(
   try {
     for (const kind of TUNNEL_KINDS) {
       const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools, options);
-      const device = await readDevice(context, { kind, node, eligible, allPools });
+      const device = await readDevice(context, kind, node, eligible, allPools);
       const planContext = { context, node: name, device, settings, assigned };
       const after = dryRun ? expectedAfter(device) : await executePlan(planContext);
       results.push({ kind, plan: device.plan, before: device.before, after });
@@ -94,33 +94,28 @@ interface Device {
   readonly eligible: readonly AddressPool[];
   readonly before: string;
   /** The IPAM allocation of the device's current address, or undefined if the address is unassigned. */
-  readonly allocation:
-    | { readonly address: Address; readonly network: string; readonly observed: Assignment }
-    | undefined;
+  readonly allocation: Allocation | undefined;
   readonly plan: TunnelPlan;
 }
 
 async function readDevice(
   context: IpamContext,
-  {
-    kind,
-    node,
-    eligible,
-    allPools,
-  }: {
-    readonly kind: TunnelKind;
-    readonly node: NodeResource;
-    readonly eligible: readonly AddressPool[];
-    readonly allPools: readonly AddressPool[];
-  },
+  kind: TunnelKind,
+  node: NodeResource,
+  eligible: readonly AddressPool[],
+  allPools: readonly AddressPool[],
 ): Promise<Device> {
   const before = tunnelAddressOf(kind, node);
   const address = parseAddress(before);
-  const network = address && (await findBlockCidr(context, allPools, address));
-  const observed = network === undefined ? undefined : address && (await lookUpAddress(context, network, address));
+  const allocation = address && (await findAllocation(context, allPools, address));
   const { name } = node.metadata;
-  const plan = planTunnelAddress({ kind, node: name, pools: eligible, address: before, assignment: observed });
-  const allocation = address && network !== undefined && observed ? { address, network, observed } : undefined;
+  const plan = planTunnelAddress({
+    kind,
+    node: name,
+    pools: eligible,
+    address: before,
+    assignment: allocation?.observed,
+  });
   return { kind, eligible, before, allocation, plan };
 }
 
@@ -157,24 +152,16 @@ async function executePlan({ context, node, device, settings, assigned }: PlanCo
   if (plan.action === "reclaim") {
     // Release any address that an interrupted reconciliation left allocated to the tunnel device's IPAM handle.
     if (allocation?.observed.handle !== handle) await releaseHandle(context, handle, settings);
-    assigned.push(handle);
-    if (
-      allocation !== undefined &&
-      (await claimAddress(context, allocation.network, allocation.address, { owner, observed: allocation.observed }))
-    )
-      return before;
+    if (allocation !== undefined && (await claimAddress(context, allocation, owner))) return before;
   } else {
     const byHandle = plan.release === "handle" || plan.release === "handle-else-address";
     const isReleased = byHandle && (await releaseHandle(context, handle, settings));
     const byAddress = plan.release === "address" || (plan.release === "handle-else-address" && !isReleased);
-    if (byAddress && allocation !== undefined)
-      await releaseAddress(context, allocation.network, allocation.address, {
-        observed: allocation.observed,
-        settings,
-      });
+    if (byAddress && allocation !== undefined) await releaseAddress(context, allocation, settings);
     if (plan.action === "clear") return "";
-    assigned.push(handle);
   }
+  // A reclaimed address is not listed, because the Node keeps using it after an error.
+  assigned.push(handle);
   return assignAddress(context, { node, pools: eligible, owner, settings });
 }
 
