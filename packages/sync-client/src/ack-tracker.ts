@@ -45,9 +45,7 @@ export class AckTracker {
     this.#applied = undefined;
   }
 
-  /**
-   * Maps a server sequence number to a new mark, which is a client-side number that keeps increasing across servers.
-   */
+  /** Returns a new mark for a server sequence number. */
   mark(sequence: number): number {
     const mark = this.#nextMark++;
     if (this.#pending.length >= MAX_PENDING) this.#pending.splice(0, MAX_PENDING / 2);

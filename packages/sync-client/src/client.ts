@@ -13,7 +13,7 @@ import { Link } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
-import type { SessionStream } from "./session.ts";
+import { noteRevision, type SessionStream } from "./session.ts";
 import { ReportSender } from "./report-sender.ts";
 import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
@@ -21,7 +21,6 @@ import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
 import {
   type Ping,
-  revisionNumber,
   type Welcome,
   bgpReport,
   type BgpState,
@@ -159,8 +158,7 @@ class Client implements SyncClient {
     const stream = this.#stream;
     for (const { path, value, revision } of kvs) {
       stream.buffer.restore(path, value);
-      const number = revisionNumber(revision);
-      if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
+      noteRevision(stream, revision);
     }
     if (stream.buffer.keyCount === 0) return;
     this.#freshness.onRestored(atMs);
@@ -297,14 +295,14 @@ class Client implements SyncClient {
       },
       dial: (address, outcome) => this.#dialOne(address, outcome),
     });
-    const result = await this.#race.result;
+    const failures = await this.#race.result;
     this.#race = undefined;
-    if (this.#abort.signal.aborted || result.type === "won") return [];
-    for (const { address, error } of result.failures) {
+    if (this.#abort.signal.aborted) return [];
+    for (const { address, error } of failures) {
       this.#state.recordFailure(error);
       this.#log?.warn("Failed to connect to sync server", { server: formatServerAddress(address), error });
     }
-    return result.failures;
+    return failures;
   }
 
   #dialOne(address: ServerAddress, outcome: DialOutcome): DialAttempt {

@@ -156,7 +156,7 @@ for (const [name, actions, expected] of CASES)
     // The buffer never delivers a queued "resync" status that a later "in-sync" status has replaced.
     assert.deepEqual(actual, expected);
     assert.equal(buffer.size, 0);
-    assert.equal(buffer.pendingKVs, 0);
+    assert.equal(buffer.backlog, 0);
   });
 
 test("DedupeBuffer stays in wait-for-ready while empty and reports resync before the first KV", () => {
@@ -198,7 +198,7 @@ test("the queue size is bounded by the pending KV count while the consumer is bl
     buffer.onMark(i);
     if (i % 3 === 0) buffer.onStatus(i % 2 === 0 ? "resync" : "in-sync");
     buffer.onKVs([kv("c", undefined), kv(`d${i % 5}`, i)]);
-    assert.ok(buffer.size <= 2 * buffer.pendingKVs + 1, `${buffer.size} for ${buffer.pendingKVs}`);
+    assert.ok(buffer.size <= 2 * buffer.backlog + 1, `${buffer.size} for ${buffer.backlog}`);
   }
 });
 
@@ -283,7 +283,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
         const step = buffer.take(max);
         if (step === undefined) return false;
         if (step.type === "updates") {
-          assert.ok(step.updates.length > 0 && (step.updates.length <= max || buffer.pendingKVs === 0));
+          assert.ok(step.updates.length > 0 && (step.updates.length <= max || buffer.backlog === 0));
           assert.notEqual(consumerStatus, "wait-for-ready");
           for (const { path, value, type } of step.updates) {
             assert.notEqual(consumer.get(path), value, `${path} delivered without a change`);
@@ -323,7 +323,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
           buffer.startSnapshot();
           oracle.snapshot();
         } else take(action.max);
-        assert.ok(buffer.size <= 2 * buffer.pendingKVs + 1);
+        assert.ok(buffer.size <= 2 * buffer.backlog + 1);
       }
       // A status ends the snapshot, if one is in progress.
       buffer.onStatus("resync");

@@ -34,10 +34,7 @@ interface PendingKV {
   /** The hash of the value, or undefined for a deletion. */
   hash: string | undefined;
   revision: string;
-  /**
-   * The control entry (status change or progress mark) that precedes this KV in the queue. A KV never moves past a
-   * control entry.
-   */
+  /** The control entry that precedes this KV in the queue. A KV never moves past a control entry. */
   readonly after: Control | undefined;
 }
 
@@ -47,9 +44,9 @@ interface Control {
   readonly key: string;
   status: SyncStatus | undefined;
   mark: number | undefined;
-  /** The number of KVs queued between this control entry (status change or progress mark) and the next. */
+  /** The number of KVs queued between this control entry and the next. */
   kvsAfter: number;
-  /** Links to the previous and next control entries (status changes or progress marks) in the queue. */
+  /** Links to the previous and next control entries in the queue. */
   previous: Control | undefined;
   next: Control | undefined;
   isUnlinked: boolean;
@@ -98,7 +95,7 @@ export class DedupeBuffer {
   #peeked: PendingKV | Control | undefined;
   #pendingKVs = 0;
   #controlNumber = 0;
-  /** The last control entry (status change or progress mark) in the queue. */
+  /** The last control entry in the queue. */
   #lastControl: Control | undefined;
   /** The sync status that the consumer will have once the queue is drained. */
   #status: SyncStatus = "wait-for-ready";
@@ -121,11 +118,6 @@ export class DedupeBuffer {
   suppressedUpdates = 0;
   synthesizedDeletes = 0;
 
-  /** The number of keys waiting for delivery. */
-  get pendingKVs(): number {
-    return this.#pendingKVs;
-  }
-
   /** The number of keys and addresses waiting for delivery. */
   get backlog(): number {
     return this.#pendingKVs + this.#addresses.size;
@@ -141,7 +133,7 @@ export class DedupeBuffer {
     return this.#isLive && this.#isInSnapshot;
   }
 
-  /** The number of queue entries, counting KVs, status changes and progress markers. At most `2 * pendingKVs + 1`. */
+  /** The number of queue entries, counting KVs, status changes and progress markers. At most `2 * backlog + 1`. */
   get size(): number {
     return this.#queue.size;
   }
@@ -371,7 +363,7 @@ export class DedupeBuffer {
     if (control === undefined || control.isUnlinked) return;
     control.kvsAfter--;
     if (control.kvsAfter > 0 || control.next === undefined) return;
-    // No KV is queued between this control entry (status change or progress mark) and the next, so merge the two.
+    // No KV is queued between this control entry and the next, so merge the two.
     control.next.status ??= control.status;
     control.next.mark ??= control.mark;
     this.#unlink(control);
@@ -382,10 +374,7 @@ export class DedupeBuffer {
     this.#tailControl().status = status;
   }
 
-  /**
-   * Returns the control entry (status change or progress marker) at the end of the queue. Appends one if the queue does
-   * not end with a control entry.
-   */
+  /** Returns the control entry at the end of the queue, and appends one if there is none. */
   #tailControl(): Control {
     const last = this.#lastControl;
     if (last?.kvsAfter === 0) return last;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
-import { DialRace, type DialRaceResult } from "./dial-race.ts";
+import { DialRace, type DialFailure } from "./dial-race.ts";
 import type { ServerAddress } from "./server-address.ts";
 
 interface FakeAttempt {
@@ -16,7 +16,7 @@ interface Fixture {
   readonly clock: ManualClock;
   readonly race: DialRace;
   readonly attempts: FakeAttempt[];
-  readonly result: () => DialRaceResult | undefined;
+  readonly result: () => readonly DialFailure[] | undefined;
 }
 
 /** Starts staggered connection attempts to the given hosts. The first host is dialed immediately. */
@@ -25,7 +25,7 @@ function startRace(...hosts: readonly string[]): Fixture {
   const attempts: FakeAttempt[] = [];
   const remaining = hosts.map((host): ServerAddress => ({ host, port: 1 }));
   const first = remaining.shift() as ServerAddress;
-  let result: DialRaceResult | undefined;
+  let result: readonly DialFailure[] | undefined;
   const dialRace = new DialRace(first, {
     clock,
     staggerMs: 1000,
@@ -56,8 +56,7 @@ test("DialRace starts one attempt per second, up to three, and the first welcome
   );
   attempts[1]?.won();
   await clock.advance(0);
-  const won = result();
-  assert.equal(won?.type === "won" ? won.attempt.address.host : "", "b");
+  assert.deepEqual(result(), []);
   assert.deepEqual(
     attempts.map(({ isClosed }) => isClosed),
     [true, false, true],
@@ -88,25 +87,25 @@ test("DialRace replaces failed attempts and fails once no attempt is in progress
   );
   for (const attempt of attempts.slice(1)) attempt.failed(new Error(`${attempt.host} is full`));
   await clock.advance(0);
-  const lost = result();
-  assert.equal(lost?.type, "failed");
   assert.deepEqual(
-    lost.failures.map(({ address, error }) => `${address.host}: ${error.message}`),
+    result()?.map(({ address, error }) => `${address.host}: ${error.message}`),
     ["a: a is full", "b: b is full", "c: c is full", "d: d is full"],
   );
   assert.equal(clock.pending, 0);
 });
 
 test("stop() closes all attempts and ignores later outcomes", async () => {
-  const { clock, race: dialRace, attempts, result } = startRace("a", "b");
-  await clock.advance(1000);
+  const { clock, race: dialRace, attempts, result } = startRace("a", "b", "c");
+  const error = new Error("c is full");
+  await clock.advance(2000);
+  attempts[2]?.failed(error);
   dialRace.stop();
   attempts[0]?.won();
   await clock.advance(5000);
-  assert.equal(result()?.type, "failed");
+  assert.equal(result()?.[0]?.error, error);
   assert.deepEqual(
     attempts.map(({ isClosed }) => isClosed),
-    [true, true],
+    [true, true, false],
   );
   assert.equal(clock.pending, 0);
 });

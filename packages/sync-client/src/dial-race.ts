@@ -29,11 +29,6 @@ export interface DialRaceOptions {
   readonly dial: (address: ServerAddress, outcome: DialOutcome) => DialAttempt;
 }
 
-export type DialRaceResult =
-  | { readonly type: "won"; readonly attempt: DialAttempt }
-  /** Every connection attempt failed. The failures are in chronological order. */
-  | { readonly type: "failed"; readonly failures: readonly DialFailure[] };
-
 export interface DialFailure {
   readonly address: ServerAddress;
   readonly error: Error;
@@ -52,37 +47,38 @@ export interface DialFailure {
  * Invariant: `#attempts` contains the attempts in progress, and the timer runs only while it is not empty.
  */
 export class DialRace {
-  readonly result: Promise<DialRaceResult>;
+  /** Resolves with the failures in chronological order, or with none if an attempt won. */
+  readonly result: Promise<readonly DialFailure[]>;
   readonly #options: DialRaceOptions;
   readonly #attempts = new Set<DialAttempt>();
   readonly #failures: DialFailure[] = [];
-  readonly #resolve: (result: DialRaceResult) => void;
+  readonly #resolve: (result: readonly DialFailure[]) => void;
   #cancelNext: CancelTimer | undefined;
   #isOver = false;
 
   constructor(first: ServerAddress, options: DialRaceOptions) {
     this.#options = options;
-    const { promise, resolve } = Promise.withResolvers<DialRaceResult>();
+    const { promise, resolve } = Promise.withResolvers<readonly DialFailure[]>();
     this.result = promise;
     this.#resolve = resolve;
     this.#start(first);
   }
 
-  /** Cancels all connection attempts, and resolves the result as failed with the errors collected so far. */
+  /** Cancels all connection attempts, and resolves the result with the errors collected so far. */
   stop(): void {
-    this.#finish({ type: "failed", failures: this.#failures });
+    this.#finish(this.#failures);
   }
 
   #start(address: ServerAddress): void {
     const attempt = this.#options.dial(address, {
       won: () => {
         this.#attempts.delete(attempt);
-        this.#finish({ type: "won", attempt });
+        this.#finish([]);
       },
       failed: (error) => {
         this.#attempts.delete(attempt);
         this.#failures.push({ address, error });
-        if (this.#attempts.size === 0) this.#finish({ type: "failed", failures: this.#failures });
+        if (this.#attempts.size === 0) this.#finish(this.#failures);
       },
     });
     this.#attempts.add(attempt);
@@ -100,7 +96,7 @@ export class DialRace {
     else this.#start(address);
   }
 
-  #finish(result: DialRaceResult): void {
+  #finish(result: readonly DialFailure[]): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#cancelNext?.();

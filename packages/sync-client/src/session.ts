@@ -224,12 +224,8 @@ export class Session {
   }
 
   #onKVs(kvs: readonly KV[]): void {
-    const { stream } = this.#options;
-    for (const { revision } of kvs) {
-      const number = revisionNumber(revision);
-      if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
-    }
-    stream.buffer.onKVs(kvs);
+    for (const { revision } of kvs) noteRevision(this.#stream, revision);
+    this.#stream.buffer.onKVs(kvs);
   }
 
   /**
@@ -292,6 +288,12 @@ export class Session {
   #expect(phase: Phase, message: ServerMessage): void {
     if (this.#phase !== phase) throw outOfOrder(message, this.#phase);
   }
+}
+
+/** Raises the stream's `newestRevision`. Ignores a revision that is not numeric. */
+export function noteRevision(stream: SessionStream, revision: string): void {
+  const number = revisionNumber(revision);
+  if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
 }
 
 function outOfOrder(message: ServerMessage, phase: Phase): SyncClientError {

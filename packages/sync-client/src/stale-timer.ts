@@ -45,9 +45,7 @@ export class StaleTimer {
     this.#start(this.#backoff.nextMs());
   }
 
-  /**
-   * Called when the server's data is up to date. Cancels any scheduled switch to another server and resets the backoff.
-   */
+  /** Cancels the scheduled search and resets the backoff. */
   onFresh(): void {
     this.#backoff.reset();
     this.stop();

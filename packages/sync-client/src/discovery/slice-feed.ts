@@ -7,7 +7,7 @@ import {
   openTransport,
   openWatch,
 } from "@bulrush/kube";
-import { type EndpointSliceResource, isObject } from "@bulrush/model";
+import { type EndpointSliceResource, isObject, SERVICE_NAME_LABEL } from "@bulrush/model";
 import type { SliceEvent, SliceFeed } from "./service-servers.ts";
 
 interface SliceFeedOptions {
@@ -22,7 +22,7 @@ const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
 
 /** Lists and watches the EndpointSlices of one Service. Connects on first use; requests fail with a KubeError. */
 export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOptions): SliceFeed & { close(): void } {
-  const labelSelector = `kubernetes.io/service-name=${serviceName}`;
+  const labelSelector = `${SERVICE_NAME_LABEL}=${serviceName}`;
   const collection = { apiVersion: "discovery.k8s.io/v1", plural: "endpointslices", namespace, labelSelector };
   let transport: KubeTransport | undefined;
   const connect = async (): Promise<KubeTransport> => (transport ??= await openTransport(kube, clock));

@@ -63,7 +63,7 @@ export async function inspectFiles(files: TLSFiles, nowMs: number): Promise<TLSF
   for (const authority of authorities) findings.push(checkValidity(side, "CA", authority, nowMs));
   if (certificate !== undefined) {
     findings.push(checkValidity(side, "certificate", certificate, nowMs), checkKeyUsage(side, certificate));
-    if (authorities.length > 0) findings.push(checkChain(side, certificate, [...intermediates, ...authorities]));
+    if (authorities.length > 0) findings.push(checkChain(certificate, intermediates, authorities));
   }
   return findings;
 }
@@ -90,19 +90,24 @@ export function checkValidity(side: TLSSide, label: string, certificate: X509Cer
   };
 }
 
-/** Checks that a certificate chains to a CA in `issuers`. */
-function checkChain(side: TLSSide, certificate: X509Certificate, issuers: readonly X509Certificate[]): TLSFinding {
+/** Checks that a client certificate chains to one of `authorities`. The CAs in its own file are not trusted. */
+function checkChain(
+  certificate: X509Certificate,
+  intermediates: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): TLSFinding {
+  const side = "client";
   const rule = "certificate chains to the CA";
   let current = certificate;
   for (let depth = 0; depth < 8; depth++) {
+    const issuers = [...authorities, ...intermediates.filter((each) => each !== current)];
     const issuer = issuers.find((candidate) => current.checkIssued(candidate) && current.verify(candidate.publicKey));
     if (issuer === undefined) {
-      const issuerNames = issuers.map(subjectOf).join("; ");
+      const issuerNames = authorities.map(subjectOf).join("; ");
       const detail = `${subjectOf(current)} was issued by ${oneLine(current.issuer)}, which is not among: ${issuerNames}`;
       return { side, rule, ok: false, detail };
     }
-    if (issuer.ca || issuer.raw.equals(current.raw))
-      return { side, rule, ok: true, detail: `issued by ${subjectOf(issuer)}` };
+    if (authorities.includes(issuer)) return { side, rule, ok: true, detail: `issued by ${subjectOf(issuer)}` };
     current = issuer;
   }
   return { side, rule, ok: false, detail: "the chain has more than 8 certificates" };
@@ -124,7 +129,8 @@ export function subjectOf(certificate: X509Certificate): string {
   return oneLine(certificate.subject);
 }
 
-function oneLine(name: string): string {
+/** Despite its declared type, an empty subject is undefined. SPIFFE certificates often have one. */
+function oneLine(name = ""): string {
   return name === "" ? "(no name)" : name.replaceAll("\n", ", ");
 }
 

@@ -37,6 +37,8 @@ test("inspectFiles() reports the check and the file or date for each failure", a
   const other = untrustedCA.issue({ commonName: "untrusted" });
   const empty = join(trustedCA.directory, "empty.pem");
   writeFileSync(empty, "nothing\n");
+  const bundled = join(trustedCA.directory, "bundled.pem");
+  writeFileSync(bundled, Buffer.concat([other.cert, other.ca]));
   const cases: readonly [caFile: string, certFile: string, keyFile: string, expected: readonly RegExp[]][] = [
     [
       trustedCA.caFile,
@@ -56,6 +58,7 @@ test("inspectFiles() reports the check and the file or date for each failure", a
       other.keyFile,
       [/certificate chains to the CA: .*untrusted was issued by CN=foreign, which is not among: CN=ours/],
     ],
+    [trustedCA.caFile, bundled, other.keyFile, [/chains to the CA: .*not among: CN=ours$/]],
     [empty, client.certFile, client.keyFile, [/CA file can be read: .*empty\.pem: no PEM certificate found/]],
     [trustedCA.caFile, client.certFile, `${client.keyFile}.missing`, [/key can be read: .*\.missing: ENOENT/]],
   ];
@@ -68,6 +71,13 @@ test("inspectFiles() reports the check and the file or date for each failure", a
   const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
   const early = await inspectFiles(files, Date.now() - 30 * 86_400_000);
   assert.match(formatFailures(early).join("\n"), /CA is within its validity period: CN=ours: not valid before 20/);
+});
+
+test("inspectFiles() accepts a certificate that has only a URI SAN", async () => {
+  const files = trustedCA.issue({ organization: "", uri: "spiffe://example.org/agent" });
+  const findings = await inspectFiles(files, Date.now());
+  assert.deepEqual(formatFailures(findings), []);
+  assert.ok(findings.some(({ detail }) => detail.startsWith("(no name): valid")));
 });
 
 async function inspect(
