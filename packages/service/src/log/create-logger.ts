@@ -43,6 +43,7 @@ export interface RootLogger extends Logger {
 /** Creates the root logger of a process. Throws SERVICE_LOG_FILE if a log file cannot be opened. */
 export function createLogger(options: LoggerOptions): RootLogger {
   const outputs = options.outputs.map((output) => openOutput(output, options.dropWhenBlocked === true));
+  const sinks = outputs.flatMap(({ sink }) => sink ?? []);
   const counts = { errors: 0 };
   const minLevel = LOG_LEVELS.find((level) => options.outputs.some((output) => output.level === level));
   const root = pino(
@@ -52,20 +53,18 @@ export function createLogger(options: LoggerOptions): RootLogger {
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    multistream(
-      outputs.map((output, index) => ({ level: options.outputs[index]?.level ?? "info", stream: output.stream })),
-    ),
+    multistream(outputs),
   );
   return {
     ...wrap(root, counts),
-    flush: () => outputs.forEach((output) => output.flush()),
+    flush: () => sinks.forEach((sink) => sink.flush()),
     get dropped() {
-      return outputs.reduce((sum, output) => sum + output.dropped(), 0);
+      return sinks.reduce((sum, sink) => sum + sink.dropped, 0);
     },
     get errors() {
       return counts.errors;
     },
-    close: () => outputs.forEach((output) => output.close()),
+    close: () => sinks.forEach((sink) => sink.close()),
   };
 }
 
@@ -92,30 +91,17 @@ function wrap(inner: PinoLogger, counts: { errors: number }): Logger {
 }
 
 interface OpenOutput {
+  readonly level: LogLevel;
   readonly stream: DestinationStream;
-  flush(): void;
-  dropped(): number;
-  close(): void;
+  /** Set for a file descriptor, which must be flushed and closed. */
+  readonly sink?: LogSink;
 }
 
-function openOutput(output: LogOutput, dropWhenBlocked: boolean): OpenOutput {
-  const { to } = output;
-  if (typeof to === "object" && "write" in to) {
-    return {
-      stream: to,
-      flush: () => {},
-      dropped: () => 0,
-      close: () => {},
-    };
-  }
+function openOutput({ to, level }: LogOutput, isAsync: boolean): OpenOutput {
+  if (typeof to === "object" && "write" in to) return { level, stream: to };
   const fd = to === "stdout" ? 1 : to === "stderr" ? 2 : openLogFile(to.file);
-  const sink = new LogSink({ fd, isAsync: dropWhenBlocked });
-  return {
-    stream: isatty(fd) ? prettyPrint(sink) : sink,
-    flush: () => sink.flush(),
-    dropped: () => sink.dropped,
-    close: () => sink.close(),
-  };
+  const sink = new LogSink({ fd, isAsync });
+  return { level, stream: isatty(fd) ? prettyPrint(sink) : sink, sink };
 }
 
 function prettyPrint(sink: LogSink): DestinationStream {
