@@ -18,7 +18,6 @@ export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];
 /** An expected failure that ends a command. The user sees only the message, without a stack trace. */
 export class CtlError extends CodedError<CtlErrorCode> {
   override readonly name = "CtlError";
-  declare readonly code: CtlErrorCode;
 }
 
 /** Creates a CTL_USAGE error for an invalid command line. */

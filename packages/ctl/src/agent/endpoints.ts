@@ -14,6 +14,7 @@ export const endpoints: Command = withOutputFormat({
     "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected, and one whose traffic the agent drops for a reason other than policy is marked blocked. Pods with a degraded identity share one line; name a pod or use -o json to see each.",
     "This command shows the state that the node has received; `explain --live` uses the datastore instead. NAME is namespace/pod or the name of a host endpoint. Exits with 1 if the node has no such endpoint.",
   ],
+  hasPositionals: true,
   options: [
     {
       name: "namespace",

@@ -25,6 +25,8 @@ export interface Command {
   readonly description: readonly string[];
   /** Lines of a sample input file, printed verbatim. */
   readonly sample?: readonly string[];
+  /** Set if the command reads positional arguments. Any other command refuses them. */
+  readonly hasPositionals?: boolean;
   readonly options: readonly OptionSpec[];
   readonly examples: readonly { readonly description: string; readonly command: string }[];
   /** Exit code for invalid input. Defaults to 1; commands that use 1 as a result, such as `diff`, set 2. */

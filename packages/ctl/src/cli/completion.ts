@@ -9,6 +9,7 @@ export const completion: Command = {
   description: [
     "Print a script that completes commands, options, output formats and file names. As for kubectl, the Bash script requires the bash-completion package.",
   ],
+  hasPositionals: true,
   options: [],
   examples: [
     { description: "Enable completion in Bash or Zsh", command: "source <(bulrushctl completion bash)" },

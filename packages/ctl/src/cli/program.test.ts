@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { COMMANDS } from "../commands/table.ts";
 import type { Arguments, OptionSpec } from "./command.ts";
 import { parseCommandLine } from "./program.ts";
 
@@ -10,7 +11,14 @@ const SPECS: readonly OptionSpec[] = [
 ];
 
 async function parse(argv: readonly string[]): Promise<Arguments> {
-  const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
+  const command = {
+    usage: [],
+    description: [],
+    examples: [],
+    hasPositionals: true,
+    options: SPECS,
+    run: async () => 0,
+  };
   const result = await parseCommandLine(
     ["run", ...argv],
     [{ name: "run", group: "", menu: "main" as const, summary: "", load: async () => command }],
@@ -67,6 +75,13 @@ const invalid: readonly [argv: string[], message: RegExp][] = [
 for (const [argv, message] of invalid) {
   test(`rejects ${argv.join(" ")}`, () => assert.rejects(parse(argv), { code: "CTL_USAGE", message }));
 }
+
+for (const name of ["apply", "validate", "diff", "wait"])
+  test(`${name} refuses the further files of a shell pattern`, () =>
+    assert.rejects(parseCommandLine([name, "-f", "a.yaml", "b.yaml"], COMMANDS), {
+      code: "CTL_USAGE",
+      message: /"b.yaml". Repeat -f/,
+    }));
 
 test("names a missing required option", async () => {
   const args = await parse([]);

@@ -70,7 +70,13 @@ export async function parseCommandLine(
   }
   if (selected === undefined) throw usageError("Specify a command");
   const { name, command, parser } = selected;
-  return { name, command, args: await parsedArguments(parser, optionsOf(command)) };
+  const args = await parsedArguments(parser, optionsOf(command));
+  // The shell expands `-f *.yaml` to one option and further arguments, whose files would not be read.
+  if (args.positionals.length > 0 && !command.hasPositionals) {
+    const advice = args.has("file") ? ". Repeat -f for each file, or name their directory" : "";
+    throw usageError(`Unexpected argument "${args.positionals[0]}"${advice}`);
+  }
+  return { name, command, args };
 }
 
 /** Bulrush has one kind of dry run, which stands for both of kubectl's. */

@@ -21,6 +21,7 @@ export const confirm: Command = withOutputFormat({
     "A change cannot be confirmed after its deadline; apply it again. If any named policy is missing or has expired, nothing is confirmed and the exit code is 1.",
     DATASTORE_HELP,
   ],
+  hasPositionals: true,
   options: [
     { ...FILE_OPTION, doc: "Manifests of the policies to confirm: a file, a directory, or - for standard input." },
     RESOURCE_NAMESPACE_OPTION,

@@ -24,6 +24,7 @@ export const deleteCommand: Command = withOutputFormat({
     "Deleting ClusterInformation, a built-in tier or a tier that still has policies requires --force. Policies have no effect without their tier, and agents cannot start without ClusterInformation.",
     DATASTORE_HELP,
   ],
+  hasPositionals: true,
   options: [
     { ...FILE_OPTION, doc: "Manifests of the resources to delete: a file, a directory, or - for standard input." },
     RESOURCE_NAMESPACE_OPTION,

@@ -2,14 +2,15 @@ import { type Comparison, compareStates } from "@bulrush/analysis/diff";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { positiveInteger } from "../cli/option-values.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { comparisonMarkdown, replayMarkdown } from "../diff/markdown.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
 import { readStates } from "../diff/read-states.ts";
 import { lostHistory, replayExitCode, replayRecord, replayText } from "../diff/replay.ts";
 import { applyChange } from "../diff/state-change.ts";
-import { RECORD_OPTIONS, reportWarnings } from "../flows/read-record.ts";
-import { NAMESPACE_OPTION } from "../input/manifests.ts";
+import { RECORD_OPTIONS } from "../flows/read-record.ts";
+import { NAMESPACE_OPTION, NO_FILE } from "../input/manifests.ts";
 import { type ClusterState, analysisInput } from "../input/cluster-state.ts";
 import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { printValue, withOutputFormat } from "../output/format.ts";
@@ -22,7 +23,7 @@ const DEFAULT_MAX_FLOWS = 10_000_000;
 export const diff: Command = withOutputFormat({
   usage: [
     "diff --against PATH | --live  [-f PATH]... [--delete PATH]... [-o FORMAT]",
-    "diff --against PATH | --live  --prune -f PATH... [-o FORMAT]",
+    "diff --against PATH | --live  --prune -f PATH [-o FORMAT]",
     "diff --against PATH | --live  --enforce-staged [-f PATH]... [-o FORMAT]",
   ],
   description: [
@@ -110,11 +111,7 @@ async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: Co
   const stored = isLive
     ? await withWriter(io, (writer, signal) => listStoredPolicies(writer, signal, (kind) => kind.startsWith("Staged")))
     : [];
-  const unknownSource = { file: "", document: 0, line: 0 };
-  const staged = [
-    ...stored.map(({ resource, source = unknownSource }) => ({ resource, source })),
-    ...cluster.resources,
-  ];
+  const staged = [...stored.map(({ resource, source = NO_FILE }) => ({ resource, source })), ...cluster.resources];
   const change = enforceStaged(staged);
   return { ...cluster, updates: applyChange(cluster.updates, change) };
 }

@@ -1,5 +1,6 @@
 import { messageOf } from "@bulrush/base";
 import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/verdict";
+import { isObject } from "@bulrush/model";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import { explainByAgent } from "../agent/explain-by-agent.ts";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -111,7 +112,7 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
     throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
-  const explainer = await explainerFor(await readClusterState(args, io), await namespaceOfEnds(args, io));
+  const explainer = explainerFor(await readClusterState(args, io), await namespaceOfEnds(args, io));
   const withSteps = args.has("steps") || format === "json";
   const blocked = await readBlockedPods(explainer, args, io);
   const evaluate = (text: FlowText): Record<string, unknown> => explainFlow(text, explainer, blocked, withSteps);
@@ -140,7 +141,7 @@ async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number
     return 0;
   }
   const cluster = await readClusterState(args, io);
-  const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
+  const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
   const targets = explainer.targets(text);
   if ("problem" in targets) throw inputError(targets.problem);
   const { service } = targets;
@@ -243,8 +244,8 @@ function parseFlowLine(text: string): FlowText | string {
   } catch (error) {
     return `not JSON: ${messageOf(error)}`;
   }
-  if (value === null || typeof value !== "object" || Array.isArray(value)) return "not a JSON object";
-  const { from, to, protocol, port, sourcePort, icmpType, icmpCode, ipVersion } = value as Record<string, unknown>;
+  if (!isObject(value)) return "not a JSON object";
+  const { from, to, protocol, port, sourcePort, icmpType, icmpCode, ipVersion } = value;
   const line = { from, to, protocol, port, sourcePort, icmpType, icmpCode, ipVersion };
   return Object.fromEntries(Object.entries(line).filter(([, field]) => field !== undefined)) as unknown as FlowText;
 }

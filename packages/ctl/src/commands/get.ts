@@ -22,6 +22,7 @@ export const get: Command = withOutputFormat({
     "In JSON and YAML, multiple resources are printed as a List that apply accepts. Exits with 1 if a named resource does not exist or if stored data is malformed. Malformed data is reported on standard error, and the other resources are still printed.",
     DATASTORE_HELP,
   ],
+  hasPositionals: true,
   options: [
     RESOURCE_NAMESPACE_OPTION,
     { name: "all-namespaces", short: "A", doc: "List resources in all namespaces." },

@@ -27,6 +27,7 @@ export const rules: Command = withOutputFormat({
     "POLICY is a policy name as counters prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
     "With --unused, replay the flow record against the current policies, or those of -f, and list the rules that no flow matches. A rule that the record cannot judge is listed as unknown. -n selects the policies of one namespace.",
   ],
+  hasPositionals: true,
   options: [
     ...STATE_OPTIONS,
     { name: "unused", doc: "List the rules that no recorded flow matches." },

@@ -10,6 +10,7 @@ export const selector: Command = withOutputFormat({
   description: [
     "Inspect a Calico label selector, as used in `selector` and `namespaceSelector`. `match` prints true or false for a set of labels. `format` prints the canonical form. `id` prints the ID of the selector's IP set in the kernel.",
   ],
+  hasPositionals: true,
   options: [
     {
       name: "labels",

@@ -37,6 +37,7 @@ export const testCommand: Command = withOutputFormat({
     "  expect: deny",
     "  ingress: { expect: deny, by: shop/db-only-from-web }",
   ],
+  hasPositionals: true,
   options: [...STATE_OPTIONS],
   formats: ["text", "json", "yaml", "junit"],
   examples: [
@@ -54,7 +55,7 @@ export const testCommand: Command = withOutputFormat({
     // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
     const invalidSummary = summarizeInvalid(cluster.problems);
     if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
-    const explainer = await explainerFor(cluster, await namespaceOfEnds(args, io));
+    const explainer = explainerFor(cluster, await namespaceOfEnds(args, io));
     const read = args.has("live") ? storeReader(io) : manifestReader(cluster);
     const results: TestResult[] = [];
     for (const test of file.tests) results.push(await runTest(test, explainer, read));

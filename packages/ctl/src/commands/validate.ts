@@ -5,16 +5,11 @@ import { ALL_WARNING_CODES } from "@bulrush/analysis/lint";
 import { assumeCluster } from "@bulrush/analysis/repository";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
 import { reportProblems, requiredPaths } from "../input/manifests.ts";
-import {
-  convertRepository,
-  readRepositoryPaths,
-  reportNotes,
-  REPOSITORY_OPTIONS,
-  requireContent,
-} from "../input/repository.ts";
+import { convertRepository, readRepositoryPaths, REPOSITORY_OPTIONS, requireContent } from "../input/repository.ts";
 import { budgetUsage, formatUsage, usageWarnings } from "../input/budget-usage.ts";
 import { printItems, withOutputFormat } from "../output/format.ts";
 
@@ -22,7 +17,7 @@ import { printItems, withOutputFormat } from "../output/format.ts";
 const MAX_REPEATS = 10;
 
 export const validate: Command = withOutputFormat({
-  usage: ["validate -f PATH... [-n NAMESPACE] [--ignore-warning CODE] [--fail-on-warning CODE] [-o FORMAT]"],
+  usage: ["validate -f PATH [-n NAMESPACE] [--ignore-warning CODE] [--fail-on-warning CODE] [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
     "Policies and NetworkSets are also checked against their namespace's budget, which BULRUSH_BUDGET changes. The usage is shown for each namespace that uses at least 1% of it.",
@@ -90,15 +85,8 @@ export const validate: Command = withOutputFormat({
     );
     if (failed.length > 0) {
       const codes = [...new Set(failed.flatMap(({ code }) => code ?? []))];
-      await reportProblems(
-        [
-          {
-            severity: "error",
-            message: `Failed because of ${pluralize(failed.length, "warning")}${codes.length === 0 ? "" : `: ${codes.join(", ")}`}`,
-          },
-        ],
-        io,
-      );
+      const message = `Failed because of ${pluralize(failed.length, "warning")}${codes.length === 0 ? "" : `: ${codes.join(", ")}`}`;
+      await reportProblems([{ severity: "error", message }], io);
     }
     return invalidCount > 0 || failed.length > 0 ? 1 : 0;
   },

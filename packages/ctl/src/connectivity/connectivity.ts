@@ -66,7 +66,7 @@ export const connectivity: Command = withOutputFormat({
   async run(args, io, format) {
     const options = parseOptions(args);
     const cluster = await readSelectedState(args, io);
-    const { core } = await explainerFor(cluster);
+    const { core } = explainerFor(cluster);
     const hostNetworkPods = cluster.resources
       .flatMap(({ resource }) => (resource.kind === "Pod" ? (resource as PodResource) : []))
       .filter(
@@ -94,7 +94,6 @@ export const connectivity: Command = withOutputFormat({
 });
 
 function parseOptions(args: Arguments): ConnectivityOptions {
-  if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"; use -f PATH`);
   if (args.has("namespace") && args.has("all-namespaces")) throw usageError("-n and -A are mutually exclusive");
   const [from, to, unit = "workload"] = [args.get("from"), args.get("to"), args.get("group-by")];
   if (args.all("from").length > 1 || args.all("to").length > 1) throw usageError("--from and --to cannot be repeated");

@@ -37,6 +37,7 @@ export const diagnostics: Command = {
     "Write a support bundle to FILE, a new .tar.gz archive (default: bulrush-diagnostics-TIME.tar.gz). It has the fleet's status, size, versions and features in use, settings, pod specs, events and recent logs, and the drift, endpoints and counters of some nodes. Nodes with problems come first.",
     "The command reads no Secrets, and redacts keys, tokens and passwords. The archive does contain addresses and the names of nodes, pods and policies. Collection failures are listed in summary.json and do not affect the exit code.",
   ],
+  hasPositionals: true,
   options: [
     { name: "node", value: "NAME", doc: "Include this node instead of selecting nodes. Can be repeated." },
     { name: "max-nodes", value: "N", doc: `Number of nodes to select. Default: ${DEFAULT_MAX_NODES}.` },

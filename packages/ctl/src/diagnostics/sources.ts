@@ -13,8 +13,7 @@ import { listResources } from "../store/list-resources.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const TIMEOUT_MS = 30_000;
-const MAX_LOG_LINES = 5000;
-const MAX_LOG_BYTES = 4 * 1024 * 1024;
+const LOG_LIMITS = { tailLines: "5000", limitBytes: String(4 * 1024 * 1024) };
 const MAX_REPORT_CHARACTERS = 16 * 1024 * 1024;
 const MAX_LISTED = 1000;
 const SETTINGS_KINDS = new Set(["ClusterInformation", "FelixConfiguration", "IPPool"]);
@@ -72,21 +71,14 @@ export function logSources({ transport, namespace }: Installation, pod: V1Pod): 
     [...(state?.waiting === undefined ? [false] : []), ...(restartCount > 0 ? [true] : [])].map((previous) => ({
       path: `logs/${podName(pod)}/${name}${previous ? ".previous" : ""}.log`,
       read() {
-        const read = async (): Promise<string> => {
-          const { body } = await transport.open({
-            op: "Read log",
-            path: `/api/v1/namespaces/${namespace}/pods/${podName(pod)}/log`,
-            query: {
-              container: name,
-              previous: String(previous),
-              tailLines: String(MAX_LOG_LINES),
-              limitBytes: String(MAX_LOG_BYTES),
-            },
-            timeoutMs: TIMEOUT_MS,
-          });
-          return text(body);
-        };
-        return request(`read the log of pod ${podName(pod)}`, read());
+        const response = transport.open({
+          op: "Read log",
+          path: `/api/v1/namespaces/${namespace}/pods/${podName(pod)}/log`,
+          query: { container: name, previous: String(previous), ...LOG_LIMITS },
+          timeoutMs: TIMEOUT_MS,
+        });
+        const log = response.then(({ body }) => text(body));
+        return request(`read the log of pod ${podName(pod)}`, log);
       },
     })),
   );

@@ -3,16 +3,11 @@ import type { Problem } from "@bulrush/convert";
 import { objectName, type Policy, rollbackOf, sameValue, stateInEffect } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { type ClusterState, readLiveState } from "../input/cluster-state.ts";
 import { affectsEnforcement, reportProblems } from "../input/manifests.ts";
-import {
-  convertRepository,
-  readRepositoryPaths,
-  reportNotes,
-  requireContent,
-  rollbackNotes,
-} from "../input/repository.ts";
+import { convertRepository, readRepositoryPaths, requireContent, rollbackNotes } from "../input/repository.ts";
 import { omissions } from "./omissions.ts";
 import { movedToHostNetwork, withRunningPods } from "./running-pods.ts";
 import { applyChange, missingFrom } from "./state-change.ts";

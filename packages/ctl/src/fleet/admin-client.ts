@@ -9,6 +9,7 @@ import type { V1Pod } from "@kubernetes/client-node";
 import { INSTALLATION_OPTION, namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { findInstallation, type Installation, listPods, TYPHA_PODS } from "../cluster/installation.ts";
 import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
@@ -60,7 +61,7 @@ export async function findTyphas(args: Arguments, io: CommandIo): Promise<Typhas
   if (hasKubeconfig(config))
     return typhasInCluster(args, io).catch(async (error: unknown) => {
       if (!(await isListening(port))) throw error;
-      await io.err.write(`warning: Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}\n`);
+      await reportWarnings([`Using ${localUrl} instead of the cluster. ${messageOf(error).split("\n")[0]}`], io);
       // A configured token is meant for the cluster.
       return localTypha(localUrl, undefined);
     });

@@ -93,7 +93,7 @@ export async function awaitHealthy(
     if (last.view.healthy || nowMs >= Math.min(startMs + timeoutMs, reachedMs + UNREACHABLE_MS)) return last;
     if (nowMs >= progressMs + PROGRESS_MS) {
       progressMs = nowMs;
-      await io.err.write(`Waiting: ${last.view.problems[0]?.message}\n`);
+      await io.err.write(`Waiting: ${printable(last.view.problems[0]?.message ?? "")}\n`);
       await io.err.flush();
       typhas = await findTyphas(args, io).catch(() => typhas);
     }

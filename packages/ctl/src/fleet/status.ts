@@ -59,7 +59,6 @@ export const status: Command = withOutputFormat({
 
 async function runStatus(args: Arguments, io: CommandIo, format: (typeof FORMATS)[number]): Promise<number> {
   const isData = format === "json" || format === "yaml";
-  if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
   const isInstallation = args.has("probe");
   const timeoutMs = timeoutMsOf(args, args.has("wait") || isInstallation ? DEFAULT_TIMEOUT_SECONDS : 0);
   if (await addressesLocalHost(args, io)) return runHostStatus(args, io, format, timeoutMs);

@@ -4,6 +4,7 @@ import { problemText, type ReportedProblem } from "@bulrush/proto";
 import type { ClientView, FleetClientsView } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { anyTypha } from "../fleet/admin-client.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import type { Explainer } from "./explain-input.ts";
@@ -64,8 +65,7 @@ async function readClients(args: Arguments, io: CommandIo): Promise<readonly Cli
   if (!args.has("live")) return [];
   // Agents often read the other datastores without Typha.
   if (!args.has("admin") && (await findDatastore(io)).type !== "kubernetes") return [];
-  const warn = (cause: string): Promise<void> =>
-    io.err.write(`${io.err.style("yellow", "warning:")} Cannot check for blocked pods: ${printable(cause)}\n`);
+  const warn = (cause: string): Promise<void> => reportWarnings([`Cannot check for blocked pods: ${cause}`], io);
   try {
     const { clients, unreachable } = await anyTypha(args, io).get<FleetClientsView>("/api/v1/fleet/clients");
     if (unreachable.length > 0) await warn(`no response from ${unreachable.join(", ")}`);

@@ -25,7 +25,7 @@ test("deletedByStaged() returns the IDs of the policies that staged policies wou
   ]);
 });
 
-test("the staged verdict accounts for a policy that a staged policy would delete", async () => {
+test("the staged verdict accounts for a policy that a staged policy would delete", () => {
   const closed = {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -43,7 +43,7 @@ test("the staged verdict accounts for a policy that a staged policy would delete
   const resources = [closed, web, namespace, staged("StagedKubernetesNetworkPolicy", "closed", "Delete", "shop")].map(
     (resource) => ({ resource: applyDefaults(resource), source: { file: "", document: 0, line: 0 } }),
   );
-  const explainer = await explainerFor({ updates: convertResources(resources).updates, resources });
+  const explainer = explainerFor({ updates: convertResources(resources).updates, resources });
   const flow = { source: { address: "192.0.2.1" }, destination: { workload: "shop/web" }, protocol: "tcp", port: 80 };
   const { verdict, staged: stagedVerdict } = explainer.explain(flow, true);
   assert.deepEqual([verdict, stagedVerdict], ["deny", "allow"]);

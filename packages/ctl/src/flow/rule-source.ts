@@ -46,10 +46,8 @@ export function positionOf({ file, line }: SourcePosition): Omit<RuleSource, "fi
 /** Returns a policy's converted rules, numbered as in counters, flow logs and nftables comments. */
 export function sourcedRules({ resource, source }: PolicyManifest): readonly SourcedRule[] {
   const key = policyKeyOf(resource);
-  const path = key && formatKey(key);
-  const value = convertResources([resource]).updates.find((update) => update.path === path)?.value;
-  if (key === undefined || value === undefined) return [];
-  const policy = value as Policy;
+  const policy = convertPolicy(resource);
+  if (key === undefined || policy === undefined) return [];
   const position = source && positionOf(source);
   return (["ingress", "egress"] as const).flatMap((direction) => {
     const rules = direction === "ingress" ? policy.inbound_rules : policy.outbound_rules;
@@ -68,6 +66,12 @@ export function sourcedRules({ resource, source }: PolicyManifest): readonly Sou
   });
 }
 
+function convertPolicy(resource: Resource): Policy | undefined {
+  const key = policyKeyOf(resource);
+  const path = key && formatKey(key);
+  return convertResources([resource]).updates.find((update) => update.path === path)?.value as Policy | undefined;
+}
+
 /** For each converted rule of a policy in one direction, returns its original path, such as `spec.ingress[0]`. */
 function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean): readonly string[] {
   const list = isObject(resource.spec) ? resource.spec[direction] : undefined;
@@ -83,10 +87,7 @@ function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean)
  */
 function fieldsOfRule(resource: Resource, direction: Direction, rule: JsonObject, i: number): readonly string[] {
   const field = `spec.${direction}[${i}]`;
-  const probe = singleRulePolicy(resource, resource.metadata.name, direction, rule);
-  const key = policyKeyOf(probe);
-  const path = key && formatKey(key);
-  const value = convertResources([probe]).updates.find((update) => update.path === path)?.value as Policy | undefined;
+  const value = convertPolicy(singleRulePolicy(resource, resource.metadata.name, direction, rule));
   const converted = (direction === "ingress" ? value?.inbound_rules : value?.outbound_rules) ?? [];
   const peersField = direction === "ingress" ? "from" : "to";
   const peers = Array.isArray(rule[peersField]) ? (rule[peersField] as unknown[]).length : 0;

@@ -3,21 +3,14 @@ import { messageOf } from "@bulrush/base";
 import { connectionsOf, type FlowGap, flowKey, type FlowRecord, type RecordedFlow } from "@bulrush/proto/flows";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { usageError } from "../errors.ts";
 import { printItems, printValue, withOutputFormat } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { FILTER_OPTIONS, flowFilter } from "./flow-filter.ts";
 import { connectionCells, TITLES } from "./format-flow.ts";
-import {
-  ageText,
-  gapTexts,
-  openRecord,
-  RECORD_OPTIONS,
-  reportCoverage,
-  reportWarnings,
-  timeText,
-} from "./read-record.ts";
+import { ageText, gapTexts, openRecord, RECORD_OPTIONS, reportCoverage, timeText } from "./read-record.ts";
 
 const POLL_INTERVAL_MS = 2000;
 const FOLLOW_HISTORY_MS = 60_000;
@@ -47,8 +40,6 @@ export const flows: Command = withOutputFormat({
   ],
   canStream: true,
   async run(args, io, format) {
-    if (args.positionals.length > 0)
-      throw usageError(`flows takes no arguments: ${args.positionals.join(" ")}. Use --workload`);
     const isFollowing = args.has("follow") || args.has("watch");
     if (isFollowing && (args.has("flows") || args.has("until")))
       throw usageError("--follow cannot be used with --flows or --until");

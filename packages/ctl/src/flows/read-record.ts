@@ -7,6 +7,7 @@ import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
 import { ADMIN_OPTIONS } from "../fleet/admin-client.ts";
 import { flowReader } from "../fleet/flow-reader.ts";
@@ -115,12 +116,6 @@ export function gapTexts(gaps: readonly FlowGap[]): string[] {
   });
   if (lines.length <= MAX_GAP_LINES) return lines;
   return [...lines.slice(0, MAX_GAP_LINES), `"bulrushctl flows -o json" lists all ${gaps.length} gaps`];
-}
-
-/** Prints warnings to standard error. */
-export async function reportWarnings(warnings: readonly string[], { err }: CommandIo): Promise<void> {
-  for (const warning of warnings) await err.write(`${err.style("yellow", "warning:")} ${printable(warning)}\n`);
-  await err.flush();
 }
 
 /** Prints the observed period and the gaps to standard error. */

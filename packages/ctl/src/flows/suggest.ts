@@ -3,12 +3,13 @@ import { pluralize, printable } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings, reportNotes } from "../cli/report.ts";
 import { selectedNamespace } from "../cluster/connection.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, RESOURCE_NAMESPACE_OPTION } from "../input/manifests.ts";
-import { EXCLUDE_OPTION, reportNotes } from "../input/repository.ts";
+import { EXCLUDE_OPTION } from "../input/repository.ts";
 import { findDatastore, needsDirectory } from "../standalone/find-host.ts";
-import { readRecord, RECORD_OPTIONS, reportCoverage, reportWarnings } from "./read-record.ts";
+import { readRecord, RECORD_OPTIONS, reportCoverage } from "./read-record.ts";
 import { readVisibleState, type VisibleState } from "./visible-state.ts";
 
 const KINDS = ["kubernetes", "calico"] as const;
@@ -39,8 +40,7 @@ export const suggest: Command = {
     { description: "Allow external services by name", command: "bulrushctl suggest -n shop --kind calico --since 7d" },
   ],
   async run(args, io) {
-    if (args.positionals.length > 0 || args.has("all-namespaces"))
-      throw usageError("suggest drafts the policies of one namespace. Use -n NAMESPACE");
+    if (args.has("all-namespaces")) throw usageError("suggest drafts the policies of one namespace. Use -n NAMESPACE");
     const kind = KINDS.find((name) => name === (args.get("kind") ?? "kubernetes").toLowerCase());
     if (kind === undefined) throw usageError(`--kind ${args.get("kind")} is neither kubernetes nor calico`);
     const namespace = await selectedNamespace(args, io);

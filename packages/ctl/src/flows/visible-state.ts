@@ -5,14 +5,14 @@ import { formatList, hasCode, pushAll } from "@bulrush/base";
 import { applyDefaults, KINDS } from "@bulrush/model";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings, reportNotes } from "../cli/report.ts";
 import { usageError } from "../errors.ts";
-import { affectsEnforcement, failUnlessUsable, reportProblems } from "../input/manifests.ts";
-import { convertRepository, readRepositoryPaths, reportNotes, requireContent } from "../input/repository.ts";
+import { affectsEnforcement, failUnlessUsable, reportProblems, NO_FILE } from "../input/manifests.ts";
+import { convertRepository, readRepositoryPaths, requireContent } from "../input/repository.ts";
 import { listCollection } from "../preflight/read-cluster.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import { listResources } from "../store/list-resources.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { reportWarnings } from "./read-record.ts";
 
 /** The kinds on which a verdict depends. */
 const RELEVANT =
@@ -20,7 +20,6 @@ const RELEVANT =
 /** Kubernetes has these only as another view of Namespaces and Pods. */
 const DERIVED = ["Profile", "WorkloadEndpoint"];
 const CONTROLLERS = { Deployment: "apps", StatefulSet: "apps", DaemonSet: "apps", CronJob: "batch", Job: "batch" };
-const NO_FILE = { file: "", document: 0, line: 0 };
 const EMPTY = { alternatives: [], problems: [], notes: [], skippedPolicies: [], skipped: [], deployers: [] };
 
 export interface VisibleState extends KnownState {

@@ -7,10 +7,11 @@ import { stateInEffect, type Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { withProgress } from "../cli/progress.ts";
+import { reportNotes } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { findDatastore } from "../standalone/find-host.ts";
 import { affectsEnforcement, reportProblems } from "./manifests.ts";
-import { readAnalysisState, reportNotes, REPOSITORY_OPTIONS, requireEndpoints, rollbackNotes } from "./repository.ts";
+import { readAnalysisState, REPOSITORY_OPTIONS, requireEndpoints, rollbackNotes } from "./repository.ts";
 
 /** The cluster state that flows are evaluated against, from manifests or a datastore. */
 export interface ClusterState {

@@ -48,6 +48,9 @@ export const CONTEXT_NAMESPACE_OPTION: OptionSpec = {
   doc: "Namespace of the manifests that do not name one. Default: that of the kubeconfig's context, or default.",
 };
 
+/** The position of a resource that comes from a datastore. */
+export const NO_FILE: ManifestResource["source"] = { file: "", document: 0, line: 0 };
+
 /** The result of loading and converting manifests. */
 export interface ManifestInput {
   readonly resources: readonly ManifestResource[];

@@ -1,5 +1,4 @@
 /** Reads a policy author's repository for analysis. Commands that write to a datastore use `manifests.ts` instead. */
-import { printable } from "@bulrush/base";
 import {
   asWorkloadProblem,
   loadRepository,
@@ -20,6 +19,7 @@ import {
 } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
+import { reportNotes } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { asDatastore, convertManifests, failUnlessUsable, FILE_OPTION, NAMESPACE_OPTION } from "./manifests.ts";
 
@@ -112,12 +112,6 @@ export async function readAnalysisState(
   await failUnlessUsable(state.problems, io);
   requireContent(state, "the input");
   return state;
-}
-
-/** Prints what was built, skipped, chosen or assumed to standard error. */
-export async function reportNotes(notes: Iterable<string>, io: CommandIo): Promise<void> {
-  for (const note of notes) await io.err.write(`${io.err.style("dim", "note:")} ${printable(note)}\n`);
-  await io.err.flush();
 }
 
 /**

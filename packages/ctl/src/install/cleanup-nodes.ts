@@ -14,6 +14,7 @@ import {
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
@@ -56,7 +57,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
 
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
-  await deleteOtherHooks(kube, namespace).catch((error: unknown) => io.err.write(`warning: ${messageOf(error)}\n`));
+  await deleteOtherHooks(kube, namespace).catch((error: unknown) => reportWarnings([messageOf(error)], io));
   // The runtime cannot delete a probe pod once cleanup has removed the CNI plugins.
   await waitFor(io, Math.min(timeoutMs, MAX_PROBE_EXIT_MS), async () => {
     const listing = kube.makeApiClient(CoreV1Api).listNamespacedPod({ namespace, labelSelector: `k8s-app=${PROBE}` });

@@ -11,6 +11,7 @@ import {
   VersionApi,
 } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { inputError } from "../errors.ts";
 import { kubernetesSettings, request } from "../cluster/connection.ts";
 import { connect, FIELD_MANAGER, requestIfFound, waitFor } from "./kubernetes.ts";
@@ -52,8 +53,9 @@ export async function installCrds(io: CommandIo): Promise<void> {
       await io.out.write(`CRD ${name} kept (not managed by Bulrush)\n`);
       const versions = definition.manifest.spec.versions.map((version) => version.name);
       if (!existing.spec.versions.some((version) => version.served && versions.includes(version.name)))
-        await io.err.write(
-          `warning: CRD ${name} does not serve ${versions.join(" or ")}, so Bulrush ignores its objects\n`,
+        await reportWarnings(
+          [`CRD ${name} does not serve ${versions.join(" or ")}, so Bulrush ignores its objects`],
+          io,
         );
       continue;
     }

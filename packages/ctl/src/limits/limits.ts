@@ -9,6 +9,7 @@ import {
   recommendSizing,
   type Sizing,
 } from "@bulrush/proto/admin";
+import { reportWarnings } from "../cli/report.ts";
 import { ADMIN_OPTIONS, anyTypha } from "../fleet/admin-client.ts";
 import { namesCluster } from "../cli/cluster-options.ts";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -31,6 +32,7 @@ export const limits: Command = withOutputFormat({
     "The inputs come from the running cluster, and command-line options override them. With both --nodes and --typhas, no cluster is read unless an option names one. Rejected clients count as connections, and the exit code is 1 while there are any.",
     "limits set changes the settings of a running cluster without a restart, and waits until every replica reports them. A setting stays until helm upgrade changes the same value, or until limits set --reset.",
   ],
+  hasPositionals: true,
   options: [
     { name: "nodes", value: "N", doc: "Number of nodes in the cluster." },
     { name: "typhas", value: "T", doc: "Number of ready Typha replicas." },
@@ -81,8 +83,9 @@ export const limits: Command = withOutputFormat({
     const isOffline = args.has("nodes") && args.has("typhas") && !args.has("admin") && !namesCluster(args);
     const live = isOffline ? undefined : await readFleetLimits(anyTypha(args, io));
     if (live?.inputs.rebalancing === false)
-      await io.err.write(
-        "warning: Rebalancing is disabled, so only the upper limit applies. Set TYPHA_CONNECTIONREBALANCINGMODE\n",
+      await reportWarnings(
+        ["Rebalancing is disabled, so only the upper limit applies. Set TYPHA_CONNECTIONREBALANCINGMODE"],
+        io,
       );
     const inputs = readInputs(args, live?.inputs);
     const forecast = forecastLimit(inputs);

@@ -3,7 +3,7 @@ import { clusterRoutesDefault, loadFelixConfig } from "@bulrush/config";
 import { isObject } from "@bulrush/model";
 import { fail, type Finding, pass, warn } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
-import { configurations } from "./settings.ts";
+import { defaultLayers } from "./settings.ts";
 
 const setTo = (value: string): string =>
   `Add {name: FELIX_PROGRAMCLUSTERROUTES, value: ${value}} to the chart value agent.extraEnv`;
@@ -25,7 +25,7 @@ export function checkClusterRoutes(
   );
   const version = [recorded, ...tags].find(clusterRoutesDefault);
   const calico = version === undefined ? "Calico's version is unknown" : `Calico is ${version}`;
-  const layers = configurations(input).filter(({ name }) => name === "FelixConfiguration default");
+  const layers = defaultLayers(input);
   const settingOf = ([env]: readonly ContainerEnv[]) =>
     loadFelixConfig({ env: env?.values ?? {}, layers }).values.ProgramClusterRoutes;
 

@@ -8,7 +8,7 @@ import type { PolicyID } from "@bulrush/proto";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
 import { fail, type Finding, notChecked, orPass } from "./finding.ts";
 import type { ContainerEnv, NodeContainer, PolicyInput } from "./read-cluster.ts";
-import { CHART_ENV, configurations } from "./settings.ts";
+import { CHART_ENV, defaultLayers } from "./settings.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
 const TRUST = "Set FELIX_DNSTRUSTEDSERVERS in the chart value agent.extraEnv to the resolvers that the pods use";
@@ -30,7 +30,7 @@ export function checkDomainNames(
   isComplete: boolean,
 ): readonly Finding[] {
   if (!input.updates.some(hasDomainNames)) return [];
-  const layers = configurations(input).filter(({ name }) => name === "FelixConfiguration default");
+  const layers = defaultLayers(input);
   const settings = loadFelixConfig({ env: agentEnvs[0]?.values ?? CHART_ENV, layers }).values;
   const explainer = new Explainer();
   explainer.update(input.updates);

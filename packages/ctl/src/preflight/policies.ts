@@ -86,7 +86,7 @@ export function checkBgp({ resources }: PolicyInput, envs: readonly ContainerEnv
         : [];
   const findings = evidence.map((text) =>
     warn(
-      `${text}. Bulrush has no BGP daemon, and confd cannot connect to Bulrush's Typha`,
+      `${text}, and confd cannot connect to Bulrush's Typha`,
       "Keep calico-node, and either keep Calico's Typha for confd or remove the Typha settings so that confd watches the API server",
     ),
   );

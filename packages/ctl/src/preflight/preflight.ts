@@ -27,7 +27,6 @@ export const preflight: Command = withOutputFormat({
   ],
   nodeArguments: ["--host"],
   async run(args, io, format) {
-    if (args.positionals.length > 0) throw usageError(`Unexpected argument "${args.positionals[0]}"`);
     if (args.has("host") && args.has("file")) throw usageError("-f and --host are mutually exclusive");
     const results = args.has("host")
       ? await runChecks(

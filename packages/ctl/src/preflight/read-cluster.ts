@@ -6,7 +6,7 @@ import { applyDefaults, KINDS, type Resource } from "@bulrush/model";
 import type { V1APIResourceList, V1ConfigMap, V1Container, V1DaemonSet, V1Node } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { convertManifests, type ManifestInput } from "../input/manifests.ts";
+import { convertManifests, type ManifestInput, NO_FILE } from "../input/manifests.ts";
 import { listResources } from "../store/list-resources.ts";
 import { withWriterOf } from "../store/with-writer.ts";
 
@@ -31,8 +31,7 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
   const stored = await withWriterOf(config, (writer, signal) =>
     listResources(writer, kinds, undefined, signal, true, malformed),
   );
-  const source = { file: "", document: 0, line: 0 };
-  const resources = stored.map((resource) => ({ resource: applyDefaults(resource), source }));
+  const resources = stored.map((resource) => ({ resource: applyDefaults(resource), source: NO_FILE }));
   const problems = [...malformed].map((message) => ({ severity: "error" as const, message }));
   return { ...convertManifests({ resources, problems }, io), stored };
 }

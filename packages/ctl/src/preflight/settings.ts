@@ -21,13 +21,18 @@ const OWN_SETTINGS = /^(Typha|Health|Etcd|DatastoreType$|FelixHostname$|LogFileP
 export const CHART_ENV = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
 
 /** Returns one settings layer for each FelixConfiguration. */
-export function configurations({ resources }: ManifestInput): ConfigLayer[] {
+function configurations({ resources }: ManifestInput): ConfigLayer[] {
   return resources
     .filter(({ resource }) => resource.kind === "FelixConfiguration")
     .map(({ resource }) => ({
       name: `FelixConfiguration ${resource.metadata.name}`,
       values: felixParametersOf(resource),
     }));
+}
+
+/** Returns the layer of the default FelixConfiguration, if there is one. */
+export function defaultLayers(input: ManifestInput): ConfigLayer[] {
+  return configurations(input).filter(({ name }) => name === "FelixConfiguration default");
 }
 
 /** Loads each FelixConfiguration and each calico-node environment alone. `prefix` completes the loader's messages. */
@@ -112,7 +117,7 @@ export function checkEnvironment(
   agentEnvs: readonly ContainerEnv[],
 ): readonly Finding[] {
   const layers = configurations(input);
-  const global = layers.filter(({ name }) => name === "FelixConfiguration default");
+  const global = defaultLayers(input);
   // A node uses the default FelixConfiguration, possibly below one of the others.
   const stacks = [global, ...layers.map((layer) => [layer, ...global])];
   const findings = new Map<string, Finding>();

@@ -3,25 +3,12 @@ import { isObject, type Resource } from "@bulrush/model";
 /** A column of a table of resources. */
 export interface Column {
   readonly title: string;
-  read(resource: Resource): unknown;
+  /** The dotted path of the field that the column shows. */
+  readonly path: string;
 }
 
-/** Returns a table column that shows the spec field at a dotted path. */
-function spec(title: string, path: string): Column {
-  return {
-    title,
-    read: (resource) => {
-      let value: unknown = resource.spec;
-      for (const step of path.split(".")) value = isObject(value) ? value[step] : undefined;
-      return value;
-    },
-  };
-}
-
-/** Returns a table column that reads a value outside the spec, such as a status field. */
-function field(title: string, read: (object: Readonly<Record<string, unknown>>) => unknown): Column {
-  return { title, read: (resource) => read(resource as unknown as Record<string, unknown>) };
-}
+const spec = (title: string, path: string): Column => ({ title, path: `spec.${path}` });
+const status = (title: string, path: string): Column => ({ title, path: `status.${path}` });
 
 const POLICY: readonly Column[] = [
   spec("TIER", "tier"),
@@ -52,17 +39,10 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ClusterInformation: [spec("READY", "datastoreReady"), spec("VERSION", "calicoVersion"), spec("TYPE", "clusterType")],
   IPAMBlock: [spec("CIDR", "cidr"), spec("AFFINITY", "affinity")],
   BlockAffinity: [spec("CIDR", "cidr"), spec("NODE", "node"), spec("STATE", "state")],
-  CalicoNodeStatus: [
-    spec("NODE", "node"),
-    field("UPDATED", ({ status }) => (isObject(status) ? status["lastUpdated"] : "")),
-  ],
+  CalicoNodeStatus: [spec("NODE", "node"), status("UPDATED", "lastUpdated")],
   Node: [spec("IPV4", "bgp.ipv4Address"), spec("IPV6", "bgp.ipv6Address"), spec("ASN", "bgp.asNumber")],
-  Pod: [
-    spec("NODE", "nodeName"),
-    field("IP", ({ status }) => (isObject(status) ? status["podIP"] : "")),
-    field("PHASE", ({ status }) => (isObject(status) ? status["phase"] : "")),
-  ],
-  EndpointSlice: [field("ADDRESSTYPE", (object) => object["addressType"])],
+  Pod: [spec("NODE", "nodeName"), status("IP", "podIP"), status("PHASE", "phase")],
+  EndpointSlice: [{ title: "ADDRESSTYPE", path: "addressType" }],
   Service: [spec("TYPE", "type"), spec("CLUSTER-IP", "clusterIP")],
 };
 
@@ -75,7 +55,9 @@ export function columnsOf({ apiVersion, kind }: Resource): readonly Column[] {
 /**
  * Formats a table cell, joining lists with commas and truncating to `MAX_CELL` characters. Missing values become "".
  */
-export function cellText(value: unknown): string {
+export function cellText(resource: Resource, { path }: Column): string {
+  let value: unknown = resource;
+  for (const step of path.split(".")) value = isObject(value) ? value[step] : undefined;
   if (value === undefined || value === null) return "";
   const text = Array.isArray(value)
     ? value.map(String).join(",")

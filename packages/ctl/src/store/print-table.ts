@@ -16,7 +16,7 @@ export async function printResourceTable(
   const rows = resources.map((resource) => [
     ...(withNamespace ? [resource.metadata.namespace ?? ""] : []),
     resource.metadata.name,
-    ...columns.map((column) => cellText(column.read(resource))),
+    ...columns.map((column) => cellText(resource, column)),
   ]);
   await printRows(out, titles, rows);
 }

@@ -1,10 +1,11 @@
 import { hostname } from "node:os";
-import { type CancelTimer, messageOf, systemClock } from "@bulrush/base";
+import { type CancelTimer, systemClock } from "@bulrush/base";
 import { SYNC_PORT, SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { addressServers, createSyncClient, type SyncClientState, tlsFromParameters } from "@bulrush/sync-client";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { timeoutMsOf, timeoutOption } from "../cli/option-values.ts";
+import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
 import { withOutputFormat } from "../output/format.ts";
@@ -65,7 +66,7 @@ export const watch: Command = withOutputFormat({
     const clock = systemClock({ keepAlive: true });
     const done = Promise.withResolvers<void>();
     let cancel: CancelTimer = () => {};
-    const print = async (...values: readonly unknown[]): Promise<void> => {
+    const print = async (values: readonly unknown[]): Promise<void> => {
       try {
         for (const value of values) await io.out.write(`${formatJson(value)}\n`);
         await io.out.flush();
@@ -85,11 +86,11 @@ export const watch: Command = withOutputFormat({
       callbacks: {
         onUpdates: (updates) =>
           print(
-            ...updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
+            updates.map(({ type, path, value, revision }) => ({ type, key: path, value: value ?? null, revision })),
           ),
-        onAddressChanges: (changes) => print(...changes.map((change) => ({ type: "address", ...change }))),
+        onAddressChanges: (changes) => print(changes.map((change) => ({ type: "address", ...change }))),
         async onStatusUpdated(status) {
-          await print({ type: "status", status });
+          await print([{ type: "status", status }]);
           if (status === "in-sync" && args.has("once")) done.resolve();
         },
       },
@@ -114,16 +115,11 @@ export const watch: Command = withOutputFormat({
 /** Returns a state listener that prints connection errors, suppressing consecutive duplicates. */
 function createErrorReporter(io: CommandIo): (state: SyncClientState) => void {
   let lastReported = "";
-  return ({ phase, lastError, counts }) => {
+  return ({ phase, lastError }) => {
     if (phase === "streaming") lastReported = "";
-    if (phase !== "waiting" || lastError === undefined || counts.failures === 0 || lastError.message === lastReported)
-      return;
+    if (phase !== "waiting" || lastError === undefined || lastError.message === lastReported) return;
     lastReported = lastError.message;
-    const warning = `${io.err.style("yellow", "warning:")} ${lastError.message}\n`;
-    io.err.write(warning).then(
-      () => io.err.flush(),
-      (error: unknown) => void messageOf(error),
-    );
+    reportWarnings([lastError.message], io).catch(() => {});
   };
 }
 

@@ -93,7 +93,7 @@ test("writes nothing when USE_POD_CIDR is set", async () => {
 const FAILURES: readonly (readonly [title: string, argv: readonly string[], code: number, err: RegExp])[] = [
   ["--node is missing", [], 2, /'--node <N>' not specified/],
   ["the node does not exist", ["--node", "n2"], 1, /^error: Cannot reconcile tunnel addresses: Node n2 not found\n/],
-  ["there are positional arguments", ["--node", "n1", "n2"], 2, /takes no arguments: n2/],
+  ["there are positional arguments", ["--node", "n1", "n2"], 2, /Unexpected argument "n2"/],
   ["the output format is unknown", ["--node", "n1", "-o", "xml"], 2, /Unknown output format/],
 ];
 for (const [title, argv, code, err] of FAILURES) {

@@ -31,8 +31,6 @@ export const tunnelAddresses: Command = withOutputFormat({
   async run(args, io, format) {
     const node = args.required("node");
     if (node === "") throw usageError("--node needs a name");
-    if (args.positionals.length > 0)
-      throw usageError(`tunnel-addresses takes no arguments: ${args.positionals.join(" ")}`);
     const dryRun = args.has("dry-run");
     const config = datastoreConfigFromEnvironment(io.env);
     if (config.usePodCIDR === true) {
