@@ -224,12 +224,12 @@ kernelTests(import.meta.filename, () => {
 
     const byAddress = resource("BGPPeer", "a", { peerIP: "192.0.2.3", asNumber: 64_512, password: PASSWORD });
     const offered = ["10.96.0.3/32", "10.96.0.5/32 192.0.2.5", "10.96.0.6/32 192.0.2.77", "10.65.5.0/24 192.0.2.77"];
-    const untilAccepted = (updates: Update[], prefixes: string[]) => {
+    const untilAccepted = async (updates: Update[], prefixes: string[]) => {
       writeFileSync("/run/1.conf", rendered(1, updates));
       writeFileSync("/run/3.conf", speaker(3, 64_512, [1, 2], offered));
       for (const id of [1, 3]) birdc(id, "configure");
       const accepted = () => birdc(1, "show route protocol peer_192_0_2_3").match(/^\S+\/\d+/gm);
-      return until(() => assert.deepEqual(accepted()?.sort(), prefixes));
+      await until(() => assert.deepEqual(accepted()?.sort(), prefixes));
     };
 
     await t.test("accept a reflector's Service route only if it leads to a node", () =>
