@@ -44,6 +44,16 @@ test("a filter does not reveal whether a hidden name exists", async () => {
     assert.deepEqual(await read({ workload, limit: 0 }), await read({ workload: "absent", limit: 0 }));
 });
 
+test("a query without namespaces is refused if there are too many to authorize", async () => {
+  const flows = Array.from({ length: 300 }, (_, id) => testFlow(testPeer(`ns-${id}/web`), WEB));
+  const access = { ...ACCESS, query: async () => testRecord(flows) };
+  for (const query of [{}, { namespaces: [] }])
+    await assert.rejects(
+      queryAs({ username: "alice" }, query, access, async () => {}),
+      /name a namespace/,
+    );
+});
+
 test("a forbidden namespace is an error that names it", async () => {
   await assert.rejects(read({ namespaces: ["shop", "bank"] }), { statusCode: 403, message: /alice .*"bank"/ });
 });

@@ -57,7 +57,7 @@ export async function queryAs(
   const merger = new FlowMerger(query, record.toMs);
   const ends = record.flows.flatMap(({ source, destination }) => [source, destination]);
   const mentioned = new Set([...ends, ...record.gaps].flatMap(({ namespace }) => namespace ?? []));
-  if (mentioned.size > MAX_REVIEWS && query.namespaces === undefined)
+  if (mentioned.size > MAX_REVIEWS && !query.namespaces?.length)
     throw httpError(403, `User ${caller} cannot read the flows of all namespaces; name a namespace`);
   const readable = new Set<string | undefined>(query.namespaces);
   for (const namespace of mentioned.values().take(MAX_REVIEWS))
