@@ -33,7 +33,7 @@ export interface StoredListRequest extends ResourceType {
  * Errors are DatastoreErrors:
  *
  *     DATASTORE_ALREADY_EXISTS  create: the resource exists
- *     DATASTORE_CONFLICT        update, delete: the revision is stale or the UID does not match
+ *     DATASTORE_CONFLICT        update, delete: the revision is stale, or on Kubernetes the UID does not match
  *     DATASTORE_NOT_FOUND       update, delete: the resource does not exist; any call: the kind is not served
  *     DATASTORE_NOT_SUPPORTED   the driver cannot read or write this kind
  *     DATASTORE_UNAUTHORIZED    HTTP 401 or 403, or a read-only directory
