@@ -1,11 +1,10 @@
 import { formatList } from "@bulrush/base";
+import type { StateWorkload } from "@bulrush/calc";
 import { isStaged, policyIdText } from "@bulrush/calc/id-text";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import type { ExplainStep, Outcome, SideVerdict } from "./flow.ts";
+import { type Direction, type ExplainStep, type Outcome, ruleListOf, type SideVerdict } from "./flow.ts";
 import { kubernetesCause, ruleIndex } from "./kubernetes-cause.ts";
 import { type RuleContext, matchRule } from "./match-rule.ts";
-
-export type Direction = "egress" | "ingress";
 
 /** The tiers and profiles that apply to a packet at one stage of its path. */
 export interface PolicyLists {
@@ -22,6 +21,11 @@ export interface PolicyLists {
   readonly defaults: "all" | "tiers" | "none";
   /** The pod to which the lists apply, as `namespace/name`. If set, verdicts use Kubernetes terms where they can. */
   readonly pod?: string;
+}
+
+export function workloadLists({ id, endpoint }: StateWorkload, direction: Direction): PolicyLists {
+  const lists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" } as const;
+  return id.orchestrator === "k8s" ? { ...lists, pod: id.workload } : lists;
 }
 
 /** Hypothetical policy changes to apply during evaluation. */
@@ -110,13 +114,10 @@ function evaluateTier(
   let isEmpty = true;
   for (const id of lists[`${evaluation.direction}_policies`]) {
     const text = policyIdText(id);
-    if (enforced === undefined && isStaged(id)) {
-      const why = "the policy is staged and not enforced";
-      evaluation.steps.push({ tier, policy: text, rule: null, outcome: "skipped", action: "none", why });
-      continue;
-    }
-    if (enforced?.has(text) === true) {
-      const why = "replaced by the staged policy with the same name";
+    if (enforced === undefined ? isStaged(id) : enforced.has(text)) {
+      const why = enforced
+        ? "replaced by the staged policy with the same name"
+        : "the policy is staged and not enforced";
       evaluation.steps.push({ tier, policy: text, rule: null, outcome: "skipped", action: "none", why });
       continue;
     }
@@ -173,10 +174,6 @@ function isExcluded(
 ): boolean {
   if (without?.tier !== step.tier || without.policy !== step.policy) return false;
   return ruleIndex(state, direction, without) === ruleIndex(state, direction, step);
-}
-
-export function ruleListOf(direction: Direction): "inbound_rules" | "outbound_rules" {
-  return direction === "ingress" ? "inbound_rules" : "outbound_rules";
 }
 
 function defaultStep(tier: string, action: "pass" | "deny", why: string): ExplainStep {

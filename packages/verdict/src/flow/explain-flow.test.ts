@@ -297,3 +297,10 @@ test("explainFlow() allows a workload to reach itself regardless of policy", () 
     );
   assert.equal(explain([...pods(), onServer("p", [])]).verdict, "deny");
 });
+
+test("explainFlow() reaches a domain name over IPv6 only if the source has no IPv4 address", () => {
+  const flow = { source: { workload: "server" }, destination: { domain: "example.com" } };
+  const { verdict, ipVersion } = explain(pods({ ipv4_nets: [] }), flow);
+  assert.deepEqual({ verdict, ipVersion }, { verdict: "allow", ipVersion: 6 });
+  assert.equal(explain(pods(), flow).ipVersion, 4);
+});

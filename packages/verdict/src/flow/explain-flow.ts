@@ -3,11 +3,11 @@ import type { IpSetDescription, DataplaneState, LabeledItem, StateWorkload } fro
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { LOCAL_NODE_MEMBER, LOCAL_NODE_EXEMPT_PORT } from "@bulrush/proto";
 import { builtIn, builtInVerdicts } from "./built-in.ts";
-import type { Decision, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
+import type { Decision, Direction, Flow, FlowVerdict, NodeEnd, SideVerdict } from "./flow.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";
 import { addressOfHost } from "./host-endpoints.ts";
 import { evaluateHops } from "./host-path.ts";
-import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
+import { evaluatePolicies, workloadLists } from "./evaluate-policies.ts";
 import { explainKubernetesRules } from "./kubernetes-rules.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type NodeSettings, nodeSettings } from "./node-settings.ts";
@@ -76,13 +76,10 @@ function nodeEnd(name: string, address: Address | undefined, role?: string): Nod
   return { name, ...(address && { address: formatAddress(address) }), ...(role !== undefined && { role }) };
 }
 
-/** Returns the name of the node that is the source, unless the flow gives an address or the route is that of a Service. */
-function namedSourceNode({ source, original }: ResolvedFlow): string | undefined {
-  return source.address === undefined && original === undefined ? source.host?.name : undefined;
-}
-
+/** Returns the address that a named node sends from, unless the flow gives one or goes through a Service. */
 function nodeSource(state: DataplaneState, flow: ResolvedFlow, { nodeOf }: ExplainDetails): NodeSource {
-  const [name, peer, pod] = [namedSourceNode(flow), flow.destination.workload?.id.hostname, flow.packet.destination];
+  if (flow.source.address !== undefined || flow.original !== undefined) return {};
+  const [name, peer, pod] = [flow.source.host?.name, flow.destination.workload?.id.hostname, flow.packet.destination];
   const node = name === undefined ? undefined : nodeOf?.(name);
   if (node === undefined || peer === undefined || pod === undefined) return {};
   return peer === name ? sourceToOwnPod(state, node, pod) : sourceToRemotePod(state, node, nodeOf?.(peer), pod);
@@ -109,12 +106,7 @@ function localAddressNotes(
       ? parseCidr(LOCAL_NODE_MEMBER)
       : (addressOfHost(state, node, undefined, 4) ?? addressOfHost(state, node, undefined, 6));
   if (destinationAsNode === undefined) return [];
-  const { verdict } = evaluateWorkload(
-    { state, packet, describeIpSet: undefined, destinationAsNode, isResolved },
-    workload,
-    "egress",
-    {},
-  );
+  const { verdict } = evaluateWorkload({ state, packet, destinationAsNode, isResolved }, workload, "egress");
   if (verdict === egress?.verdict) return [];
   return [
     `the egress verdict is ${verdict} if ${formatAddress(destination.address)} is on an interface of the pod's own node, because nodes peers also match local addresses that no Node lists`,
@@ -131,8 +123,7 @@ function dependsOnLookup(
   const { packet, source, destination } = flow;
   if (!whatIf || isResolved || egress?.verdict !== "deny" || !source.workload) return false;
   if (packet.domain !== undefined || destination.workload || destination.host) return false;
-  const context = { state, packet, describeIpSet: undefined, isResolved: () => true };
-  return evaluateWorkload(context, source.workload, "egress", {}).verdict === "allow";
+  return evaluateWorkload({ state, packet, isResolved: () => true }, source.workload, "egress").verdict === "allow";
 }
 
 function evaluateFlow(state: DataplaneState, resolved: ResolvedFlow, details: ExplainDetails): FlowVerdict {
@@ -219,7 +210,7 @@ export function evaluateWorkload(
   context: MatchContext,
   workload: StateWorkload,
   direction: Direction,
-  details: ExplainDetails,
+  details: ExplainDetails = {},
 ): SideVerdict {
   const { endpoint } = workload;
   const { packet } = context;
@@ -231,13 +222,7 @@ export function evaluateWorkload(
         : `the endpoint is ${endpoint.state}, so all traffic is denied`;
     return builtIn("deny", why);
   }
-  const lists: PolicyLists = {
-    direction,
-    tiers: endpoint.tiers,
-    profiles: endpoint.profile_ids,
-    defaults: "all",
-    ...(workload.id.orchestrator === "k8s" && { pod: workload.id.workload }),
-  };
+  const lists = workloadLists(workload, direction);
   const result = evaluatePolicies(context, lists);
   assert(result.verdict !== "none", "profile evaluation must produce a verdict");
   const unselected = details.unselected?.(workload, direction) ?? [];

@@ -2,6 +2,13 @@ import type { Address } from "@bulrush/ip";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { ResolvedEnd } from "./host-endpoints.ts";
 
+export type Direction = "egress" | "ingress";
+
+/** Returns the field of a policy or profile that has the rules of a direction. */
+export function ruleListOf(direction: Direction): "inbound_rules" | "outbound_rules" {
+  return direction === "ingress" ? "inbound_rules" : "outbound_rules";
+}
+
 /**
  * The source or destination of a flow: a workload name (`namespace/pod` in Kubernetes), a workload endpoint ID, a node
  * name, a host endpoint (`node/name`), or an IP address. An address resolves to its endpoint or node, if any.
@@ -82,10 +89,7 @@ export interface ExplainStep {
   readonly tier: string;
   /** The policy ID (`kind/namespace/name`, or `kind/name` if global), `profile/name`, or "" for a default action. */
   readonly policy: string;
-  /**
-   * The zero-based index of the rule in the ingress or egress rule list. Null if this policy evaluation step is not a
-   * rule.
-   */
+  /** The zero-based index in the ingress or egress rules, or null if the step is not a rule. */
   readonly rule: number | null;
   readonly outcome: StepOutcome;
   /** The action that this step of policy evaluation applied to the flow. */
@@ -150,16 +154,13 @@ export interface SideVerdict extends Decision {
 export interface HostVerdict extends Omit<SideVerdict, "verdict" | "unselected"> {
   /** The host endpoint ID, as `node/name`. */
   readonly endpoint: string;
-  readonly direction: "egress" | "ingress";
+  readonly direction: Direction;
   /**
    * The policy stage. A packet traverses untracked (doNotTrack), pre-dnat (preDNAT), and then either normal for the
    * host's own traffic or forward (applyOnForward) for forwarded traffic.
    */
   readonly stage: "untracked" | "pre-dnat" | "normal" | "forward";
-  /**
-   * The verdict of this stage of host endpoint policy, such as pre-DNAT. With "none", the packet continues to the next
-   * stage.
-   */
+  /** With "none", the packet continues to the next stage. */
   readonly verdict: "allow" | "deny" | "none";
 }
 

@@ -2,7 +2,6 @@ import { must, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import { hostEndpointNode } from "./host-endpoint-node.ts";
 
 /** One end of a flow: a workload, a host, or an external address. */
 export interface ResolvedEnd {
@@ -21,6 +20,11 @@ export interface HostEndpointMatch {
   readonly endpoint: DataplaneHostEndpoint;
   /** A note for the user, set if the choice among the node's host endpoints is ambiguous. */
   readonly assumption?: string;
+}
+
+/** Returns the node of a host endpoint whose ID is `node/name`. */
+export function hostEndpointNode(id: string): string {
+  return id.slice(0, id.indexOf("/"));
 }
 
 /** Returns the host endpoints of a node, sorted by ID. */
@@ -64,10 +68,7 @@ function isWildcard({ endpoint }: HostEndpointMatch): boolean {
 }
 
 /** Returns the node that owns the address, plus the host endpoint if the address is one of its expected IPs. */
-export function hostWithAddress(
-  state: DataplaneState,
-  address: string,
-): { readonly name: string; readonly endpoint?: string } | undefined {
+export function hostWithAddress(state: DataplaneState, address: string): ResolvedEnd["host"] {
   for (const [id, endpoint] of state.hostEndpoints)
     if (expectedAddresses(endpoint).has(address)) return { name: hostEndpointNode(id), endpoint: id };
   const name = nodeWithAddress(state, address);

@@ -2,7 +2,7 @@ import { assert, pushAll } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import type { Decision, HostVerdict } from "./flow.ts";
+import type { Decision, Direction, HostVerdict } from "./flow.ts";
 import {
   findHostEndpoint,
   type HostEndpointMatch,
@@ -10,7 +10,7 @@ import {
   wildcardEndpoint,
   type ResolvedEnd,
 } from "./host-endpoints.ts";
-import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
+import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext, RuleContext } from "./match-rule.ts";
 import { failsafeReason } from "./failsafe.ts";
 import { type Hop, hopsOf, type NodeLookup } from "./hops.ts";

@@ -3,7 +3,7 @@ import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import { canonicalDomain, isDomainPattern, isPendingEndpoint, type PodResource, type Update } from "@bulrush/model";
 import type { FlowEnd } from "./flow.ts";
-import { hostEndpointNode } from "./host-endpoint-node.ts";
+import { hostEndpointNode } from "./host-endpoints.ts";
 
 /** Resolves user-supplied names to flow sources and destinations. */
 export interface KnownEnds {
@@ -13,8 +13,6 @@ export interface KnownEnds {
    */
   find(text: string, field: string): FlowEnd | { readonly problem: string };
 }
-
-const END_FORMS = "namespace/pod nor an address";
 
 /**
  * Returns a resolver for `namespace/pod`, IP addresses, `node:NAME`, `hostendpoint:NODE/NAME` and, in the field
@@ -56,7 +54,7 @@ export function knownEnds(
           ? { hostEndpoint: name }
           : unknown("host endpoint", name, state.hostEndpoints.keys());
       if (field === "to" && isDomainName(text)) return { domain: canonicalDomain(text) };
-      if (!text.includes("/")) return { problem: `"${text}" (${field}) is neither ${END_FORMS}` };
+      if (!text.includes("/")) return { problem: `"${text}" (${field}) is neither namespace/pod nor an address` };
       if (workloads.has(text)) return { workload: text };
       if (pending.has(text)) return { problem: `Pod "${text}" has no address yet` };
       const pod = pods.get(text);

@@ -1,10 +1,9 @@
 import { formatList } from "@bulrush/base";
 import { NAMESPACE_PROFILE_PREFIX, ruleCounts } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import type { ExplainStep, SideVerdict } from "./flow.ts";
+import { type Direction, type ExplainStep, ruleListOf, type SideVerdict } from "./flow.ts";
 import type { PolicyState } from "./match-rule.ts";
 
-type Direction = "egress" | "ingress";
 type RuleId = Pick<ExplainStep, "policy" | "rule">;
 
 const NETWORK_POLICY = /^(?:Staged)?KubernetesNetworkPolicy\//;
@@ -30,7 +29,7 @@ export function ruleIndex(state: PolicyState, direction: Direction, { policy, ru
 
 /** Names a rule of a Kubernetes policy, counting from 1: `ingress rule 2 ("name") of ClusterNetworkPolicy p`. */
 export function ruleName(state: PolicyState, direction: Direction, id: RuleId): string {
-  const rules = state.policies.get(id.policy)?.policy[direction === "ingress" ? "inbound_rules" : "outbound_rules"];
+  const rules = state.policies.get(id.policy)?.policy[ruleListOf(direction)];
   const name = rules?.[id.rule ?? 0]?.metadata?.annotations.get("name");
   const number = (ruleIndex(state, direction, id) ?? 0) + 1;
   return `${direction} rule ${number}${name === undefined ? "" : ` (${JSON.stringify(name)})`} of ${policyName(id.policy)}`;

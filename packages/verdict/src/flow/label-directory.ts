@@ -1,30 +1,23 @@
 import { compareStrings, setOrDelete } from "@bulrush/base";
 import { compareOrders, Dispatcher, isStaged, policyIdText, type StateWorkload, workloadIdText } from "@bulrush/calc";
 import {
-  type LabelMap,
   NAMESPACE_LABEL,
   type NodeResource,
   type Policy,
   type PolicyKey,
   type ProfileResource,
   type Update,
+  type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { LabelReader } from "@bulrush/selector";
 import { isKubernetesPolicy } from "./kubernetes-cause.ts";
 import { labelFacts, mismatchText, podsText } from "./selector-text.ts";
 import { podOwner } from "./pod-owner.ts";
-import type { UnselectedPolicy } from "./flow.ts";
-import type { Direction } from "./evaluate-policies.ts";
+import type { Direction, UnselectedPolicy } from "./flow.ts";
 
 /** Maximum number of policies that an explanation lists as not selecting the workload. */
 const MAX_UNSELECTED = 50;
-
-interface WorkloadLabels {
-  readonly labels: LabelMap;
-  readonly profiles: readonly string[];
-  readonly generateName: string | undefined;
-}
 
 /**
  * Indexes pod labels, Nodes and policy selectors, which explanations need but the calculation graph's output omits. It
@@ -33,33 +26,20 @@ interface WorkloadLabels {
 export class LabelDirectory {
   readonly #dispatcher = new Dispatcher();
   /** Workload endpoints, keyed by `workloadIdText`. */
-  readonly #workloads = new Map<string, WorkloadLabels>();
+  readonly #workloads = new Map<string, WorkloadEndpoint>();
   readonly #nodes = new Map<string, NodeResource>();
   /** Policies, keyed by datastore path. */
   readonly #policies = new Map<string, { readonly key: PolicyKey; readonly value: Policy }>();
   readonly #profiles = new Map<string, ReadonlyMap<string, string>>();
 
   constructor() {
-    this.#dispatcher.on("Policy", (key, value, path) => {
-      if (value === undefined) this.#policies.delete(path);
-      else this.#policies.set(path, { key, value });
-    });
-    this.#dispatcher.on("WorkloadEndpoint", (key, value) => {
-      const id = workloadIdText(key);
-      if (value === undefined) this.#workloads.delete(id);
-      else
-        this.#workloads.set(id, {
-          labels: value.labels ?? new Map(),
-          profiles: value.profile_ids ?? [],
-          generateName: value.generate_name,
-        });
-    });
+    this.#dispatcher.on("Policy", (key, value, path) => setOrDelete(this.#policies, path, value && { key, value }));
+    this.#dispatcher.on("WorkloadEndpoint", (key, value) => setOrDelete(this.#workloads, workloadIdText(key), value));
     this.#dispatcher.on("Resource", (key, value) => {
       if (key.kind === "Node") setOrDelete(this.#nodes, key.name, value as NodeResource | undefined);
       if (key.kind !== "Profile") return;
       const labels = (value as ProfileResource | undefined)?.spec?.labelsToApply;
-      if (labels === undefined) this.#profiles.delete(key.name);
-      else this.#profiles.set(key.name, new Map(Object.entries(labels)));
+      setOrDelete(this.#profiles, key.name, labels && new Map(Object.entries(labels)));
     });
   }
 
@@ -71,7 +51,7 @@ export class LabelDirectory {
   /** See `Explainer.ownerOf`. */
   ownerOf(id: WorkloadEndpointID): string {
     const item = this.#workloads.get(workloadIdText(id));
-    return item === undefined ? id.workload : podOwner(id.workload, item.generateName, this.#labelsOf(item));
+    return item === undefined ? id.workload : podOwner(id.workload, item.generate_name, this.#labelsOf(item));
   }
 
   nodeOf(name: string): NodeResource | undefined {
@@ -83,7 +63,7 @@ export class LabelDirectory {
     const item = this.#workloads.get(workloadIdText(id));
     if (item === undefined) return [];
     const labels = this.#labelsOf(item);
-    const out: (UnselectedPolicy & { readonly order: number })[] = [];
+    const out: (UnselectedPolicy & { readonly order: number | undefined })[] = [];
     for (const { key, value } of this.#policies.values()) {
       if (key.namespace !== "" && key.namespace !== labels.get(NAMESPACE_LABEL)) continue;
       if (isStaged(key) || value.untracked === true || value.pre_dnat === true) continue;
@@ -95,12 +75,7 @@ export class LabelDirectory {
       const why = isKubernetesPolicy(policy)
         ? `selects only ${podsText(value.selector)}; ${labelFacts([value.selector], id.workload, labels).join("; ")}`
         : mismatch;
-      out.push({
-        tier: value.tier === "" ? "default" : value.tier,
-        policy,
-        why,
-        order: value.order ?? Number.POSITIVE_INFINITY,
-      });
+      out.push({ tier: value.tier || "default", policy, why, order: value.order });
     }
     out.sort(
       (a, b) => compareStrings(a.tier, b.tier) || compareOrders(a.order, b.order) || compareStrings(a.policy, b.policy),
@@ -108,10 +83,10 @@ export class LabelDirectory {
     return out.slice(0, MAX_UNSELECTED).map(({ tier, policy, why }) => ({ tier, policy, why }));
   }
 
-  #labelsOf({ labels, profiles }: WorkloadLabels): LabelReader {
-    const parents = profiles.map((name) => this.#profiles.get(name)).filter((map) => map !== undefined);
+  #labelsOf({ labels, profile_ids }: WorkloadEndpoint): LabelReader {
+    const parents = (profile_ids ?? []).map((name) => this.#profiles.get(name)).filter((map) => map !== undefined);
     return {
-      get: (name) => labels.get(name) ?? parents.find((map) => map.has(name))?.get(name),
+      get: (name) => labels?.get(name) ?? parents.find((map) => map.has(name))?.get(name),
     };
   }
 }

@@ -18,7 +18,7 @@ function matches(rule: Partial<DataplaneRule>, to: string, port: number, more: P
   const addresses = { source: parseAddress("10.0.0.1"), destination: parseAddress(to) };
   const packet = { ipVersion: 4, ...addresses, protocol: 6, sourcePort: 50_000, port, icmp: undefined } as const;
   const full = { action: "allow", ip_version: "ANY", rule_id: "", dst_domains: ["example.com"], ...rule } as const;
-  return matchRule(full, { state, packet, describeIpSet: undefined, ...more }).outcome === "matched";
+  return matchRule(full, { state, packet, ...more }).outcome === "matched";
 }
 
 test("a destination matches a rule's IP set or its names, and the other conditions apply to both", () => {

@@ -43,7 +43,7 @@ export interface MatchContext extends RuleContext {
 export interface RuleContext {
   readonly state: PolicyState;
   readonly packet: Packet;
-  readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
+  readonly describeIpSet?: ((id: string) => IpSetDescription | undefined) | undefined;
   /** Looks up the labels of whatever has an address. If set, reasons name the labels that do not match. */
   readonly itemsAt?: CalcGraph["itemsAt"] | undefined;
   /** True if `itemsAt` knows only Nodes, one node's endpoints, and the peers that the rules on that node select. */

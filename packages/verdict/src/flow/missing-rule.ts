@@ -3,7 +3,7 @@ import type { LabeledItem } from "@bulrush/calc";
 import { type Address, cidrOf, formatCidr, parseAddress } from "@bulrush/ip";
 import { hasPorts, NAMESPACE_LABEL } from "@bulrush/model";
 import { lastingLabels, peerName, type RecordedFlow } from "@bulrush/proto/flows";
-import type { Direction } from "./evaluate-policies.ts";
+import type { Direction } from "./flow.ts";
 import { type Packet, protocolText } from "./packet.ts";
 import { itemName, NAMESPACE_NAME_LABEL, scopeOf } from "./selector-text.ts";
 

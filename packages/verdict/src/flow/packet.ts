@@ -4,8 +4,13 @@ import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/i
 import { PROTOCOL_NAMES, PROTOCOL_NUMBERS } from "@bulrush/model";
 import { FlowError } from "../errors.ts";
 import type { Evidence, Flow, FlowEnd, OriginalDestination } from "./flow.ts";
-import { hostEndpointNode } from "./host-endpoint-node.ts";
-import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
+import {
+  addressOfHost,
+  hostEndpointNode,
+  hostEndpointsOf,
+  hostWithAddress,
+  type ResolvedEnd,
+} from "./host-endpoints.ts";
 
 const ICMP = 1;
 const ICMP_V6 = 58;
@@ -57,9 +62,10 @@ export function icmpProtocolFor(ipVersion: 4 | 6): number {
 export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   const source = resolveEnd(state, flow.source);
   const destination = resolveEnd(state, flow.destination);
-  const addressesOf = (end: ResolvedEnd): Addresses => endAddresses(state, end);
-  const [from, to] = [addressesOf(source), addressesOf(destination)];
-  const ipVersion = flow.ipVersion ?? source.address?.family ?? destination.address?.family ?? defaultVersion(from, to);
+  const [from, to] = [endAddresses(state, source), endAddresses(state, destination)];
+  // A domain name is assumed to have an address of each version that the source has.
+  const common = defaultVersion(from, "domain" in flow.destination ? from : to);
+  const ipVersion = flow.ipVersion ?? source.address?.family ?? destination.address?.family ?? common;
   for (const { address } of [source, destination])
     if (address !== undefined && address.family !== ipVersion)
       throw invalidFlowError(
@@ -137,8 +143,7 @@ export function endAddresses(state: DataplaneState, { address, workload, host }:
 }
 
 function firstAddress(nets: readonly string[] | undefined): Address | undefined {
-  const first = nets?.[0];
-  const cidr = first === undefined ? undefined : parseCidr(first);
+  const cidr = parseCidr(nets?.[0] ?? "");
   return cidr === undefined ? undefined : { family: cidr.family, words: cidr.words };
 }
 

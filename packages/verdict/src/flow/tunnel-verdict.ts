@@ -57,13 +57,9 @@ export function trafficOf(hop: Hop): TunnelTraffic | undefined {
 }
 
 function devicesOf(hop: Hop): TunnelDevice[] {
-  const {
-    kernel,
-    packet: { ipVersion },
-  } = hop;
-  return (
-    kernel?.tunnelDevices.filter((device) => carries(device, hop) && (device.family ?? ipVersion) === ipVersion) ?? []
-  );
+  const { ipVersion } = hop.packet;
+  const devices = hop.kernel?.tunnelDevices ?? [];
+  return devices.filter((device) => carries(device, hop) && (device.family ?? ipVersion) === ipVersion);
 }
 
 function carries({ port, protocol }: TunnelTraffic, { packet }: Hop): boolean {
@@ -91,12 +87,8 @@ function isTunnelEnd(state: TunnelState, hop: Hop, address: Address): boolean {
 
 /** Returns whether the node's tunnel endpoint accepts the source of a packet that is addressed to it. */
 function isAccepted(state: TunnelState, hop: Hop): boolean {
-  const {
-    kernel,
-    node,
-    packet: { destination, ipVersion, source },
-    settings,
-  } = hop;
+  const { kernel, node, settings } = hop;
+  const { destination, ipVersion, source } = hop.packet;
   if (!kernel || !source || !destination || inNets(settings.ExternalNodesCIDRList, source))
     return isPeer(state, hop, source);
   const [devices, own, main] = [devicesOf(hop), state.hostMetadata.get(node), [...nodeAddresses(state, node)]];

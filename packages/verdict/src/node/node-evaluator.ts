@@ -3,8 +3,8 @@ import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { type DataplaneProfile, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, type TierInfo } from "@bulrush/proto";
 import { builtIn, hostService } from "../flow/built-in.ts";
-import { type Direction, enforcedPolicies, evaluatePolicies, type PolicyLists } from "../flow/evaluate-policies.ts";
-import type { Decision, HostVerdict, Outcome } from "../flow/flow.ts";
+import { enforcedPolicies, evaluatePolicies, type PolicyLists, workloadLists } from "../flow/evaluate-policies.ts";
+import type { Decision, Direction, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
 import { nodeAddresses } from "../flow/host-endpoints.ts";
 import { evaluateStage, listsOf } from "../flow/host-path.ts";
@@ -159,7 +159,6 @@ export class NodeEvaluator {
       return {
         state,
         packet,
-        describeIpSet: undefined,
         isResolved,
         originalPort: original?.port,
         destinationAsNode: isLocal ? LOCAL_NODE : undefined,
@@ -184,13 +183,7 @@ export class NodeEvaluator {
       if (endpoint.state !== "active") return { ...builtIn("deny", "Endpoint admin down"), endpoint: id.workload };
       if (from?.workload === to?.workload) return builtIn("allow", "Service hairpin");
       const context = contextOf(packet);
-      const lists: PolicyLists = {
-        direction,
-        tiers: endpoint.tiers,
-        profiles: endpoint.profile_ids,
-        defaults: "all",
-        ...(id.orchestrator === "k8s" && { pod: id.workload }),
-      };
+      const lists = workloadLists(workload, direction);
       const enforced = staged && findReplacedPolicies(lists, staged);
       return decision(evaluatePolicies(context, lists, enforced && { enforced }), id.workload, lists, enforced);
     };
