@@ -1,6 +1,6 @@
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
-import { builtInMatches, type Direction, type Explainer, hostEndpointNode } from "@bulrush/verdict";
+import { builtInMatches, type Direction, type Explainer, hostEndpointNode, ruleListOf } from "@bulrush/verdict";
 
 /** The tiers and profiles that apply to one endpoint, in evaluation order. */
 export interface PolicyChain {
@@ -23,7 +23,7 @@ export function chainRules(
   return [
     ...ids.map((id) => state.policies.get(policyIdText(id))?.policy),
     ...profiles.map((name) => state.profiles.get(name)),
-  ].flatMap((lists) => lists?.[direction === "ingress" ? "inbound_rules" : "outbound_rules"] ?? []);
+  ].flatMap((lists) => lists?.[ruleListOf(direction)] ?? []);
 }
 
 /** Returns every rule that can affect a verdict: those of all active policies and profiles, and the built-in ones. */

@@ -1,5 +1,5 @@
 import type { Family } from "@bulrush/ip";
-import type { Direction } from "@bulrush/verdict";
+import { type Direction, ruleListOf } from "@bulrush/verdict";
 import { type Traffic, unionOf } from "../classes/traffic-set.ts";
 import { Cluster, type Input } from "../peers/cluster.ts";
 import { Distinctions } from "../peers/distinctions.ts";
@@ -48,7 +48,7 @@ export function withPossiblePeers(known: Connectivity, input: Input, options: Co
     (found, source, destination) => {
       const side = found.verdicts[1]?.[direction];
       const rules = cluster.states[1]?.state.policies.get(side?.policy ?? "")?.policy;
-      const rule = rules?.[direction === "egress" ? "outbound_rules" : "inbound_rules"][side?.rule ?? 0];
+      const rule = rules?.[ruleListOf(direction)][side?.rule ?? 0];
       if (!rule || new Distinctions([rule], direction === "egress" ? "dst" : "src").sets.size === 0) return;
       const [party, end] = direction === "egress" ? [destination, found.destination] : [source, found.source];
       for (const assignment of found.assignments().take(MAX_ALTERNATIVES)) {

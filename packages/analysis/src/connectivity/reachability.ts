@@ -142,7 +142,7 @@ export class Reachability {
         side.rules,
         source,
         destination,
-        (context) => evaluateWorkload(context, workload, direction, {}).verdict === "allow",
+        (context) => evaluateWorkload(context, workload, direction).verdict === "allow",
       );
       side.allowed.set(key, allowed);
     }
@@ -192,7 +192,7 @@ export class Reachability {
         ...headers,
         ...(domain !== undefined && { domain }),
       };
-      return { state: this.#explainer.state, packet, describeIpSet: undefined };
+      return { state: this.#explainer.state, packet };
     };
     const classes = this.classifier.classify(rules);
     this.evaluations += classes.length;

@@ -25,11 +25,9 @@ const DIRECTIONS = ["egress", "ingress"] as const;
 export function compareStates(before: Input, after: Input, maxFlows: number): Comparison {
   if (isSame(before, after)) return NO_CHANGES;
   const cluster = new Cluster([before, after]);
-  const [known, possible, search] = [
-    knownParties(cluster),
-    new PossibleParties(cluster),
-    new Search(cluster, maxFlows),
-  ];
+  const known = knownParties(cluster);
+  const possible = new PossibleParties(cluster);
+  const search = new Search(cluster, maxFlows);
   const parties = [...known.workloads, ...known.hosts, ...known.addresses];
   const table = new ChangeTable(cluster, parties);
   const subjects = [...known.workloads, ...known.hosts, ...possible.subjects(known.hosts)];

@@ -29,21 +29,15 @@ export interface ChangedTraffic extends Traffic {
 export interface FlowChange {
   readonly from: string;
   readonly to: string;
-  /**
-   * Number of equivalent source endpoints that the change applies to. `toCount` is the number of destination endpoints.
-   */
+  /** The number of endpoints in the source class. `toCount` is that of the destination class. */
   readonly fromCount: number;
   readonly toCount: number;
-  /**
-   * The verdicts, of which exactly one is "allow". A verdict is "absent" if the source or destination does not exist.
-   */
+  /** Exactly one of the verdicts is "allow". A verdict is "absent" if an end does not exist. */
   readonly before: FlowVerdict["verdict"] | "absent";
   readonly after: FlowVerdict["verdict"] | "absent";
   readonly sides: readonly SideChange[];
   readonly traffic: readonly ChangedTraffic[];
-  /**
-   * Whether the verdict changed for every protocol, port and IP version between the source and destination endpoints.
-   */
+  /** Whether the verdict changed for every protocol, port and IP version. */
   readonly isAllTraffic: boolean;
 }
 

@@ -151,15 +151,10 @@ function endpoint(
   };
 }
 
-function withInherited(
-  ownLabels: Labels,
-  profileIds: readonly string[],
-  profiles: ReadonlyMap<string, Labels>,
-): Labels {
-  const all = new Map<string, string>();
-  for (const id of profileIds) for (const [name, value] of profiles.get(id) ?? []) all.set(name, value);
-  for (const [name, value] of ownLabels) all.set(name, value);
-  return all;
+/** As in the calculation graph, an own label takes precedence, and then that of the first profile. */
+function withInherited(own: Labels, profileIds: readonly string[], profiles: ReadonlyMap<string, Labels>): Labels {
+  const inherited = profileIds.toReversed().flatMap((id) => [...(profiles.get(id) ?? [])]);
+  return new Map([...inherited, ...own]);
 }
 
 function isOnHostNetwork({ spec }: Resource): boolean {

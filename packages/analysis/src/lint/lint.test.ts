@@ -5,7 +5,7 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "./lint.ts";
-import { allow, gnp, knp, np, pod, PODS, WEB } from "./testing/manifests.ts";
+import { allow, denyTcp, gnp, knp, np, pod, PODS, set, V3, WEB } from "./testing/manifests.ts";
 import { NETWORK_CASES } from "./testing/network-cases.ts";
 import { CLUSTER_CASES } from "./testing/cluster-cases.ts";
 import { COMPATIBILITY_CASES } from "./testing/compatibility-cases.ts";
@@ -89,5 +89,32 @@ test("lint() lists other namespaces in which a selector matches, and suggests a 
   ]);
   assert.deepEqual(await messagesOf([...objects, np("p", {}, "shpo")]), [
     'Namespace "shpo" is not in the manifests, so the policy applies to no endpoints; did you mean "shop"?',
+  ]);
+});
+
+test("lint() does not count a network set among the endpoints of a policy", async () => {
+  const objects = [...PODS, set(["192.0.2.0/24"]), np("open", { order: 2, egress: [allow] })];
+  assert.deepEqual(await warningsOf([...objects, gnp("p", { order: 1, egress: [denyTcp] })]), []);
+});
+
+test("lint() takes an inherited label from the first profile that has it", async () => {
+  const profiles = ["a", "b"];
+  const objects = [
+    ...profiles.map((name) => ({
+      apiVersion: V3,
+      kind: "Profile",
+      metadata: { name },
+      spec: { labelsToApply: { role: name } },
+    })),
+    {
+      apiVersion: V3,
+      kind: "HostEndpoint",
+      metadata: { name: "h" },
+      spec: { node: "n", interfaceName: "eth0", profiles },
+    },
+  ];
+  assert.deepEqual(await warningsOf([...objects, gnp("p", { selector: "role == 'a'" })]), []);
+  assert.deepEqual(await warningsOf([...objects, gnp("p", { selector: "role == 'b'" })]), [
+    "selector-matches-nothing spec.selector",
   ]);
 });

@@ -17,7 +17,8 @@ export function peerSelectors(policies: readonly PolicyView[]): readonly PeerSel
   return [...calico, ...kubernetesSelectors(policies.filter(({ isCalico }) => !isCalico))];
 }
 
-const SELECTING_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"] as const;
+/** The fields of a Calico rule's source or destination that convert to its selector. */
+export const SELECTOR_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"] as const;
 
 function calicoSelectors(policy: PolicyView): readonly PeerSelector[] {
   const found: PeerSelector[] = [];
@@ -31,7 +32,7 @@ function calicoSelectors(policy: PolicyView): readonly PeerSelector[] {
       ] as const) {
         const entity = original[side];
         if (selector === undefined || selector === "" || !isObject(entity)) continue;
-        const name = SELECTING_FIELDS.find((field) => entity[field] !== undefined && entity[field] !== "");
+        const name = SELECTOR_FIELDS.find((field) => entity[field] !== undefined && entity[field] !== "");
         if (name !== undefined) found.push({ policy, direction, path: [...path, side, name], selector });
       }
     }

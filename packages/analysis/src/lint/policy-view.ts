@@ -4,7 +4,6 @@ import {
   isCalicoKind,
   isObject,
   type JsonObject,
-  type Key,
   type Policy,
   type PolicyKey,
   policyKeyOf,
@@ -54,7 +53,7 @@ export function policyViews(resources: readonly ManifestResource[], updates: rea
   const views: PolicyView[] = [];
   for (const entry of resources) {
     const key = policyKeyOf(entry.resource);
-    const update = key && byPath.get(formatKey(key satisfies Key));
+    const update = key && byPath.get(formatKey(key));
     const spec = entry.resource.spec ?? {};
     if (key === undefined || update?.key.type !== "Policy" || update.value === undefined || !isObject(spec)) continue;
     const v1 = update.value as Policy;
@@ -67,10 +66,9 @@ export function policyViews(resources: readonly ManifestResource[], updates: rea
 
 function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCalico: boolean): DirectionView {
   const converted = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
-  const types = v1.types ?? [];
   return {
     direction,
-    isInTypes: types.length === 0 || types.includes(direction),
+    isInTypes: coversDirection(v1, direction),
     rules: listOf(spec, direction).map((rule, i) => ({
       path: ["spec", direction, i],
       original: isObject(rule) ? rule : {},
@@ -105,7 +103,11 @@ export function listOf(value: unknown, name: string): readonly unknown[] {
 
 /** Returns the converted rules of a direction, or none if the policy's types exclude it. */
 export function activeRules({ v1 }: KnownPolicy, direction: Direction): readonly Rule[] {
-  const types = v1.types ?? [];
-  if (types.length > 0 && !types.includes(direction)) return [];
+  if (!coversDirection(v1, direction)) return [];
   return direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
+}
+
+/** Returns whether a policy applies to a direction. One without types applies to both. */
+export function coversDirection({ types }: Policy, direction: Direction): boolean {
+  return !types?.length || types.includes(direction);
 }

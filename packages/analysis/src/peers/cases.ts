@@ -1,7 +1,7 @@
 /** Splits the unknown labels of a flow's ends into cases, within each of which the same rules decide the flow. */
 import { policyIdText } from "@bulrush/calc";
 import type { DataplaneRule } from "@bulrush/proto";
-import { type Direction, matchRule, type Packet } from "@bulrush/verdict";
+import { type Direction, matchRule, type Packet, ruleListOf } from "@bulrush/verdict";
 import { and, type Condition, not, or } from "./conditions.ts";
 import type { Chain } from "./ends.ts";
 import type { OpenState } from "./open-state.ts";
@@ -35,7 +35,7 @@ export function branchesOf(
       if (!answers.has(condition.key)) open ??= condition;
       return answers.get(condition.key) ?? false;
     };
-    const { outcome } = matchRule(rule, { state, packet: { ...packet, isMember }, describeIpSet: undefined });
+    const { outcome } = matchRule(rule, { state, packet: { ...packet, isMember } });
     const question = open;
     if (question === undefined) return outcome === "matched";
     const [yes = false, no = false] = [true, false].map((answer) =>
@@ -43,7 +43,7 @@ export function branchesOf(
     );
     return yes === no ? yes : or(and(question, yes), and(not(question), no));
   };
-  const list = direction === "ingress" ? "inbound_rules" : "outbound_rules";
+  const list = ruleListOf(direction);
   const ofRules = (rules: readonly DataplaneRule[] = [], isSelected: Condition = true): Branch[] =>
     rules
       .filter(({ action }) => action !== "log" && isSelected !== false)

@@ -6,8 +6,6 @@ export interface Variable {
   readonly id: string;
   /** The values to try before those that the conditions mention. The first is the default; `undefined` is absent. */
   readonly preferred: readonly (string | undefined)[];
-  /** Whether `preferred` lists every possible value. */
-  readonly isClosed?: boolean;
 }
 
 /** The values of variables, by ID. A variable without an entry has its default. */
@@ -50,14 +48,9 @@ export function or(...conditions: readonly Condition[]): Condition {
   return not(and(...conditions.map(not)));
 }
 
-/** Returns a variable's value in an assignment, or its default. */
-export function valueIn(assignment: Assignment, { id, preferred }: Variable): string | undefined {
-  return assignment.has(id) ? assignment.get(id) : preferred[0];
-}
-
 /** Returns whether a condition is true for an assignment. */
 export function holds(condition: Condition, assignment: Assignment): boolean {
-  return evaluate(condition, (variable) => valueIn(assignment, variable)) === true;
+  return evaluate(condition, ({ id, preferred }) => (assignment.has(id) ? assignment.get(id) : preferred[0])) === true;
 }
 
 /** Returns a condition's value if no variable affects it, and otherwise the condition. */
@@ -133,7 +126,6 @@ function isTerm(node: SelectorNode): node is Term {
 
 /** Returns a value for each way in which the terms of `conditions` can treat a variable. */
 function valuesOf(variable: Variable, conditions: readonly Condition[], spend: (steps: number) => void) {
-  if (variable.isClosed) return variable.preferred;
   const terms: Term[] = [];
   const collect = (condition: Condition): void => {
     if (typeof condition === "boolean") return;

@@ -46,23 +46,16 @@ export class Explorer {
   readonly #kinds = new Map<string, readonly Iterable<KnownPeer>[]>();
 
   constructor(
-    {
-      cluster,
-      search,
-      known,
-      possible,
-    }: { cluster: Cluster; search: Search; known: KnownParties; possible: PossibleParties },
+    parts: { cluster: Cluster; search: Search; known: KnownParties; possible: PossibleParties },
     family: Family,
     report: Report,
   ) {
-    [this.#cluster, this.#search, this.#possible, this.#family, this.#report] = [
-      cluster,
-      search,
-      possible,
-      family,
-      report,
-    ];
-    this.#known = known;
+    this.#cluster = parts.cluster;
+    this.#search = parts.search;
+    this.#known = parts.known;
+    this.#possible = parts.possible;
+    this.#family = family;
+    this.#report = report;
   }
 
   /** Reports the differences between two parties. `direction` is that of the flows as `subject` sees them. */

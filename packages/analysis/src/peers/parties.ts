@@ -77,13 +77,15 @@ export function knownParties(cluster: Cluster): KnownParties {
     hostEndpoints.map((versions) => [endpointEnd(states, versions), versions.map((it) => it?.chain)]),
   );
   const nodes = [...new Set(states.flatMap(({ state }) => [...state.hostMetadata.keys()]))].sort();
-  const [named, ...others] = [0, 1].map((part) => nodes.flatMap((node) => nodeEnds(states, node)[part] ?? []));
+  const ofNodes = nodes.map((node) => nodeEnds(states, node));
+  const named = ofNodes.flatMap(([byName]) => byName);
+  const others = ofNodes.flatMap(([, byAddress]) => byAddress);
   return {
     workloads,
     hosts: [
       ...grouped([...chains.keys()], 0, (end) => [chains.get(end), hostKeyOf(end)]),
-      ...grouped(named ?? [], 1),
-      ...grouped(others.flat(), 2),
+      ...grouped(named, 1),
+      ...grouped(others, 2),
     ],
     addresses: cluster.external.map((external) => addressParty(states, external)),
     pods: classes

@@ -14,7 +14,7 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import { compareLabel, hasLabel, Op, parseSelector, Selector, type SelectorNode } from "@bulrush/selector";
-import { type Packet, protocolNumber } from "@bulrush/verdict";
+import { NAMESPACE_NAME_LABEL, type Packet, protocolNumber } from "@bulrush/verdict";
 import {
   and,
   type Assignment,
@@ -58,7 +58,7 @@ export const SERVICE_FACT = "bulrush.io/service.";
 
 const NAME_ALIASES: ReadonlyMap<string, string> = new Map([
   [NAMESPACE_LABEL_PREFIX + NAME_LABEL, NAMESPACE_LABEL],
-  [`${NAMESPACE_LABEL_PREFIX}kubernetes.io/metadata.name`, NAMESPACE_LABEL],
+  [NAMESPACE_LABEL_PREFIX + NAMESPACE_NAME_LABEL, NAMESPACE_LABEL],
   [SERVICE_ACCOUNT_LABEL_PREFIX + NAME_LABEL, SERVICE_ACCOUNT_LABEL],
 ]);
 
@@ -178,7 +178,7 @@ export class Possible {
   }
 }
 
-/** The facts about a possible peer, by what they describe. Each label is `name=value` or `label name`. */
+/** The facts about a possible peer. */
 export interface Description {
   /** Such as "any pod with app=web in a namespace with team=ops". */
   readonly text: string;

@@ -17,7 +17,7 @@ import {
 } from "@bulrush/model";
 import type { FlowPeer } from "@bulrush/proto/flows";
 import { evaluateNode, Op, type SelectorNode } from "@bulrush/selector";
-import { podOwner, type SelectablePod } from "@bulrush/verdict";
+import { NAMESPACE_NAME_LABEL, podOwner, type SelectablePod } from "@bulrush/verdict";
 
 /** The known attributes of one end of a recorded flow. */
 export interface StandIn {
@@ -85,7 +85,7 @@ export function standInOf(
     return { labels, unknownPrefixes, ports, profiles: next.profile_ids };
   }
   const ofNamespace = inherited(NAMESPACE_PROFILE_PREFIX + namespace);
-  const recorded = { ...namespaceLabels, [NAME_LABEL]: namespace, "kubernetes.io/metadata.name": namespace };
+  const recorded = { ...namespaceLabels, [NAME_LABEL]: namespace, [NAMESPACE_NAME_LABEL]: namespace };
   if (ofNamespace) inherit(ofNamespace);
   else inherit(Object.entries(recorded), NAMESPACE_LABEL_PREFIX);
   if (!ofNamespace && !namespaceLabels) unknownPrefixes.push(NAMESPACE_LABEL_PREFIX);

@@ -15,6 +15,7 @@ import { type ForeignObject, nameOf, reasonOf, skipObject } from "./skipped.ts";
 import { type Variables, variablesOf } from "./substitute.ts";
 import { isWithin, type Tree } from "./tree.ts";
 
+const DISCOVERED = { namespace: undefined, isDiscovered: true };
 const BUILD_CONCURRENCY = 4;
 /** Nested deployers can multiply without a cycle. The ones beyond this number are skipped. */
 const MAX_DEPLOYERS = 5_000;
@@ -44,11 +45,9 @@ export async function readDirectory(tree: Tree, options: RepositoryOptions, only
   const written = new Map<string, readonly JsonObject[]>();
   const scan = async (file: string): Promise<void> => {
     const { text } = await tree.read(file);
-    if (DEPLOYER_TEXT.test(text))
-      written.set(
-        file,
-        foreignObjectsIn(text).map(({ value }) => value),
-      );
+    if (!DEPLOYER_TEXT.test(text)) return;
+    const objects = parseRepositoryFile(text, "", DISCOVERED).foreign.map(({ value }) => value);
+    written.set(file, objects);
   };
   await pMap(rest.filter(hasManifestExtension), scan, { concurrency: FILE_CONCURRENCY });
   const checkout = new Checkout(
@@ -64,10 +63,6 @@ export async function readDirectory(tree: Tree, options: RepositoryOptions, only
   return merge([...parts, { problems: tree.problems, skipped: [...tree.skipped.values()] }]);
 }
 
-function foreignObjectsIn(text: string): readonly ForeignObject[] {
-  return parseRepositoryFile(text, "", { namespace: undefined, isDiscovered: true }).foreign;
-}
-
 /**
  * Lists the files that nothing deploys, but that would affect traffic if another tool did.
  *
@@ -79,10 +74,7 @@ async function skipUnused(tree: Tree, files: readonly string[], otherFiles: Read
     if (!hasManifestExtension(file) || otherFiles.has(tree.name(file))) return false;
     const { text, problems } = await tree.read(file);
     if (!mayDefineObjects(text)) return problems.length > 0;
-    const { resources, foreign, isUnreadable } = parseRepositoryFile(text, "", {
-      namespace: undefined,
-      isDiscovered: true,
-    });
+    const { resources, foreign, isUnreadable } = parseRepositoryFile(text, "", DISCOVERED);
     return isUnreadable || resources.length > 0 || foreign.some(reasonOf);
   };
   const skipped = [];

@@ -34,13 +34,9 @@ export interface ParsedFile extends ParsedManifest {
 }
 
 const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
+/** Matches a text, which need not be valid YAML, that appears to define a network policy. */
 const POLICY_TEXT =
   /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.{0,100}projectcalico/;
-
-/** Returns whether a text, which need not be valid YAML, appears to define a network policy. */
-function mentionsPolicy(text: string): boolean {
-  return POLICY_TEXT.test(text);
-}
 
 /** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
 export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedFile {
@@ -77,7 +73,7 @@ export function parseRepositoryFile(text: string, file: string, options: ParseOp
 function mayBeRelevant(text: string): boolean {
   const kinds = Array.from(text.matchAll(/\bkind["']?\s*:\s*["']?(\w+)/g), ([, kind]) => kind ?? "");
   return (
-    mentionsPolicy(text) ||
+    POLICY_TEXT.test(text) ||
     (kinds.length === 0 ? /\bapiVersion\b/.test(text) : kinds.some((kind) => READ_KINDS.has(kind)))
   );
 }
@@ -125,6 +121,6 @@ function resemblesResource(value: unknown): boolean {
     return (READ_KINDS.has(kind.replace(/List$/, "")) || kind === "List") && (metadata ?? spec ?? items) !== undefined;
   return (
     (apiVersion !== undefined && metadata !== undefined) ||
-    (spec !== undefined && mentionsPolicy(JSON.stringify(value)))
+    (spec !== undefined && POLICY_TEXT.test(JSON.stringify(value)))
   );
 }

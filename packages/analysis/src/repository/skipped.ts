@@ -87,7 +87,7 @@ export function skipValues(object: ForeignObject): readonly SkippedInput[] {
 }
 
 /** Returns `Kind/name` of each ConfigMap and Secret from which an object takes Helm values or variables. */
-export function valueSourcesOf(object: JsonObject): readonly string[] {
+function valueSourcesOf(object: JsonObject): readonly string[] {
   return [objectAt(object, "spec")["valuesFrom"], objectAt(object, "spec", "postBuild")["substituteFrom"]]
     .flat()
     .flatMap((source) => (isObject(source) ? `${stringAt(source, "kind")}/${stringAt(source, "name")}` : []));

@@ -91,9 +91,7 @@ export function blindSpots(
     ...serviceWarnings(subjects, around),
     ...Array.from(
       Map.groupBy(ofRules, ({ text }) => text),
-      ([text, group]) => {
-        return `In ${formatList([...new Set(group.map(({ name }) => name))])}: ${text}`;
-      },
+      ([text, group]) => `In ${formatList([...new Set(group.map(({ name }) => name))])}: ${text}`,
     ),
   ];
 }

@@ -23,9 +23,7 @@ export interface Block {
 
 /** Parses addresses and CIDRs, and leaves out invalid ones. */
 export function parseNetworks(texts: Iterable<string>): Cidr[] {
-  return [...new Set(texts)].flatMap(
-    (text) => parseCidr(text) ?? parseCidr(`${text}/${text.includes(":") ? 128 : 32}`) ?? [],
-  );
+  return [...new Set(texts)].flatMap((text) => parseCidr(text) ?? []);
 }
 
 export function blockContains({ cidr, except = [] }: Block, address: Cidr): boolean {

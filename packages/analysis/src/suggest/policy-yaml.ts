@@ -1,15 +1,13 @@
 import { assert, printable } from "@bulrush/base";
 import { formatCidr } from "@bulrush/ip";
 import { formatInlineYaml as inline } from "@bulrush/kube/yaml";
+import { type Direction, NAMESPACE_NAME_LABEL } from "@bulrush/verdict";
 import { DENY_ALL_ANNOTATION } from "../lint/checks/rules.ts";
 import type { Peers, Rule, Traffic } from "./rules.ts";
 import type { Term } from "./workloads.ts";
 
-const NAMESPACE_NAME = "kubernetes.io/metadata.name";
 const TYPES = { ingress: "Ingress", egress: "Egress" } as const;
 const CALICO_PROTOCOLS = ["TCP", "UDP", "SCTP", "ICMP", "ICMPv6", "UDPLite"];
-
-type Direction = keyof typeof TYPES;
 
 /** A NetworkPolicy of networking.k8s.io or of projectcalico.org. */
 export interface DraftPolicy {
@@ -67,7 +65,7 @@ function kubernetesPeers(peers: Peers, own: string): object[] {
       ipBlock: { cidr: formatCidr(cidr), except: except?.map(formatCidr) },
     }));
   return peers.selectors.map((terms) => ({
-    ...(peers.namespace !== own && { namespaceSelector: { matchLabels: { [NAMESPACE_NAME]: peers.namespace } } }),
+    ...(peers.namespace !== own && { namespaceSelector: { matchLabels: { [NAMESPACE_NAME_LABEL]: peers.namespace } } }),
     podSelector: labelSelector(terms),
   }));
 }
@@ -111,7 +109,7 @@ function calicoPeers(peers: Peers, own: string): object[] {
       nets: blocks.map(({ cidr }) => formatCidr(cidr)),
       ...(except && { notNets: except.map(formatCidr) }),
     }));
-  const namespaceSelector = calicoSelector([{ key: NAMESPACE_NAME, values: [peers.namespace] }]);
+  const namespaceSelector = calicoSelector([{ key: NAMESPACE_NAME_LABEL, values: [peers.namespace] }]);
   const selector = peers.selectors.map(calicoSelector).join(" || ");
   return [{ ...(peers.namespace !== own && { namespaceSelector }), selector }];
 }

@@ -5,6 +5,7 @@ import {
   isObject,
   type NodeResource,
   nodeAddresses,
+  serviceOfSlice,
   type StringMap,
   type Update,
 } from "@bulrush/model";
@@ -60,10 +61,7 @@ export function surroundingsOf({ resources, updates }: KnownState, flows: readon
     key.type === "Resource" && key.kind === "Node" ? (value as NodeResource) : [],
   );
   const recorded = nodes.length > 0 ? [] : addressesOf("node").filter((address) => !isLinkLocal(address));
-  const slices = Map.groupBy(
-    ofKind("EndpointSlice"),
-    ({ metadata }) => `${metadata.namespace}/${metadata.labels?.["kubernetes.io/service-name"]}`,
-  );
+  const slices = Map.groupBy(ofKind("EndpointSlice"), serviceOfSlice);
   const services = ofKind("Service").map(({ metadata: { namespace = "default", name }, spec }): [string, Service] => {
     const terms = termsOf(Object.entries(objectAt(spec, "selector") as StringMap));
     const endpoints = slices.get(`${namespace}/${name}`)?.flatMap((slice) => listOf(slice, "endpoints")) ?? [];

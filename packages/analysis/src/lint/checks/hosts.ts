@@ -2,7 +2,7 @@ import type { ManifestResource } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import type { LintContext } from "../context.ts";
-import { type Direction, DIRECTIONS, type KnownPolicy } from "../policy-view.ts";
+import { coversDirection, DIRECTIONS, type KnownPolicy, listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about host endpoint configurations that can lock out operators or agents. */
@@ -16,25 +16,17 @@ export function* hostWarnings({ resources, knownPolicies, inventory }: LintConte
 /** Warns if a host endpoint has no profile and no policy for a direction, which denies that direction by default. */
 function* closedWarnings(entry: ManifestResource, policies: readonly KnownPolicy[]): Iterable<Warning> {
   const { spec, metadata } = entry.resource;
-  const profiles = isObject(spec) ? spec["profiles"] : undefined;
-  if (Array.isArray(profiles) && profiles.length > 0) return;
+  if (listOf(spec, "profiles").length > 0) return;
   const labels = new Map(Object.entries(metadata.labels ?? {}));
   const selectingPolicies = policies.filter(({ isStaged, key, v1 }) => {
     const parsed = tryParseSelector(v1.selector);
     return !isStaged && key.namespace === "" && parsed.ok && parsed.selector.evaluate(labels);
   });
-  const closed = DIRECTIONS.filter(
-    (direction) => !selectingPolicies.some((policy) => coversDirection(policy, direction)),
-  );
+  const closed = DIRECTIONS.filter((direction) => !selectingPolicies.some(({ v1 }) => coversDirection(v1, direction)));
   if (closed.length === 0) return;
   const traffic = closed.length === 2 ? "traffic" : closed[0];
   const message = `This host endpoint has no profile and no policy for its ${traffic}, so all host ${traffic} on the interface is denied except on failsafe ports`;
   yield { code: "closed-host-endpoint", entry, path: ["spec"], message };
-}
-
-function coversDirection({ v1 }: KnownPolicy, direction: Direction): boolean {
-  const types = v1.types ?? [];
-  return types.length === 0 || types.includes(direction);
 }
 
 /** Failsafe ports needed to recover from a bad policy: SSH for operators and Typha for agents. */

@@ -2,7 +2,7 @@ import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
 import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
-import { listOf } from "../policy-view.ts";
+import { DIRECTIONS, listOf } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
 /** A CIDR string and its field path in the manifest. */
@@ -66,10 +66,8 @@ function zeroAddressWarning(entry: ManifestResource, path: FieldPath, text: stri
 
 /** Warns about `notNets` entries that do not overlap `nets`. */
 function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
-  const { spec } = entry.resource;
-  if (!isObject(spec)) return;
-  for (const direction of ["ingress", "egress"]) {
-    for (const [i, rule] of listOf(spec, direction).entries()) {
+  for (const direction of DIRECTIONS) {
+    for (const [i, rule] of listOf(entry.resource.spec, direction).entries()) {
       if (!isObject(rule)) continue;
       for (const side of ["source", "destination"]) yield* exceptOf(entry, rule[side], ["spec", direction, i, side]);
     }

@@ -1,4 +1,4 @@
-import { type FieldPath, isClusterKind, isObject } from "@bulrush/model";
+import { type FieldPath, isClusterKind } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -71,5 +71,5 @@ function* unreachableWarnings({ entry }: PolicyView, { rules }: DirectionView): 
   const subject =
     unreachableCount === 1 ? "This rule is" : `This rule and all later rules (${unreachableCount} rules) are`;
   const message = `${subject} unreachable because rule ${last} matches all traffic`;
-  if (isObject(next.original)) yield { code: "unreachable-rule", entry, path: next.path, message };
+  yield { code: "unreachable-rule", entry, path: next.path, message };
 }

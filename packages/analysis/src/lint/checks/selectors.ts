@@ -2,15 +2,14 @@ import { formatList } from "@bulrush/base";
 import {
   type FieldPath,
   isClusterKind,
-  isObject,
   isWithin,
-  type JsonObject,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
   namespaceTerm,
 } from "@bulrush/model";
+import { objectAt } from "../../repository/object-at.ts";
 import type { LintContext } from "../context.ts";
-import { peerSelectors } from "../peer-selectors.ts";
+import { peerSelectors, SELECTOR_FIELDS } from "../peer-selectors.ts";
 import type { PolicyView } from "../policy-view.ts";
 import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
@@ -27,46 +26,38 @@ export function* selectorWarnings(context: LintContext): Iterable<Warning> {
   for (const policy of policies) {
     if (orphaned.has(policy)) continue;
     const path = selectingField(policy);
-    if (path !== undefined)
-      yield* emptyMatchWarnings(
-        policy,
-        path,
-        policy.v1.selector,
-        "the policy applies to no endpoints",
-        false,
-        inventory,
-      );
+    if (path !== undefined) yield* emptyMatchWarnings(policy, path, policy.v1.selector, false, inventory);
   }
   for (const { policy, path, selector } of peerSelectors(policies)) {
     if (orphaned.has(policy)) continue;
     if (wrongSides.some((warning) => warning.entry === policy.entry && isWithin(path, warning.path))) continue;
-    // The other peers of a Kubernetes rule may still match.
-    const effect = policy.isCalico ? "the rule matches nothing" : "the peer has no effect";
-    yield* emptyMatchWarnings(policy, path, selector, effect, true, inventory);
+    yield* emptyMatchWarnings(policy, path, selector, true, inventory);
   }
 }
 
 function* emptyMatchWarnings(
-  { entry, key }: PolicyView,
+  { entry, key, isCalico }: PolicyView,
   path: FieldPath,
   selector: string,
-  effect: string,
-  withSets: boolean,
+  isPeer: boolean,
   inventory: LintInventory,
 ): Iterable<Warning> {
   // Namespace selectors cannot be checked if the manifests lack some Namespaces and their labels.
   if (!inventory.hasAllNamespaces && selector.includes(NAMESPACE_LABEL_PREFIX)) return;
   const matched = inventory.select(selector);
   if (matched === undefined) return;
-  if ([...matched].some((member) => withSets || inventory.members[member]?.kind !== "set")) return;
+  if ([...matched].some((member) => isPeer || inventory.members[member]?.kind !== "set")) return;
+  // The other peers of a Kubernetes rule may still match.
+  const peerEffect = isCalico ? "the rule matches nothing" : "the peer has no effect";
+  const effect = isPeer ? peerEffect : "the policy applies to no endpoints";
   if (inventory.matchesHostNetwork(selector)) {
     const message = `The selector matches only host-network pods, which are not workload endpoints, so ${effect}`;
     yield { code: "selector-matches-host-network-only", entry, path, message };
     return;
   }
   // The manifests are not the whole cluster. A peer in any namespace is usually another team's, such as cluster DNS.
-  if (withSets && selector.startsWith(`(has(${NAMESPACE_LABEL}))`)) return;
-  const hint = otherNamespacesHint(selector, key.namespace, withSets, inventory);
+  if (isPeer && selector.startsWith(`(has(${NAMESPACE_LABEL}))`)) return;
+  const hint = otherNamespacesHint(selector, key.namespace, isPeer, inventory);
   // A policy in "default" that would match elsewhere probably lacks its namespace.
   if (!inventory.hasEndpointsInScope(selector) && (key.namespace !== "default" || hint === "")) return;
   const message = `The selector matches nothing in ${inventory.place}, so ${effect}${hint}`;
@@ -94,12 +85,9 @@ function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefi
     return name === undefined ? undefined : ["spec", name];
   }
   if (isClusterKind(key.kind)) return ["spec", "subject"];
-  return isObject(spec["podSelector"]) && Object.keys(spec["podSelector"]).length > 0
-    ? ["spec", "podSelector"]
-    : undefined;
+  return Object.keys(objectAt(spec, "podSelector")).length > 0 ? ["spec", "podSelector"] : undefined;
 }
 
-const SELECTOR_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"];
 const ENTITY_FIELDS = [
   ...SELECTOR_FIELDS,
   "notSelector",
@@ -122,8 +110,8 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
     const [localSide, peerSide] =
       direction === "ingress" ? (["destination", "source"] as const) : (["source", "destination"] as const);
     for (const { path, original, v1 } of rules) {
-      const name = SELECTOR_FIELDS.find((field) => isSet(sideOf(original, localSide)[field]));
-      if (name === undefined || ENTITY_FIELDS.some((field) => isSet(sideOf(original, peerSide)[field]))) continue;
+      const name = SELECTOR_FIELDS.find((field) => isSet(objectAt(original, localSide)[field]));
+      if (name === undefined || ENTITY_FIELDS.some((field) => isSet(objectAt(original, peerSide)[field]))) continue;
       const selector = (direction === "ingress" ? v1[0]?.dst_selector : v1[0]?.src_selector) ?? "";
       const matched = inventory.select(selector);
       if (selected !== undefined && matched !== undefined && [...selected].some((member) => matched.has(member)))
@@ -132,11 +120,6 @@ function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterabl
       yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, localSide, name], message };
     }
   }
-}
-
-function sideOf(rule: JsonObject, side: string): JsonObject {
-  const entity = rule[side];
-  return isObject(entity) ? entity : {};
 }
 
 function isSet(value: unknown): boolean {

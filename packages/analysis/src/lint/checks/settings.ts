@@ -28,12 +28,8 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
       const message = `This setting has no effect in Bulrush: ${setting.standsInFor} is also set and takes precedence`;
       yield { code: "setting-without-effect", entry, path, message };
     }
-    if (!requestsUnsupported(setting, texts.get(setting.name) ?? "")) continue;
-    yield {
-      code: "setting-without-effect",
-      entry,
-      path,
-      message: `This setting has no effect in Bulrush: ${setting.noEffect}`,
-    };
+    if (!requestsUnsupported(setting, own ?? "")) continue;
+    const message = `This setting has no effect in Bulrush: ${setting.noEffect}`;
+    yield { code: "setting-without-effect", entry, path, message };
   }
 }

@@ -59,10 +59,11 @@ function isAllowedByOtherPolicies(
       (other.key.namespace === "" || policy.key.namespace === "" || other.key.namespace === policy.key.namespace),
   );
   if (others.length === 0) return false;
-  const selected = inventory.select(policy.v1.selector);
-  if (!inventory.hasEndpoints || selected === undefined || selected.size === 0) return true;
+  const selected = [...(inventory.select(policy.v1.selector) ?? [])].filter(
+    (i) => inventory.members[i]?.kind !== "set",
+  );
   const otherSelections = others.map((other) => inventory.select(other.v1.selector));
-  return [...selected].every((member) => otherSelections.some((matched) => matched?.has(member) === true));
+  return selected.every((member) => otherSelections.some((matched) => matched?.has(member) === true));
 }
 
 function allowsOrPasses(policy: KnownPolicy, direction: Direction): boolean {
