@@ -27,15 +27,7 @@ const TITLES: Readonly<Record<Page, string>> = {
   explain: "Explain",
 };
 
-/**
- * Renders the web console that any Typha serves for the whole fleet.
- *
- * ```
- *   admin API --status, fleet, clients, flows, caches (polled)--> pages
- *       |
- *       +--snapshot--> graph-worker (cluster-wide graph) --permitted traffic, pods, tiers, verdicts--> pages
- * ```
- */
+/** Renders the web console that any Typha serves for the whole fleet. The package's README has the data flow. */
 export function App(): JSX.Element {
   const { page, query } = useRoute();
   const status = usePolled<StatusView>("/api/v1/status");

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, test } from "node:test";
+import { SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { Page } from "puppeteer-core";
 import { launchPage, rowsOf, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
@@ -155,6 +156,13 @@ test("the node page shows the BGP sessions and problems that another Typha recei
   await openPage("#/node?name=elm");
   await waitForText(page, /Secret bgp does not exist[\s\S]*BGP sessions \(1 of 2 established\)/);
   assert.deepEqual(await rowsOf(page, "BGP sessions"), sessions.toReversed().map(Object.values));
+});
+
+test("the node page does not report the lag of a shadow agent, which acknowledges nothing", { skip }, async (t) => {
+  const client = fixture.connect("yew", SHADOW_AGENT_INFO);
+  t.after(() => client.stop());
+  await openPage("#/node?name=yew");
+  await waitForText(page, /Shadow mode[\s\S]*Not enforced/);
 });
 
 test("the limit calculator shows and plots the server's projected limit, and rejects invalid input", {

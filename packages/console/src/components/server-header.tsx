@@ -23,16 +23,14 @@ export function ServerHeader({ status }: { readonly status: Polled<StatusView> }
       </div>
       {error !== undefined && (
         <p class="notice bad" role="alert">
-          {error}. Showing the last data received.
+          {error}.{value !== undefined && " Showing the last data received."}
         </p>
       )}
-      {(value?.problems ?? []).length > 0 && (
+      {value !== undefined && value.problems.length > 0 && (
         <details class="notice warn">
-          <summary>
-            {value?.problems.length} {value?.problems.length === 1 ? "problem" : "problems"} in the datastore
-          </summary>
+          <summary>{formatQuantity(value.problems.length, "problem")} in the datastore</summary>
           <ul>
-            {value?.problems.map((problem) => (
+            {value.problems.map((problem) => (
               <li key={problem}>{problem}</li>
             ))}
           </ul>

@@ -1,9 +1,36 @@
-import type { JSX } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 import { Paged } from "./paged.tsx";
 
-interface Props<Item> {
+interface FrameProps {
   readonly label: string;
   readonly columns: readonly string[];
+  /** The titles of the columns that are aligned to the right. */
+  readonly numeric?: readonly string[];
+  readonly tableClass?: string;
+  readonly children: ComponentChildren;
+}
+
+/** Renders rows under a header. On a narrow screen, the table scrolls. */
+export function TableFrame({ label, columns, numeric, tableClass, children }: FrameProps): JSX.Element {
+  return (
+    <div class="scroll" role="region" tabIndex={0} aria-label={label}>
+      <table class={tableClass}>
+        <thead>
+          <tr>
+            {columns.map((title) => (
+              <th key={title} class={numeric?.includes(title) ? "number" : undefined}>
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </div>
+  );
+}
+
+interface Props<Item> extends Pick<FrameProps, "label" | "columns"> {
   readonly items: readonly Item[];
   /** Renders a `tr` element with a key. */
   readonly children: (item: Item) => JSX.Element;
@@ -14,18 +41,9 @@ export function Table<Item>({ label, columns, items, children }: Props<Item>): J
   return (
     <Paged items={items} size={50}>
       {(visible) => (
-        <div class="scroll" tabIndex={0} role="region" aria-label={label}>
-          <table class="wrapping">
-            <thead>
-              <tr>
-                {columns.map((title) => (
-                  <th key={title}>{title}</th>
-                ))}
-              </tr>
-            </thead>
-            <tbody>{visible.map(children)}</tbody>
-          </table>
-        </div>
+        <TableFrame label={label} columns={columns} tableClass="wrapping">
+          {visible.map(children)}
+        </TableFrame>
       )}
     </Paged>
   );

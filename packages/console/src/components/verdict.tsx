@@ -139,7 +139,7 @@ function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Eleme
           <span class="name">
             <PolicyLink policy={step.policy}>{decidedBy(step) || "end of evaluation"}</PolicyLink>
           </span>{" "}
-          <span class={`tag ${toneOf(step)}`}>
+          <span class={`tag ${toneOf(step.action)}`}>
             {step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}
           </span>
           <div class="dim small">{step.why}</div>
@@ -177,11 +177,9 @@ export function PolicyLink({ policy, children }: { readonly policy: string; read
 }
 
 export function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
-  const tone = verdict === "allow" ? "good" : verdict === "deny" ? "bad" : "";
-  return <span class={`tag ${tone}`}>{verdict === "none" ? "no verdict" : verdict}</span>;
+  return <span class={`tag ${toneOf(verdict)}`}>{verdict === "none" ? "no verdict" : verdict}</span>;
 }
 
-function toneOf({ outcome, action }: ExplainStep): string {
-  if (outcome === "not-matched" || outcome === "omitted" || outcome === "skipped") return "";
+function toneOf(action: ExplainStep["action"]): string {
   return action === "allow" ? "good" : action === "deny" ? "bad" : "";
 }

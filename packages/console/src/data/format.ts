@@ -11,8 +11,9 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 || value >= 99.95 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** Formats milliseconds in the largest suitable unit, such as `950 ms`, `1.2 s`, `5 min`, `3 h` or `2 d`. */
-export function formatDuration(ms: number): string {
+/** Formats milliseconds in the largest suitable unit, such as `950 ms`, `1.2 s`, `5 min`, `3 h` or `2 d`. Null is a dash. */
+export function formatDuration(ms: number | null): string {
+  if (ms === null) return "–";
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 60_000) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
   if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min`;

@@ -26,26 +26,8 @@ export function formatRule(rule: Rule, isKubernetes = false): string {
   if (rule["!protocol"] !== undefined) parts.push(`not ${rule["!protocol"]}`);
   if (rule.icmp_type !== undefined) parts.push(formatIcmp(rule.icmp_type, rule.icmp_code));
   if (rule["!icmp_type"] !== undefined) parts.push(`not ${formatIcmp(rule["!icmp_type"], rule["!icmp_code"])}`);
-  const from = formatPeer({
-    nets: mergeNets(rule.src_net, rule.src_nets),
-    notNets: mergeNets(rule["!src_net"], rule["!src_nets"]),
-    selector: formatSelector(rule.src_selector, isKubernetes),
-    notSelector: rule["!src_selector"],
-    ports: rule.src_ports,
-    notPorts: rule["!src_ports"],
-    service: formatService(rule.src_service, rule.src_service_ns),
-  });
-  const to = formatPeer({
-    nets: [...mergeNets(rule.dst_net, rule.dst_nets), ...(rule.dst_domains ?? [])],
-    notNets: mergeNets(rule["!dst_net"], rule["!dst_nets"]),
-    selector: rule.dst_node_selector
-      ? `nodes ${rule.dst_node_selector}`
-      : formatSelector(rule.dst_selector, isKubernetes),
-    notSelector: rule["!dst_selector"],
-    ports: rule.dst_ports,
-    notPorts: rule["!dst_ports"],
-    service: formatService(rule.dst_service, rule.dst_service_ns),
-  });
+  const from = formatPeer(rule, "src", isKubernetes);
+  const to = formatPeer(rule, "dst", isKubernetes);
   if (from !== "") parts.push(`from ${from}`);
   if (to !== "") parts.push(`to ${to}`);
   for (const method of rule.http?.methods ?? []) parts.push(method);
@@ -54,25 +36,18 @@ export function formatRule(rule: Rule, isKubernetes = false): string {
   return parts.join(" ");
 }
 
-interface Peer {
-  readonly nets: readonly string[];
-  readonly notNets: readonly string[];
-  readonly selector: string | undefined;
-  readonly notSelector: string | undefined;
-  readonly ports: readonly Port[] | undefined;
-  readonly notPorts: readonly Port[] | undefined;
-  readonly service: string;
-}
-
-function formatPeer({ nets: cidrs, notNets, selector = "", notSelector = "", ports, notPorts, service }: Peer): string {
+function formatPeer(rule: Rule, side: "src" | "dst", isKubernetes: boolean): string {
+  const { dst_node_selector: nodes, dst_domains: domains = [] }: Rule = side === "dst" ? rule : {};
+  const notSelector = rule[`!${side}_selector`];
+  const notNets = mergeNets(rule[`!${side}_net`], rule[`!${side}_nets`]);
   return [
-    selector,
-    cidrs.join(", "),
-    service,
-    ...(notSelector === "" ? [] : [`not (${notSelector})`]),
-    ...(notNets.length === 0 ? [] : [`not ${notNets.join(", ")}`]),
-    formatPorts("", ports),
-    formatPorts("not ", notPorts),
+    nodes ? `nodes ${nodes}` : formatSelector(rule[`${side}_selector`], isKubernetes),
+    [...mergeNets(rule[`${side}_net`], rule[`${side}_nets`]), ...domains].join(", "),
+    formatService(rule[`${side}_service`], rule[`${side}_service_ns`]),
+    notSelector ? `not (${notSelector})` : "",
+    notNets.length > 0 ? `not ${notNets.join(", ")}` : "",
+    formatPorts("", rule[`${side}_ports`]),
+    formatPorts("not ", rule[`!${side}_ports`]),
   ]
     .filter((part) => part !== "")
     .join(" and ");

@@ -20,6 +20,7 @@ import { usePolled } from "../data/use-polled.ts";
 import { LineChart } from "../components/line-chart.tsx";
 import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
+import { TableFrame } from "../components/table.tsx";
 
 type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections", string>>;
 
@@ -77,28 +78,20 @@ function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"
   return (
     <section>
       <h2>Peer Typhas</h2>
-      <div class="scroll" tabIndex={0} role="region" aria-label="Peer Typhas">
-        <table>
-          <thead>
-            <tr>
-              <th>Address</th>
-              <th class="number">Streams</th>
-              <th class="number">Limit</th>
-              <th>Accepts clients</th>
-            </tr>
-          </thead>
-          <tbody>
-            {balance.peers.map(({ address, streams, limit, acceptsClients }) => (
-              <tr key={address}>
-                <td>{address}</td>
-                <td class="number">{streams === null ? "unreachable" : formatCount(streams)}</td>
-                <td class="number">{limit === null ? "–" : formatCount(limit)}</td>
-                <td>{acceptsClients ? "yes" : "no"}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <TableFrame
+        label="Peer Typhas"
+        columns={["Address", "Streams", "Limit", "Accepts clients"]}
+        numeric={["Streams", "Limit"]}
+      >
+        {balance.peers.map(({ address, streams, limit, acceptsClients }) => (
+          <tr key={address}>
+            <td>{address}</td>
+            <td class="number">{streams === null ? "unreachable" : formatCount(streams)}</td>
+            <td class="number">{limit === null ? "–" : formatCount(limit)}</td>
+            <td>{acceptsClients ? "yes" : "no"}</td>
+          </tr>
+        ))}
+      </TableFrame>
     </section>
   );
 }
@@ -142,7 +135,7 @@ function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): 
     return () => abort.abort();
   }, [inputs]);
   const forecast = result?.forecast;
-  const { mean, ratio } = forecast ?? {};
+  const { mean = null, ratio = null } = forecast ?? {};
   return (
     <section>
       <h2>What if{live?.inputs.rebalancing === false && ", with rebalancing"}</h2>
@@ -167,11 +160,8 @@ function LimitCalculator({ live }: { readonly live: FleetLimits | undefined }): 
               items={[
                 { name: "Projected limit", value: formatCount(forecast.limit), note: forecast.reason },
                 { name: "Total connections", value: formatCount(forecast.connections) },
-                { name: "Mean per Typha", value: mean === undefined || mean === null ? "–" : formatCount(mean) },
-                {
-                  name: "Headroom",
-                  value: ratio === undefined || ratio === null ? "–" : `${formatCount(ratio)}× the mean`,
-                },
+                { name: "Mean per Typha", value: mean === null ? "–" : formatCount(mean) },
+                { name: "Headroom", value: ratio === null ? "–" : `${formatCount(ratio)}× the mean` },
               ]}
             />
             {forecast.warnings.map(({ code, message }) => (

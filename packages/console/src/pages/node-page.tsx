@@ -42,6 +42,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
     .sort((a, b) => b.connectedAt.localeCompare(a.connectedAt));
   if (agent === undefined && state.nodes?.includes(node) === false)
     return <p class="notice">No agent is connected as {node}, and no Node with this name is expected to run one.</p>;
+  const progress = agent?.unappliedMs ? `${formatDuration(agent.unappliedMs)} behind` : "Up to date";
   return (
     <>
       {agent !== undefined && (
@@ -55,7 +56,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
             { name: "Typha", value: agent.typha, note: `since ${formatTime(Date.parse(agent.connectedAt))}` },
             {
               name: "Policy",
-              value: agent.unappliedMs ? `${formatDuration(agent.unappliedMs)} behind` : "Up to date",
+              value: isEnforcingAgent(agent) ? progress : "Not enforced",
               tone: agents.lagging > 0 ? "bad" : "good",
             },
             {

@@ -7,6 +7,7 @@ import { Pending } from "../components/pending.tsx";
 import { Problems } from "../components/problems.tsx";
 import { State } from "../components/server-header.tsx";
 import { Stats } from "../components/stats.tsx";
+import { TableFrame } from "../components/table.tsx";
 import { seriesColor } from "../components/use-colors.ts";
 import { formatCount, formatDuration, formatQuantity, formatTime } from "../data/format.ts";
 import { clippedMaximum, type Series } from "../data/series.ts";
@@ -146,7 +147,7 @@ function chartsOf(fleet: FleetView) {
 }
 
 function Typhas({ fleet }: Props): JSX.Element {
-  const ms = (value: number | null): string => (value === null ? "–" : formatDuration(value));
+  const numeric = ["Connections", "Limit", "Latency p50", "Latency p99"];
   const stopped = new Map(fleet.stopped?.map((each) => [each.name, each]));
   const listed = new Set(fleet.typhas.map(({ name }) => name));
   const gone = [...stopped.values()].filter(({ name }) => !listed.has(name));
@@ -154,52 +155,37 @@ function Typhas({ fleet }: Props): JSX.Element {
   return (
     <section>
       <h2>Typhas</h2>
-      <div class="scroll" tabIndex={0} role="region" aria-label="Typhas">
-        <table>
-          <thead>
-            <tr>
-              <th>Name</th>
-              <th>State</th>
-              <th class="number">Connections</th>
-              <th class="number">Limit</th>
-              <th class="number">Latency p50</th>
-              <th class="number">Latency p99</th>
-              <th>Version</th>
-            </tr>
-          </thead>
-          <tbody>
-            {rows.map(({ name, address, report }, i) => (
-              <tr key={i}>
-                <td>
-                  {name}
-                  {address !== name && <div class="dim small">{address}</div>}
-                </td>
-                {report === null ? (
-                  <td colSpan={6}>
-                    {listed.has(name) ? <span class="tag bad">unreachable</span> : <span class="tag">stopped</span>}{" "}
-                    {stopped.has(name) && (
-                      <span class="dim">last seen at {formatTime(stopped.get(name)?.seenMs ?? 0)}</span>
-                    )}
-                  </td>
-                ) : (
-                  <>
-                    <td>
-                      <State status={report.status} />
-                    </td>
-                    <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>
-                      {formatCount(report.streams)}
-                    </td>
-                    <td class="number">{formatCount(report.limit)}</td>
-                    <td class="number">{ms(report.propagation.p50Ms)}</td>
-                    <td class="number">{ms(report.propagation.p99Ms)}</td>
-                    <td>{report.status.version}</td>
-                  </>
+      <TableFrame label="Typhas" columns={["Name", "State", ...numeric, "Version"]} numeric={numeric}>
+        {rows.map(({ name, address, report }, i) => (
+          <tr key={i}>
+            <td>
+              {name}
+              {address !== name && <div class="dim small">{address}</div>}
+            </td>
+            {report === null ? (
+              <td colSpan={6}>
+                {listed.has(name) ? <span class="tag bad">unreachable</span> : <span class="tag">stopped</span>}{" "}
+                {stopped.has(name) && (
+                  <span class="dim">last seen at {formatTime(stopped.get(name)?.seenMs ?? 0)}</span>
                 )}
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+              </td>
+            ) : (
+              <>
+                <td>
+                  <State status={report.status} />
+                </td>
+                <td class={`number ${report.streams > report.limit ? "text-warn" : ""}`}>
+                  {formatCount(report.streams)}
+                </td>
+                <td class="number">{formatCount(report.limit)}</td>
+                <td class="number">{formatDuration(report.propagation.p50Ms)}</td>
+                <td class="number">{formatDuration(report.propagation.p99Ms)}</td>
+                <td>{report.status.version}</td>
+              </>
+            )}
+          </tr>
+        ))}
+      </TableFrame>
     </section>
   );
 }

@@ -72,7 +72,7 @@ function Tier({ tier, selectedId }: { readonly tier: ListedTier; readonly select
         )}
       </Paged>
       <p class="dim">
-        {tier.policies.length === 0 ? "No policies. " : ""}
+        {tier.policies.length === 0 ? "No matching policies. " : ""}
         {tier.defaultAction === "Pass"
           ? "Default action: Pass. Unmatched traffic continues to the next tier."
           : "Default action: Deny. Unmatched traffic is denied for endpoints that a policy in this tier selects."}

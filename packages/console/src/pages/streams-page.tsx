@@ -4,6 +4,7 @@ import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";
 import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
+import { TableFrame } from "../components/table.tsx";
 
 /** Renders the cache size, datastore freshness and propagation latency of each sync stream. */
 export function StreamsPage(): JSX.Element {
@@ -20,7 +21,7 @@ export function StreamsPage(): JSX.Element {
 
 function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
   const { propagation, retained, kinds } = cache;
-  const ms = (value: number | null): string => (value === null ? "–" : formatDuration(value));
+  const numeric = ["Keys", "Invalid", "Last response"];
   return (
     <section>
       <h2>
@@ -32,11 +33,11 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
           { name: "Last datastore response", value: `${formatDuration(cache.upstreamAgeMs)} ago` },
           {
             name: "Propagation latency",
-            value: ms(propagation.p50Ms),
+            value: formatDuration(propagation.p50Ms),
             note:
               propagation.samples === 0
                 ? "no acks received yet"
-                : `p90 ${ms(propagation.p90Ms)}, p99 ${ms(propagation.p99Ms)}, max ${ms(propagation.maxMs)}`,
+                : `p90 ${formatDuration(propagation.p90Ms)}, p99 ${formatDuration(propagation.p99Ms)}, max ${formatDuration(propagation.maxMs)}`,
           },
           { name: "Flush window", value: formatDuration(cache.flushWindowMs) },
           {
@@ -51,39 +52,26 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
           },
         ]}
       />
-      <div class="scroll" tabIndex={0} role="region" aria-label={`Kinds of ${cache.syncer}`}>
-        <table>
-          <thead>
-            <tr>
-              <th>Kind</th>
-              <th>State</th>
-              <th class="number">Keys</th>
-              <th class="number">Invalid</th>
-              <th class="number">Last response</th>
-            </tr>
-          </thead>
-          <tbody>
-            {kinds.map(({ kind, status, reason, code, since, invalid, upstreamAgeMs, keys }) => (
-              <tr key={kind}>
-                <td>{kind}</td>
-                <td>
-                  {status}
-                  {reason !== null && (
-                    <div class="text-warn small">
-                      {reason}
-                      {code === null ? "" : ` (${code})`}
-                      {since === null ? "" : `, since ${new Date(since).toLocaleString()}`}
-                    </div>
-                  )}
-                </td>
-                <td class="number">{formatCount(keys)}</td>
-                <td class={`number ${invalid > 0 ? "text-warn" : ""}`}>{formatCount(invalid)}</td>
-                <td class="number">{upstreamAgeMs === null ? "–" : `${formatDuration(upstreamAgeMs)} ago`}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <TableFrame label={`Kinds of ${cache.syncer}`} columns={["Kind", "State", ...numeric]} numeric={numeric}>
+        {kinds.map(({ kind, status, reason, code, since, invalid, upstreamAgeMs, keys }) => (
+          <tr key={kind}>
+            <td>{kind}</td>
+            <td>
+              {status}
+              {reason !== null && (
+                <div class="text-warn small">
+                  {reason}
+                  {code === null ? "" : ` (${code})`}
+                  {since === null ? "" : `, since ${new Date(since).toLocaleString()}`}
+                </div>
+              )}
+            </td>
+            <td class="number">{formatCount(keys)}</td>
+            <td class={`number ${invalid > 0 ? "text-warn" : ""}`}>{formatCount(invalid)}</td>
+            <td class="number">{upstreamAgeMs === null ? "–" : `${formatDuration(upstreamAgeMs)} ago`}</td>
+          </tr>
+        ))}
+      </TableFrame>
     </section>
   );
 }
