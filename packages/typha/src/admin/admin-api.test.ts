@@ -104,6 +104,12 @@ test("serveAdminApi() rejects a non-loopback Host header to prevent DNS rebindin
   await api.close();
 });
 
+test("serveAdminApi() accepts the Host header of the loopback address that it serves", async (t) => {
+  const api = await serve({ ...OPTIONS, host: "127.0.0.2" });
+  t.after(() => api.close());
+  assert.equal((await fetch(`http://127.0.0.2:${api.address.port}/api/v1/status`)).status, 200);
+});
+
 test("serveAdminApi() refuses to serve a non-loopback address without TLS", () => {
   const logger = recordingLogger();
   assert.equal(serveAdminApi({ ...OPTIONS, host: "0.0.0.0", logger }), undefined);

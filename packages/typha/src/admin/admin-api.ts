@@ -77,7 +77,7 @@ export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | unde
     return undefined;
   }
   const app = createHttpApp(logger);
-  if (isLoopback) preventDnsRebinding(app);
+  if (isLoopback) preventDnsRebinding(app, host);
   app.decorateRequest("user", undefined);
   if (options.authorizer !== undefined) requireToken(app, options.authorizer);
   addJsonRoutes(app, options);
@@ -95,9 +95,10 @@ export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | unde
   });
 }
 
-function preventDnsRebinding(app: HttpApp): void {
+function preventDnsRebinding(app: HttpApp, boundHost: string): void {
   app.addHook("onRequest", async (request, reply) => {
-    if (!LOOPBACK_HOSTS.has(request.host.replace(/:\d+$/, "")))
+    const host = request.host.replace(/:\d+$/, "");
+    if (host !== boundHost && !LOOPBACK_HOSTS.has(host))
       await reply.code(403).send({ error: "The Host header must be localhost, 127.0.0.1 or [::1]" });
   });
 }
