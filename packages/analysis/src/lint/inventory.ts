@@ -59,6 +59,11 @@ export interface LintInventory {
   matchesHostNetwork(selector: string): boolean;
 }
 
+/** Returns the indexes in `members` to which a policy with this selector applies, which excludes network sets. */
+export function selectEndpoints(inventory: LintInventory, selector: string): number[] {
+  return [...(inventory.select(selector) ?? [])].filter((index) => inventory.members[index]?.kind !== "set");
+}
+
 /** Collects and indexes the endpoints, network sets and tiers in the manifests and among the stored objects. */
 export function buildInventory(
   resources: readonly ManifestResource[],

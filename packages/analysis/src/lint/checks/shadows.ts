@@ -10,7 +10,7 @@ import {
   isUnconditional,
   type KnownPolicy,
 } from "../policy-view.ts";
-import type { LintInventory } from "../inventory.ts";
+import { type LintInventory, selectEndpoints } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about policies that are never evaluated because an earlier policy in the tier matches all traffic. */
@@ -76,9 +76,9 @@ function isSameStage({ v1: a }: KnownPolicy, { v1: b }: KnownPolicy): boolean {
  */
 function covers(earlier: KnownPolicy, policy: KnownPolicy, inventory: LintInventory): boolean {
   if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;
-  const [covered, selected] = [inventory.select(earlier.v1.selector), inventory.select(policy.v1.selector)];
-  if (!inventory.hasEndpoints || covered === undefined || selected === undefined || selected.size === 0) return false;
-  return [...selected].every((member) => covered.has(member));
+  const covered = inventory.select(earlier.v1.selector);
+  const selected = selectEndpoints(inventory, policy.v1.selector);
+  return selected.length > 0 && selected.every((member) => covered?.has(member) === true);
 }
 
 function selectsAll(selector: string): boolean {

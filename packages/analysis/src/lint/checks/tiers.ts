@@ -8,6 +8,7 @@ import {
   type KnownPolicy,
   type PolicyView,
 } from "../policy-view.ts";
+import { selectEndpoints } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 
 /** Warns about policies in undefined tiers, and deny-only policies that also trigger the tier's default deny. */
@@ -59,9 +60,7 @@ function isAllowedByOtherPolicies(
       (other.key.namespace === "" || policy.key.namespace === "" || other.key.namespace === policy.key.namespace),
   );
   if (others.length === 0) return false;
-  const selected = [...(inventory.select(policy.v1.selector) ?? [])].filter(
-    (i) => inventory.members[i]?.kind !== "set",
-  );
+  const selected = selectEndpoints(inventory, policy.v1.selector);
   const otherSelections = others.map((other) => inventory.select(other.v1.selector));
   return selected.every((member) => otherSelections.some((matched) => matched?.has(member) === true));
 }
