@@ -18,7 +18,7 @@ export const NETLINK_ERROR_CODES = {
   noResponse: "NETLINK_NO_RESPONSE",
   /** The response was still incomplete after the timeout. */
   timeout: "NETLINK_TIMEOUT",
-  /** An argument cannot be encoded, such as an invalid address or an empty conntrack filter. */
+  /** An argument cannot be encoded, such as an invalid address. */
   argument: "NETLINK_ARGUMENT",
   /** The socket is already closed. */
   closed: "NETLINK_CLOSED",

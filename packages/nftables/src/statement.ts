@@ -85,8 +85,8 @@ export type Right =
     };
 
 /**
- * The verdict that ends a rule. `accept` and `drop` are final, `return` resumes after the last jump, and `continue`
- * proceeds to the next rule.
+ * The verdict that ends a rule. `drop` is final, `accept` ends only the base chain, `return` resumes after the last
+ * jump, and `continue` proceeds to the next rule.
  */
 export type Verdict =
   | { readonly kind: "accept" }

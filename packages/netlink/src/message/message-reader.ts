@@ -16,7 +16,7 @@ export class MessageReader {
   type = 0;
   flags = 0;
   seq = 0;
-  /** Port ID of the sender: 0 for the kernel. */
+  /** Port ID of the socket whose request caused the message, or 0. */
   port = 0;
   /** Start and end offsets of the current message's body in the buffer. */
   bodyStart = 0;

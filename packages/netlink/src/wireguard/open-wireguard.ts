@@ -6,7 +6,7 @@ import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.
 import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
 
-/** Maximum number of allowed IPs per message, chosen so that the peer list fits a 16-bit attribute length. */
+/** Allowed IPs per message, so that the peer list fits a 16-bit attribute length. One peer is never split. */
 const MAX_ALLOWED_IPS_PER_MESSAGE = 1000;
 /** When a netlink message is filled, the fixed attributes of each WireGuard peer count as three allowed IPs. */
 const PEER_OVERHEAD = 3;

@@ -1,8 +1,8 @@
 import { hex } from "../wire/hex.ts";
 
 /**
- * An unsupported expression written by another program. It is stored as raw bytes and never equals a desired
- * expression.
+ * An expression without a codec, which is stored and compared as raw bytes: a queue, an iptables extension, or an
+ * unsupported expression of another program.
  */
 export interface UnknownExpression {
   readonly name: "unknown";

@@ -16,7 +16,7 @@ const NFTA_RULE_COMPAT = { PROTO: 1, FLAGS: 2 } as const;
 export interface RuleRef {
   readonly table: string;
   readonly chain: string;
-  /** The kernel's handle of the rule to replace or delete. */
+  /** The kernel's handle of the rule to delete. */
   readonly handle?: number;
 }
 
