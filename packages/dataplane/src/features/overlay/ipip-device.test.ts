@@ -137,6 +137,18 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
+  it("keeps a load balancer's address but removes one from an IP pool while IPIP is disabled", async () => {
+    host.routes.setLink(7, "tunl0");
+    host.routes.addAddress(7, "203.0.113.80/32");
+    host.routes.addAddress(7, "10.65.0.1/32");
+    const pool = { cidr: "10.65.0.0/16", masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] };
+    start();
+    await host.send(dataplane, OFF, { msg: "IPAMPoolUpdate", id: "pool", pool }, IN_SYNC);
+    await host.advance(1000);
+    assert.deepEqual(addresses(), ["203.0.113.80/32"]);
+    await dataplane.stop();
+  });
+
   it("restores a removed address on the periodic resync and records the repair", async () => {
     start();
     await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);

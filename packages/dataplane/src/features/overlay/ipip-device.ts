@@ -1,4 +1,5 @@
 import { pushAll } from "@bulrush/base";
+import { areWithin } from "@bulrush/ip";
 import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
@@ -22,7 +23,7 @@ const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
 /**
  * Reconciles the IPIP device's link state, MTU and tunnel address, whether Bulrush or BIRD programs the routes.
  *
- *     unknown ──Encapsulation──> disabled: remove the addresses of an existing device, once
+ *     unknown ──Encapsulation──> disabled: remove former tunnel addresses from an existing device
  *                           └──> enabled: create and configure the device; resync every 10 s
  */
 export class IpipDevice implements Reconciler {
@@ -30,7 +31,10 @@ export class IpipDevice implements Reconciler {
   readonly #underlay: Underlay;
   /** This node's IPIP tunnel addresses, as CIDRs. There is more than one only while the address is changing. */
   readonly #addresses = new Set<string>();
+  /** The CIDR of each IP pool, by ID. */
+  readonly #pools = new Map<string, string>();
   #enabled: boolean | undefined;
+  #wasEnabled = false;
   #isDirty = true;
   /** A resync is pending. If the desired state is unchanged, any difference that the resync finds is drift. */
   #isResyncDue = false;
@@ -53,7 +57,10 @@ export class IpipDevice implements Reconciler {
     if (message.msg === "Encapsulation") {
       this.#isDirty ||= message.ipip_enabled !== this.#enabled;
       this.#enabled = message.ipip_enabled;
-    } else if (message.msg === "RouteUpdate") {
+      this.#wasEnabled ||= message.ipip_enabled;
+    } else if (message.msg === "IPAMPoolUpdate") this.#pools.set(message.id, message.pool.cidr);
+    else if (message.msg === "IPAMPoolRemove") this.#pools.delete(message.id);
+    else if (message.msg === "RouteUpdate") {
       const isOwn = isOwnIpipAddress(message);
       if (isOwn === this.#addresses.has(message.dst)) return;
       if (isOwn) this.#addresses.add(message.dst);
@@ -114,6 +121,12 @@ export class IpipDevice implements Reconciler {
     return [];
   }
 
+  /** Without IPIP, the device may be another program's, such as a load balancer's with direct server return. */
+  #owns(cidr: string): boolean {
+    if (cidr.includes(":")) return false;
+    return this.#wasEnabled || areWithin([cidr], [...this.#pools.values()]);
+  }
+
   /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
   *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = (): Link | undefined => access.link(IPIP_DEVICE);
@@ -128,7 +141,7 @@ export class IpipDevice implements Reconciler {
     const desired = new Set(this.#enabled === true ? this.#addresses : []);
     const stale: RouteOperation[] = [];
     for (const existing of access.addresses())
-      if (existing.device === link.index && !existing.address.includes(":") && !desired.delete(existing.address))
+      if (existing.device === link.index && this.#owns(existing.address) && !desired.delete(existing.address))
         stale.push({ kind: "delete-address", address: existing });
     for (const address of desired)
       operations.push({ kind: "replace-address", address: { device: link.index, address } });
