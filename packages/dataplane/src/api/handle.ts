@@ -54,7 +54,7 @@ export type Log = (
   fields?: Readonly<Record<string, unknown>>,
 ) => void;
 
-/** Event callbacks. They run on the thread that created the dataplane, never reentrantly from its methods. */
+/** Event callbacks. They run on the thread that created the dataplane, and only `mark` may call one synchronously. */
 export interface DataplaneEvents {
   readonly onStatus?: (status: DataplaneStatus) => void;
   /**

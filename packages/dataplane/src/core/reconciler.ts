@@ -38,7 +38,7 @@ export interface Reconciler {
    * before the first `onUpdate`.
    */
   start?(): void;
-  /** Receives every message that the agent sends to the dataplane. Never called during an apply. Must not block. */
+  /** Receives every message that the agent sends, between applies or at the very start of one. Must not block. */
   onUpdate?(message: ToDataplane): void;
   /**
    * Handles a kernel event for an interface, even if the interface appears unchanged. The dataplane runs an apply
