@@ -100,7 +100,7 @@ test("lint() does not count a network set among the endpoints of a policy", asyn
 test("lint() finds a shadowed policy whose selector also matches a network set", async () => {
   const first = gnp("a", { order: 1, selector: "projectcalico.org/orchestrator == 'k8s'", ingress: [allow] });
   const objects = [...PODS, set(["192.0.2.0/24"]), first, gnp("b", { order: 2, ingress: [allow] })];
-  assert.match(JSON.stringify(await warningsOf(objects)), /never evaluated/);
+  assert.deepEqual(await warningsOf(objects), ["shadowed-policy spec.order"]);
 });
 
 test("lint() takes an inherited label from the first profile that has it", async () => {
