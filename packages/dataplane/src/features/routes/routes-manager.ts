@@ -42,7 +42,8 @@ export class RoutesManager implements Reconciler {
     );
     this.#neighbors = new StaticNeighbors(interfaces);
     this.#scans = new Map([...this.tables.values(), this.#neighbors].map((table) => [table, new BackgroundScan(host)]));
-    endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
+    // Without route sync, nothing would consume the changes, and they would grow with every pod.
+    if (!config.RouteSyncDisabled) endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
   /** Returns true if every desired route on the interface has been programmed or rejected by the kernel. */
@@ -63,6 +64,7 @@ export class RoutesManager implements Reconciler {
   }
 
   onInterfaceEvent(name: string): void {
+    if (this.#config.RouteSyncDisabled) return;
     for (const table of this.tables.values()) table.touchInterface(name);
     this.#neighbors.touchInterface(name);
   }
