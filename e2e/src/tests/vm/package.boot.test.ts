@@ -185,7 +185,11 @@ kernelTests(import.meta.filename, () => {
         await guest.reboot();
       });
       const journal = await guest.shell("journalctl --boot --output=cat _PID=1 + _SYSTEMD_UNIT=bulrush-agent.service");
-      assert.match(journal, /Finished nftables[^]*Initial policy programming complete[^]*Reached target network-pre/);
+      // nftables.service can finish before the journal starts.
+      const flushedUs = Number(await show("ActiveEnterTimestampMonotonic", "nftables.service"));
+      const startedUs = Number(await show("InactiveExitTimestampMonotonic"));
+      assert(flushedUs > 0 && flushedUs <= startedUs, "The agent must start after nftables.service");
+      assert.match(journal, /Initial policy programming complete[^]*Reached target network-pre/);
       assert.doesNotMatch(journal, /ordering cycle/);
       assert.equal(await show("NRestarts"), "0");
     });
