@@ -163,10 +163,12 @@ export class Controller {
     const sessions = (router.state?.sessions ?? []).map((session) => ({ source: "unknown", ...session }));
     stream.client.reportBgp({ sessions, problems });
 
-    let awaited = this.#readiness.waitingFor(router.state, clock.monotonicMs());
+    // BIRD starts with the previous pod's configuration, whose sessions say nothing about the new one.
+    let awaited: string | undefined;
     if (router.desired === undefined) awaited = `Typha: ${stream.client.state().lastError?.message ?? "not in sync"}`;
     else if (router.reconfigurations.applied === 0)
       awaited = `a valid configuration: ${problems.slice(0, 3).join("; ")}`;
+    else awaited = this.#readiness.waitingFor(router.state, clock.monotonicMs());
     const detail = awaited === undefined ? "BIRD is configured and running" : `waiting for ${awaited}`;
     this.#health.report({ live: true, ready: awaited === undefined, detail });
   }
