@@ -1,6 +1,6 @@
 import { type BirdState, isEstablished, isSameProcess } from "./bird/replies.ts";
 
-/** How long after BIRD's start a session that was already down delays readiness. */
+/** How long after BIRD's start a session that was already down delays readiness, if another session is up. */
 const SESSION_WAIT_MS = 30_000;
 /** BIRD starts to advertise when recovery ends, and does not show when it has finished. */
 const ADVERTISE_MS = 1000;
@@ -28,7 +28,9 @@ export class Readiness {
       const down = state.sessions.filter((session) => !isEstablished(session));
       const lost = down.find(({ name }) => this.established.has(name));
       if (lost) return `the session with ${lost.address}, which was established before the restart`;
-      if (down[0] && nowMs - run.sinceMs < SESSION_WAIT_MS) return `the session with ${down[0].address}`;
+      const isIsolated = down.length === state.sessions.length;
+      if (down[0] && (isIsolated || nowMs - run.sinceMs < SESSION_WAIT_MS))
+        return `the session with ${down[0].address}`;
       run.convergedAtMs = nowMs;
     }
     this.established = new Set(state.sessions.filter(isEstablished).map(({ name }) => name));

@@ -102,12 +102,23 @@ kernelTests(import.meta.filename, () => {
     assert.equal(readiness.waitingFor({ ...state, sessions: [] }, 3_600_000), "BIRD to advertise its routes");
   });
 
+  test("readiness waits without a limit while every session is down", async (t) => {
+    const { router, configure, start } = setUp(t);
+    const readiness = new Readiness([]);
+    await configure(GOOD);
+    await start();
+    for (const nowMs of [0, 60_000, 3_600_000])
+      assert.equal(readiness.waitingFor(router.state, nowMs), "the session with 192.0.2.2");
+  });
+
   test("readiness waits 30 s for a dead peer, and for recovery after a restart", async (t) => {
     const { router, configure, start } = setUp(t);
     const readiness = new Readiness([]);
     await configure(GOOD);
     const stop = await start();
-    const first = must(router.state, "BIRD's state");
+    const state = must(router.state, "BIRD's state");
+    const dead = must(state.sessions[0], "the session");
+    const first = { ...state, sessions: [dead, { ...dead, name: "other", state: "Established" }] };
     assert.deepEqual(
       [0, 29_000, 30_000, 31_000].map((nowMs) => readiness.waitingFor(first, nowMs)),
       ["the session with 192.0.2.2", "the session with 192.0.2.2", "BIRD to advertise its routes", undefined],
