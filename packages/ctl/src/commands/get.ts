@@ -30,7 +30,7 @@ export const get: Command = withOutputFormat({
       name: "selector",
       short: "l",
       value: "SELECTOR",
-      doc: "Filter by labels, in kubectl syntax (a=b,c!=d,!e) or Calico selector syntax.",
+      doc: "Filter by labels, in kubectl syntax (a=b,c!=d,!e,f in (g,h)) or Calico selector syntax.",
     },
     { name: "export", doc: "Omit the fields that the datastore manages, so the output can be applied elsewhere." },
   ],
