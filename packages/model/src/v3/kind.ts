@@ -35,7 +35,6 @@ import {
   kubernetesNodeStatus,
   podSpec,
   podStatus,
-  serviceName,
   serviceSpec,
   serviceStatus,
 } from "./kubernetes-core.ts";
@@ -378,7 +377,8 @@ const DECLARATIONS = declare({
     apiVersion: "v1",
     aliases: ["svc"],
     namespaced: true,
-    name: serviceName,
+    // Kubernetes permits a leading digit with RelaxedServiceNameValidation (KEP-5311).
+    name: dnsLabel,
     spec: serviceSpec,
     status: serviceStatus,
   },

@@ -17,16 +17,7 @@ import {
   required,
   string,
 } from "../schema/builders.ts";
-import {
-  address,
-  kubernetesProtocol,
-  matching,
-  net,
-  orEmpty,
-  portName,
-  portNumber,
-  v1Name,
-} from "../schema/formats.ts";
+import { address, kubernetesProtocol, net, orEmpty, portName, portNumber, v1Name } from "../schema/formats.ts";
 import type { Resource, ResourceOf } from "./resource.ts";
 
 const container = object({
@@ -75,13 +66,6 @@ export const kubernetesNodeStatus = object({ addresses: list(nodeAddress) });
 type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
 type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
 export type KubernetesNodeResource = ResourceOf<KubernetesNodeSpec, KubernetesNodeStatus>;
-
-/** A Service name must be an RFC 1035 DNS label. */
-export const serviceName = matching(
-  "a name of at most 63 lower-case letters, digits and -, beginning with a letter",
-  /^[a-z](?:[-a-z0-9]*[a-z0-9])?$/,
-  63,
-);
 
 const servicePort = object({
   name: string(),

@@ -28,7 +28,8 @@ describeCases("names", [
   [buildNamed("Tier", "a.b"), "metadata.name"],
   [buildNamed("Namespace", "a.b"), "metadata.name"],
   [buildNamed("ServiceAccount", "a.b")],
-  [buildNamed("Service", "1a"), "metadata.name"],
+  [buildNamed("Service", "1a")],
+  [buildNamed("Service", "a.b"), "metadata.name"],
   [buildNamed("Profile", "ksa.default.test.foo")],
   [buildNamed("NetworkSet", "Upper"), "metadata.name"],
 ]);
