@@ -113,6 +113,8 @@ const tables: readonly [name: string, type: SettingType<unknown>, rows: readonly
       ["[::1]:2379", BAD],
       ["a/b:1", BAD],
       ["a:x", BAD],
+      ["a:65535", "a:65535"],
+      ["a:65536", BAD],
       [":1", BAD],
     ],
   ],
@@ -124,6 +126,7 @@ const tables: readonly [name: string, type: SettingType<unknown>, rows: readonly
       ["typha:5473", "typha:5473"],
       ["::1:2379", BAD],
       ["[::1]", BAD],
+      ["[::1]:65536", BAD],
     ],
   ],
   [

@@ -117,7 +117,8 @@ export function oneOf<const Word extends string>(choices: readonly Word[]): Sett
 
 /** Returns the setting type `host:port`. `ipv6` also allows a bracketed IPv6 address, which Calico does not accept. */
 export function authority({ ipv6 = false } = {}): SettingType<string> {
-  return matching("host:port", ipv6 ? /^([^:/[\]]+|\[[0-9a-f:.]+\]):\d+$/i : /^[^:/]+:\d+$/);
+  const syntax = matching("host:port", ipv6 ? /^([^:/[\]]+|\[[0-9a-f:.]+\]):\d+$/i : /^[^:/]+:\d+$/);
+  return refine(syntax, (value) => Number(value.split(":").at(-1)) <= 65_535, "has a port above 65535");
 }
 
 /** Returns the setting type of a listen address. An empty value means all addresses. */

@@ -74,7 +74,7 @@ test("an agent's streams share one watch of Typha's Service, which ends with the
 });
 
 test("chooseSource() rejects an invalid Typha address and incomplete TLS settings", () => {
-  assert.throws(() => factory({ FELIX_TYPHAADDR: "typha:99999" }), { code: "SYNC_CLIENT_BAD_ADDRESS" });
+  assert.throws(() => factory({ FELIX_TYPHAADDR: "typha:0" }), { code: "SYNC_CLIENT_BAD_ADDRESS" });
   assert.throws(() => factory({ FELIX_TYPHAADDR: "typha:5473", FELIX_TYPHACN: "t" }), {
     code: "SYNC_CLIENT_TLS_INCOMPLETE",
   });
