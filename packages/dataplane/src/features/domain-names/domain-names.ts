@@ -19,6 +19,7 @@ import { Scope, type ScopedPod, type ScopeUpdate } from "./scope.ts";
 const RETRY_MS = 10_000;
 /** The dummy device that NodeLocal DNSCache creates for its addresses. */
 const CACHE_DEVICE = "nodelocaldns";
+const HEADLESS = "For a headless Service, list its pods' addresses instead";
 const MODULES = "Load the kernel module nfnetlink_queue, and either nft_queue or both nft_compat and xt_NFQUEUE";
 
 /** Why no new address can open: a clause, and an imperative sentence. */
@@ -283,7 +284,7 @@ export class DomainNames implements Reconciler {
     if (endpoints.length === 0 && addresses.every((text) => this.#scope.targets.get(text)?.kind === "service"))
       return [
         `no trusted resolver has an address and an endpoint (DNSTrustedServers=${this.#host.config.DNSTrustedServers.join(",")})`,
-        "Set DNSTrustedServers to the Service or the addresses that the pods send DNS queries to",
+        `Set DNSTrustedServers to the Service or the addresses that the pods send DNS queries to. ${HEADLESS}`,
       ];
     for (const [family, text] of new Map(this.#pods.flatMap((pod) => pod.addresses.map((ip) => [familyOf(ip), ip])))) {
       // Deleting an element that no rule uses shows whether the set can be written.
@@ -307,7 +308,7 @@ export class DomainNames implements Reconciler {
         kind,
         subject,
         message,
-        remedy: "Use the cluster's resolver, or add this one to DNSTrustedServers",
+        remedy: `Use the cluster's resolver, or add this one to DNSTrustedServers. ${HEADLESS}`,
       });
       context.requeueAt(context.nowMs + RETRY_MS);
     }
