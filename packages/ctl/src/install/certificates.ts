@@ -62,13 +62,22 @@ export async function createAuthority(name: string, nowMs: number): Promise<Auth
   };
 }
 
-/** Returns whether a TLS Secret's files hold a certificate for `commonName` from a CA in `caBundle`, and its key. */
-export function isIssued(files: Partial<KeyPair> | undefined, commonName: string, caBundle = ""): boolean {
+/**
+ * Returns whether a TLS Secret's files hold a certificate for `commonName` from a CA in `caBundle`, and its key.
+ * A certificate that has expired at `nowMs`, in Unix time, does not count.
+ */
+export function isIssued(
+  files: Partial<KeyPair> | undefined,
+  commonName: string,
+  caBundle: string | undefined,
+  nowMs: number,
+): boolean {
   try {
     const certificate = new X509Certificate(files?.["tls.crt"] ?? "");
-    const authorities = caBundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+    const authorities = caBundle?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
     return (
       certificate.toLegacyObject().subject.CN === commonName &&
+      nowMs <= Date.parse(certificate.validTo) &&
       certificate.checkPrivateKey(createPrivateKey(files?.["tls.key"] ?? "")) &&
       authorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey))
     );

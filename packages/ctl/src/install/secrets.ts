@@ -31,7 +31,7 @@ type Files = Readonly<Record<string, string>>;
 interface Group {
   /** The names of the objects. The two functions list their files in this order. */
   readonly names: readonly string[];
-  isUsable(files: readonly (Files | undefined)[]): boolean;
+  isUsable(files: readonly (Files | undefined)[], nowMs: number): boolean;
   generate(nowMs: number): Promise<Files[]>;
 }
 
@@ -47,8 +47,8 @@ function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<Sec
   return {
     certificates: {
       names: [CA, "typha-certs", "node-certs"],
-      isUsable: ([ca, typha, node]) =>
-        isIssued(typha, typhaName, ca?.["caBundle"]) && isIssued(node, nodeName, ca?.["caBundle"]),
+      isUsable: ([ca, typha, node], nowMs) =>
+        isIssued(typha, typhaName, ca?.["caBundle"], nowMs) && isIssued(node, nodeName, ca?.["caBundle"], nowMs),
       async generate(nowMs) {
         const ca = await createAuthority("bulrush-ca", nowMs);
         return [{ caBundle: ca.certificate }, await ca.issue(typhaName), await ca.issue(nodeName)];
@@ -56,7 +56,7 @@ function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<Sec
     },
     "webhook-certificate": {
       names: [WEBHOOK_CERTIFICATE],
-      isUsable: ([files]) => isIssued(files, "typha-webhook", files?.["ca.crt"]),
+      isUsable: ([files], nowMs) => isIssued(files, "typha-webhook", files?.["ca.crt"], nowMs),
       async generate(nowMs) {
         const ca = await createAuthority("bulrush-webhook-ca", nowMs);
         return [{ "ca.crt": ca.certificate, ...(await ca.issue("typha-webhook", `calico-typha.${namespace}.svc`)) }];
@@ -71,24 +71,26 @@ function groupsOf({ namespace, typhaName, nodeName }: SecretOptions): Record<Sec
 }
 
 /**
- * Keeps each group that is complete and consistent, and replaces the others. The CA's key is not stored, so one missing
- * certificate replaces all of its group. A run that was interrupted between two writes is repaired by the next one.
+ * Keeps each group that is complete, consistent and unexpired, and replaces the others. The CA's key is not stored, so
+ * one missing certificate replaces all of its group. A run that was interrupted between two writes is repaired by the
+ * next one.
  *
  * @throws CtlError if a request fails, or before it would replace an object that Bulrush did not create.
  */
 export async function generateSecrets(io: CommandIo, options: SecretOptions): Promise<void> {
   const store = new Store((await connect(kubernetesSettings(io))).makeApiClient(CoreV1Api), options.namespace);
+  const nowMs = systemClock().nowMs();
   for (const group of options.groups.map((name) => groupsOf(options)[name])) {
     const stored = await Promise.all(group.names.map((name) => store.read(name)));
     const existing = stored.map((object) => object?.files);
-    const isUsable = group.isUsable(existing);
+    const isUsable = group.isUsable(existing, nowMs);
     const foreign = group.names.filter((_, i) => stored[i]?.isOwn === false);
     if (!isUsable && foreign.length > 0)
       throw inputError(
         `Cannot replace ${foreign.map((name) => store.describe(name)).join(", ")}, which Bulrush did not create. ` +
           "To use your own, set certs.from=existing, or webhook.caBundle and webhook.token. Otherwise delete them.",
       );
-    const wanted = isUsable ? existing : await group.generate(systemClock().nowMs());
+    const wanted = isUsable ? existing : await group.generate(nowMs);
     for (const [i, name] of group.names.entries()) {
       if (!foreign.includes(name)) await store.write(name, wanted[i] ?? {});
       await io.out.write(`${store.describe(name)} ${isUsable ? "unchanged" : "generated"}\n`);

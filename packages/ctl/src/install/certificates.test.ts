@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createAuthority, isIssued } from "./certificates.ts";
+
+test("accepts a generated certificate until it expires after ten years", async () => {
+  const ca = await createAuthority("ca", Date.UTC(2020, 0));
+  const pair = await ca.issue("typha");
+  const isIssuedIn = (year: number): boolean => isIssued(pair, "typha", ca.certificate, Date.UTC(year, 0));
+  assert.equal(isIssuedIn(2019), true, "a clock that is behind must not replace the CA");
+  assert.equal(isIssuedIn(2029), true);
+  assert.equal(isIssuedIn(2031), false);
+});
