@@ -341,3 +341,27 @@ test("reverts an unconfirmed change on time after a restart, although the wait f
   await waitFor(() => assert.deepEqual(actions(rig), { edited: "allow" }));
   await rig.agent.stop();
 });
+
+test("reverts unconfirmed changes on time while a rebuilt datastore has no ready flag", async () => {
+  const rig = await startOn(newDirectory(), true);
+  const changes = ["lost", "restored", "confirmed", "extended"].map((name) => unconfirmed(name, false));
+  await rig.sync([readyFlag(), ...POD_AND_TIER, ...changes]);
+  await rig.source.onUpdates([deletionOf(readyFlag())]);
+  await rig.clock.advance(100);
+  await rig.source.onUpdates([...POD_AND_TIER, ...changes].map(deletionOf));
+  await rig.source.onUpdates([
+    unconfirmed("restored", false),
+    unconfirmed("confirmed", false, 0),
+    unconfirmed("extended", false, 2 * DEADLINE_MS),
+  ]);
+  await rig.source.onSequence(9);
+  await rig.clock.advance(DEADLINE_MS - rig.clock.nowMs());
+  const expected = { lost: "allow", restored: "allow", confirmed: "deny", extended: "deny" };
+  await waitFor(() => assert.deepEqual(actions(rig), expected));
+  await rig.clock.advance(DEADLINE_MS);
+  await waitFor(() => assert.deepEqual(actions(rig), { ...expected, extended: "allow" }));
+  assert.deepEqual([workloads(rig.dataplane.sent), rig.dataplane.marks], [["+shop/a"], []]);
+  await rig.source.onUpdates([readyFlag()]);
+  await waitFor(() => assert.deepEqual(rig.dataplane.marks, [9]));
+  await rig.agent.stop();
+});

@@ -96,6 +96,8 @@ interface Collecting {
    * start the calculation graph.
    */
   isComplete: boolean;
+  /** The graph whose rules the kernel still has. Its only further input is the end of an unconfirmed change. */
+  readonly previous?: Running | undefined;
 }
 
 interface Running {
@@ -223,7 +225,7 @@ export class CalcDriver implements SourceCallbacks {
       const isRead = await read((updates) => buffer.add(this.#options.validate(updates)));
       if (!isRead || this.#state.phase !== "running") return false;
       if (this.#counts !== undefined) buffer.add([this.#counts]);
-      this.#state = { phase: "collecting", buffer, isSaved: true, isComplete: true };
+      this.#state = { phase: "collecting", buffer, isSaved: true, isComplete: true, previous: this.#state };
       await this.#begin();
       return true;
     });
@@ -235,8 +237,15 @@ export class CalcDriver implements SourceCallbacks {
    */
   reset(): Promise<void> {
     return this.#queue.run(() => {
+      const previous = this.#enforced();
       if (this.#state.phase !== "stopped")
-        this.#state = { phase: "collecting", buffer: new SnapshotBuffer(), isSaved: false, isComplete: false };
+        this.#state = {
+          phase: "collecting",
+          buffer: new SnapshotBuffer(),
+          isSaved: false,
+          isComplete: false,
+          previous,
+        };
       this.#status = "resync";
       return Promise.resolve();
     });
@@ -320,15 +329,28 @@ export class CalcDriver implements SourceCallbacks {
     this.#rollbacks.clear();
   }
 
-  #revertDue(): void {
+  #enforced(): Running | undefined {
     const state = this.#state;
-    if (state.phase !== "running") return;
+    if (state.phase === "stopped") return undefined;
+    return state.phase === "running" ? state : state.previous;
+  }
+
+  #revertDue(): void {
+    const [state, enforced] = [this.#state, this.#enforced()];
+    if (enforced === undefined) return;
     const due = this.#rollbacks.takeDue();
     if (due.length === 0) return;
-    this.#options.events.onReverted?.(due);
-    state.graph.onUpdates(due);
-    state.isDirty = true;
-    this.#maybeFlush();
+    // A buffered update may have confirmed the change or moved its deadline.
+    const newest = due.map((update) => (state.phase === "collecting" && state.buffer.get(update.path)) || update);
+    const inEffect = this.#rollbacks.resolve(newest);
+    const isReverted = (update: Update, i: number): boolean => update === due[i] || update !== newest[i];
+    this.#options.events.onReverted?.(inEffect.filter(isReverted));
+    enforced.graph.onUpdates(inEffect);
+    enforced.isDirty = true;
+    if (state === enforced) return this.#maybeFlush();
+    // A deferred flush could reach the dataplane that `begin` prepares for the next graph.
+    enforced.graph.flush(0);
+    this.#sendFlushed(enforced);
   }
 
   async #begin(): Promise<void> {
@@ -402,6 +424,11 @@ export class CalcDriver implements SourceCallbacks {
         if (this.#state.phase === "running") this.#state.isDirty = true;
         this.#maybeFlush();
       });
+    this.#sendFlushed(state);
+    this.#sendMark(state);
+  }
+
+  #sendFlushed(state: Running): void {
     const messages = this.#out.splice(0);
     this.#options.events.onFlushed?.(messages);
     if (messages.length > 0) {
@@ -413,7 +440,6 @@ export class CalcDriver implements SourceCallbacks {
       // Resume flushing even if the send fails, because the dataplane reports its own failures.
       state.setup.dataplane.send(messages).then(resume, resume);
     }
-    this.#sendMark(state);
   }
 
   #sendMark(state: Running): void {
