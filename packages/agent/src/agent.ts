@@ -274,7 +274,12 @@ export class Agent {
       resume: () => {
         // The agent has no in-memory copy of the datastore, so it must fetch everything again to save its state.
         logger.info("Requesting a full snapshot to resume saving state");
-        return this.#source.restart(() => this.#driver.reset());
+        return this.#source.restart(async () => {
+          await this.#driver.reset();
+          // The new source sends no deletions for the keys that only the old one knew.
+          this.#invalidPolicies.clear();
+          this.#pendingPods.clear();
+        });
       },
     });
   }

@@ -365,3 +365,26 @@ test("reverts unconfirmed changes on time while a rebuilt datastore has no ready
   await waitFor(() => assert.deepEqual(rig.dataplane.marks, [9]));
   await rig.agent.stop();
 });
+
+test("forgets an invalid policy that was deleted while the source restarted to resume saving", async () => {
+  const obstacle = join(newDirectory(), "file");
+  writeFileSync(obstacle, "");
+  const invalid = (name: string): Update =>
+    update(
+      { type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name },
+      { tier: "default", selector: "app ==", inbound_rules: [], outbound_rules: [] },
+    );
+  const rig = await startOn(join(obstacle, "state"), true);
+  rig.report = { connected: true, detail: "" };
+  await rig.sync([readyFlag(), invalid("deleted"), invalid("kept")]);
+  await waitFor(() => assert.match(JSON.stringify(rig.nodeReport?.notices), /"StateNotSaved"/));
+  rmSync(obstacle);
+  await rig.clock.advance(5000);
+  await waitFor(() => rig.sourceStopped);
+  await rig.sync([readyFlag(), invalid("kept")]);
+  await rig.agent.stop();
+  assert.deepEqual(
+    rig.agent.rejected.list().map(({ name }) => name),
+    ["kept"],
+  );
+});
