@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labelMap } from "@bulrush/calc/testing";
-import { formatKey, type Update } from "@bulrush/model";
+import { formatKey, NETWORKING_ANNOTATION, type Update } from "@bulrush/model";
 import { trafficText } from "../classes/traffic-set.ts";
 import { Explainer } from "@bulrush/verdict";
 import { computeConnectivity } from "./compute-connectivity.ts";
@@ -140,4 +140,24 @@ test("needs a number of steps that is linear in the number of isolated workloads
   const { connections, incomplete } = computeConnectivity(explainerOf(ring.flat()), { maxSteps: 50 * size });
   // Each workload reaches its predecessor and every other one reaches all external addresses.
   assert.deepEqual([connections.length, incomplete], [1.5 * size, []]);
+});
+
+test("omits BGP and BFD that leave the pod network from a node in BGP mode", () => {
+  const elsewhere = pod("shop/plain", "10.0.1.1", {});
+  const explainer = explainerOf([
+    update(
+      { type: "Resource", kind: "Node", namespace: "", name: "node" },
+      { kind: "Node", metadata: { name: "node", annotations: { [NETWORKING_ANNOTATION]: "BGP" } }, spec: {} },
+    ),
+    pod("shop/routed", "10.0.0.1", {}),
+    update({ ...elsewhere.key, hostname: "other" } as Update["key"], elsewhere.value as object),
+    policy("all", "all()", [{}], [tcp(179), tcp(443), { protocol: "udp", dst_ports: [3784] }]),
+  ]);
+  const allowed = (from: string, to: string): string[] =>
+    computeConnectivity(explainer, { from, to }).connections.flatMap(
+      ({ traffic }) => trafficText(traffic).match(/\d+/g) ?? [],
+    );
+  assert.deepEqual(allowed("shop/routed", "192.0.2.1"), ["443"]);
+  assert.deepEqual(allowed("shop/routed", "shop/plain"), ["179", "443", "3784"]);
+  assert.deepEqual(allowed("shop/plain", "192.0.2.1"), ["179", "443", "3784"]);
 });

@@ -27,8 +27,10 @@ export function classifyMembers(
   external: readonly ExternalClass[],
   hostNetworkPods: readonly PodResource[],
 ): readonly (readonly Member[])[] {
-  const nodeKeyOf = ({ hostTiers, resolved }: Endpoint): unknown =>
-    hostTiers.length > 0 && resolved.workload?.id.hostname;
+  const nodeKeyOf = ({ hostTiers, resolved }: Endpoint): unknown => {
+    const node = resolved.workload?.id.hostname ?? "";
+    return hostTiers.length > 0 ? node : explainer.settingsOf(node).NetworkingMode === "BGP";
+  };
   const classes = classifyEndpoints([explainer], traits, nodeKeyOf).map((members) =>
     members.map(([only]): Member => {
       const endpoint = must(only, "endpoint");

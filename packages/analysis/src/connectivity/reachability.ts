@@ -21,6 +21,7 @@ import {
   type MatchContext,
   parseProtocol,
   type ResolvedEnd,
+  routingDrop,
   sourceToRemotePod,
 } from "@bulrush/verdict";
 import { type Member, sourceAddresses } from "./members.ts";
@@ -65,6 +66,8 @@ export class Reachability {
   readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
   readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
   readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
+  /** The traffic that a node in BGP mode lets out of the pod network. It is the same for all such nodes. */
+  #withoutRouting: TrafficSet | undefined;
 
   constructor(explainer: Explainer, traits: AddressTraits, family: Family) {
     this.#traits = traits;
@@ -76,7 +79,7 @@ export class Reachability {
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
   between(sender: Party, destination: Party): TrafficSet {
     const source = this.#withSourceAddress(sender, destination);
-    const egress = this.#allowed(source, "egress", destination);
+    const egress = this.#dropRouting(this.#allowed(source, "egress", destination), source, destination);
     if (egress.length === 0) return egress;
     const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
     if (allowed.length === 0 || !(hasHostPolicy(source) || hasHostPolicy(destination))) return allowed;
@@ -147,6 +150,23 @@ export class Reachability {
       side.allowed.set(key, allowed);
     }
     return allowed;
+  }
+
+  /** Removes the BGP and BFD traffic that the node of `source` drops whatever the policy. */
+  #dropRouting(traffic: TrafficSet, source: Party, destination: Party): TrafficSet {
+    const workload = source.endpoint?.resolved.workload;
+    if (workload === undefined || destination.endpoint?.resolved.workload !== undefined) return traffic;
+    const { state } = this.#explainer;
+    const settings = this.#explainer.settingsOf(workload.id.hostname ?? "");
+    if (settings.NetworkingMode !== "BGP") return traffic;
+    const hop = { from: "workload", to: "network", translates: false, settings } as const;
+    this.#withoutRouting ??= this.#select(
+      builtInMatches(state, [settings]),
+      source,
+      destination,
+      ({ packet }) => routingDrop(state, { ...hop, packet }, () => false) === undefined,
+    );
+    return this.#intersect(traffic, this.#withoutRouting);
   }
 
   #allowedByHosts(from: Party, to: Party): TrafficSet {

@@ -22,7 +22,8 @@ const NEIGHBOR_DISCOVERY: ReadonlySet<number | undefined> = new Set([130, 131, 1
 
 export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops: readonly Hop[]): BuiltInVerdicts {
   for (const hop of hops) {
-    const packets = tunnelDrop(state, hop) ?? routingDrop(state, hop, flow) ?? serviceLoop(state, hop);
+    const isToPod = () => flow.destination.workload !== undefined && hop.packet.destination === flow.packet.destination;
+    const packets = tunnelDrop(state, hop) ?? routingDrop(state, hop, isToPod) ?? serviceLoop(state, hop);
     if (packets === undefined) continue;
     return { [hop.from === "workload" ? "egress" : "ingress"]: builtIn("deny", `a built-in rule drops ${packets}`) };
   }
@@ -112,14 +113,22 @@ export function hostService(hop: Hop, orchestrator: string | undefined): string 
   return port === 53 ? "DNS" : undefined;
 }
 
-function routingDrop(state: DataplaneState, hop: Hop, flow: ResolvedFlow): string | undefined {
+/**
+ * Returns the description of the packets that a node drops to protect its BGP peers, if the hop's is one of them.
+ *
+ * @param isToPod Returns whether the destination is in the pod network. Called only for BGP and BFD packets.
+ */
+export function routingDrop(
+  state: Pick<DataplaneState, "globalBgpConfig">,
+  hop: Pick<Hop, "from" | "to" | "packet" | "settings" | "translates">,
+  isToPod: () => boolean,
+): string | undefined {
   const { from, to, packet, settings } = hop;
   if (from === "host" || to !== "network" || (from !== "workload" && !hop.translates)) return undefined;
-  if (flow.destination.workload && packet.destination === flow.packet.destination) return undefined;
   const isRouting = routingPorts(settings, state.globalBgpConfig?.listen_port).some(
     ({ protocol, port }) => port === packet.port && protocolNumber(protocol) === packet.protocol,
   );
-  return isRouting ? "BGP and BFD packets that leave the pod network" : undefined;
+  return isRouting && !isToPod() ? "BGP and BFD packets that leave the pod network" : undefined;
 }
 
 function serviceLoop(state: DataplaneState, { from, to, packet, settings }: Hop): string | undefined {

@@ -2,7 +2,7 @@
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseCidr } from "@bulrush/ip";
 import { type DataplaneProfile, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, type TierInfo } from "@bulrush/proto";
-import { builtIn, hostService } from "../flow/built-in.ts";
+import { builtIn, hostService, routingDrop } from "../flow/built-in.ts";
 import { enforcedPolicies, evaluatePolicies, type PolicyLists, workloadLists } from "../flow/evaluate-policies.ts";
 import type { Decision, Direction, HostVerdict, Outcome } from "../flow/flow.ts";
 import type { Hop } from "../flow/hops.ts";
@@ -21,7 +21,9 @@ export type { IpSetLookup } from "../flow/match-rule.ts";
 
 /** The policy, settings and kernel state of one node. */
 export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
-  readonly state: PolicyState & TunnelState & Pick<DataplaneState, "hostEndpoints">;
+  readonly state: PolicyState & TunnelState & Pick<DataplaneState, "globalBgpConfig" | "hostEndpoints">;
+  /** Returns false for an address that is known to be outside all pod CIDRs and IP pools. */
+  readonly mayBePod: (address: string) => boolean;
   /** The rules of all policies and profiles in `state`. */
   readonly ruleLists: readonly DataplaneProfile[];
   /** The interface through which the node sends to itself. */
@@ -204,6 +206,11 @@ export class NodeEvaluator {
     if (dropped !== undefined)
       yield builtIn("deny", `Drop ${to ? `${trafficOf(hop)?.type} packets on their way to a node` : dropped}`);
     if (to !== undefined) {
+      const routing = routingDrop(state, hop, () => {
+        const address = formatAddress(packet.destination);
+        return this.#facts.mayBePod(address) && !this.#kernel.isNode(address);
+      });
+      if (routing !== undefined) yield builtIn("deny", `Drop ${routing}`);
       if (early === undefined) yield host(from, "ingress", "forward");
       yield pod(from, "egress");
       yield pod(to, "ingress");

@@ -5,6 +5,7 @@ import type {
   DataplaneProfile,
   DataplaneRule,
   Encapsulation,
+  GlobalBGPConfigUpdate,
   HostMetadataUpdate,
   IPAMPoolUpdate,
   PolicyID,
@@ -46,6 +47,7 @@ export class EnforcedPolicy {
     hostMetadata: new Map<string, HostMetadataUpdate>(),
     ipamPools: new Map<string, IPAMPoolUpdate>(),
     encapsulation: undefined as Encapsulation | undefined,
+    globalBgpConfig: undefined as GlobalBGPConfigUpdate | undefined,
   };
 
   constructor(host: PolicyHost, ruleset: RulesetManagers, isResolved: FlowInputs["isResolved"]) {
@@ -67,6 +69,7 @@ export class EnforcedPolicy {
     else if (message.msg === "IPAMPoolUpdate") ipamPools.set(message.id, message);
     else if (message.msg === "IPAMPoolRemove") ipamPools.delete(message.id);
     else if (message.msg === "Encapsulation") this.#cluster.encapsulation = message;
+    else if (message.msg === "GlobalBGPConfigUpdate") this.#cluster.globalBgpConfig = message;
   }
 
   /** Returns the inputs of one pass. They are valid until the next message, other than a change of IP set members. */

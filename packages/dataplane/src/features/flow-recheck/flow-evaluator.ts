@@ -229,6 +229,7 @@ export class FlowEvaluator {
       tunnelDevices,
       localAddresses,
       loopback: this.loopback,
+      mayBePod: (address) => this.#mayBePod(address),
     }));
   }
 }

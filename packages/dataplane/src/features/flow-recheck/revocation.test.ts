@@ -86,6 +86,41 @@ describe("revocation", () => {
     assert.deepEqual(notices(), []);
   });
 
+  it("revokes a pod's BGP connections that leave the pod network, only in BGP mode", async () => {
+    const [remotePod, nodeInPodCidr] = ["10.65.1.2", "10.65.1.1"];
+    const to = (destination: string, port: number): Flow =>
+      flow(A, destination, 40_000, {
+        original: { source: A, destination, sourcePort: 40_000, destinationPort: port },
+        reply: { source: destination, destination: A, sourcePort: port, destinationPort: 40_000 },
+      });
+    const kept = [to(OTHER, 80), to(remotePod, 179)];
+    const all = [...kept, to(OTHER, 179), to(OTHER, 1790), to(nodeInPodCidr, 179)];
+    for (const isBgp of [false, true]) {
+      await dataplane.stop();
+      host.flows.tracked = [...all];
+      dataplane = host.start({ ...ENABLED, ...(isBgp && { NetworkingMode: "BGP" }) });
+      await change(
+        {
+          msg: "HostMetadataUpdate",
+          hostname: "remote",
+          ipv4_addr: nodeInPodCidr,
+          ipv6_addr: "",
+          asnumber: "",
+          pod_cidrs: ["10.65.1.0/24"],
+        },
+        {
+          msg: "GlobalBGPConfigUpdate",
+          service_cluster_cidrs: [],
+          service_external_cidrs: [],
+          service_loadbalancer_cidrs: [],
+          listen_port: 1790,
+        },
+        ...INITIAL_MESSAGES,
+      );
+      assert.deepEqual(host.flows.tracked, isBgp ? kept : all);
+    }
+  });
+
   it("does not read conntrack when it is disabled", async () => {
     await dataplane.stop();
     const { dumpCount } = host.flows;

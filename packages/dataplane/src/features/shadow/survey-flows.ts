@@ -80,7 +80,7 @@ export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes:
     };
     policies.set(policyIdText(id), { id, policy: { ...policy, ...rules } });
   }
-  const { encapsulation, hostMetadata, ipamPools } = state;
+  const { encapsulation, globalBgpConfig, hostMetadata, ipamPools } = state;
   const [profiles, ipSets, hostEndpoints] = [
     new Map(state.profiles),
     new Map(state.ipSets),
@@ -93,7 +93,16 @@ export function inputsOf(state: DataplaneState, config: DataplaneConfig, routes:
     routes,
     tunnelDevices: readTunnelDevices(links, routes),
     ruleLists: [...profiles.values(), ...policies.values().map(({ policy }) => policy)],
-    stateOf: () => ({ policies, profiles, ipSets, hostEndpoints, encapsulation, hostMetadata, ipamPools }),
+    stateOf: () => ({
+      policies,
+      profiles,
+      ipSets,
+      hostEndpoints,
+      encapsulation,
+      globalBgpConfig,
+      hostMetadata,
+      ipamPools,
+    }),
     podInterface: (address) => interfaces.get(byAddress.get(address)?.endpoint.name ?? ""),
     // Only a running dataplane discovers the interfaces of other CNI plugins. Here the address identifies such a pod.
     workloadAt: (name, address) => ({
