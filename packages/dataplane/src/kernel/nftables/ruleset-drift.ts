@@ -13,6 +13,8 @@ export interface DriftedObject {
 }
 
 interface Tally {
+  /** The family and name of the object's table. A family can have several tables. */
+  readonly table: string;
   readonly object: DriftedObject;
   created: boolean;
   deleted: boolean;
@@ -39,15 +41,16 @@ export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string>
   const dormant: DriftedObject[] = [];
   for (const operation of plan.operations) {
     const { family, name } = operation.table;
-    if (operation.kind === "add-table" && operation.dormant === undefined) missingTables.add(`${family} ${name}`);
+    const table = `${family} ${name}`;
+    if (operation.kind === "add-table" && operation.dormant === undefined) missingTables.add(table);
     // A dormant table is counted as chain drift, because its chains received no packets.
-    else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: `${family} ${name}` });
+    else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: table });
     const target = objectOf(operation);
     if (target === undefined || target.kind === "flowtable") continue;
     const object = { kind: target.kind, name: `${family} ${target.name}` };
-    const key = objectKey(object);
-    if (pendingKeys.has(key)) continue;
-    const tally = tallies.get(key) ?? { object, created: false, deleted: false, missing: 0, unknown: 0 };
+    if (pendingKeys.has(objectKey(object))) continue;
+    const key = `${table} ${objectKey(object)}`;
+    const tally = tallies.get(key) ?? { table, object, created: false, deleted: false, missing: 0, unknown: 0 };
     tallies.set(key, tally);
     count(operation, tally);
   }
@@ -66,13 +69,9 @@ export function objectKey({ kind, name }: DriftedObject): string {
   return `${kind} ${name}`;
 }
 
-function familyOf({ object }: Tally): string {
-  return object.name.slice(0, object.name.indexOf(" "));
-}
-
 function missingTableItems(missing: ReadonlySet<string>, drifted: readonly Tally[]): DriftItem[] {
   return [...missing].map((name) => {
-    const contents = drifted.filter((tally) => name.startsWith(`${familyOf(tally)} `));
+    const contents = drifted.filter(({ table }) => table === name);
     const counts = (["chain", "set", "map"] as const)
       .map((kind) => [contents.filter(({ object }) => object.kind === kind).length, kind] as const)
       .filter(([number]) => number > 0)
@@ -82,9 +81,8 @@ function missingTableItems(missing: ReadonlySet<string>, drifted: readonly Tally
 }
 
 function objectItems(missing: ReadonlySet<string>, drifted: readonly Tally[]): DriftItem[] {
-  const missingFamilies = new Set([...missing].map((name) => name.slice(0, name.indexOf(" "))));
   return drifted
-    .filter((tally) => !missingFamilies.has(familyOf(tally)))
+    .filter(({ table }) => !missing.has(table))
     .map((tally) => ({
       ...tally.object,
       state: tally.created && !tally.deleted ? "missing" : tally.deleted && !tally.created ? "unknown" : "changed",
