@@ -3,10 +3,18 @@ import { decodeFamilyId, GENL_ID_CTRL, writeFamilyRequest } from "../generic/gen
 import { NETLINK_GENERIC } from "../message/header.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
-import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
+import {
+  type ChangeFragment,
+  decodeDevice,
+  joinDevices,
+  type PeerFragment,
+  WG_GENL_NAME,
+  writeDeviceChange,
+  writeDeviceRequest,
+} from "./wireguard-codec.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
 
-/** Allowed IPs per message, so that the peer list fits a 16-bit attribute length. One peer is never split. */
+/** Allowed IPs per message, so that the peer list fits a 16-bit attribute length. */
 const MAX_ALLOWED_IPS_PER_MESSAGE = 1000;
 /** When a netlink message is filled, the fixed attributes of each WireGuard peer count as three allowed IPs. */
 const PEER_OVERHEAD = 3;
@@ -49,11 +57,11 @@ function findFamily(socket: NetlinkSocket, name: string): number | undefined {
 }
 
 /** Splits a WireGuard change into message-sized groups of peers. Only the first part carries the device settings. */
-export function* splitChange({ peers = [], ...device }: WireguardChange): Generator<WireguardChange> {
-  let part: WireguardPeerChange[] = [];
+export function* splitChange({ peers = [], ...device }: WireguardChange): Generator<ChangeFragment> {
+  let part: PeerFragment[] = [];
   let count = 0;
   let deviceFields: WireguardChange = device;
-  for (const peer of peers) {
+  for (const peer of peers.flatMap(splitPeer)) {
     const size = PEER_OVERHEAD + (peer.remove === true ? 0 : (peer.allowedIps?.length ?? 0));
     if (part.length > 0 && count + size > MAX_ALLOWED_IPS_PER_MESSAGE) {
       yield { ...deviceFields, peers: part };
@@ -64,4 +72,14 @@ export function* splitChange({ peers = [], ...device }: WireguardChange): Genera
     count += size;
   }
   yield { ...deviceFields, ...(part.length === 0 ? {} : { peers: part }) };
+}
+
+/** Splits a peer's allowed IPs as linux/wireguard.h describes for WG_CMD_SET_DEVICE. */
+function splitPeer(peer: WireguardPeerChange): PeerFragment[] {
+  if (peer.remove === true || peer.allowedIps === undefined) return [peer];
+  const remaining = [...peer.allowedIps];
+  const take = (): string[] => remaining.splice(0, MAX_ALLOWED_IPS_PER_MESSAGE);
+  const fragments: PeerFragment[] = [{ ...peer, allowedIps: take() }];
+  while (remaining.length > 0) fragments.push({ publicKey: peer.publicKey, allowedIps: take(), isContinuation: true });
+  return fragments;
 }

@@ -173,6 +173,21 @@ test("splitChange() splits a long peer list and includes the device settings onl
   assert.deepEqual([...splitChange({ name: "wg0", port: 1 })], [{ name: "wg0", port: 1 }]);
 });
 
+test("splitChange() spreads a large peer over messages, of which only the first replaces its allowed IPs", () => {
+  const allowedIps = Array.from({ length: 5000 }, (_, i) => `fd00::${i + 1}/128`);
+  const peer = { publicKey: KEY_2, endpoint: "192.0.2.1:51820", keepaliveSeconds: 25, allowedIps };
+  const parts = [...splitChange({ name: "wg0", peers: [peer] })];
+  const bodies = parts.map((part) => bodyOf((writer) => writeDeviceChange(writer, part)));
+  assert.deepEqual(joinDevices(bodies.map((body) => decodeDevice(readerOf(body))))?.peers, [
+    { ...peer, lastHandshakeSeconds: 0, receivedBytes: 0n, sentBytes: 0n },
+  ]);
+  // WGPEER_A_FLAGS with WGPEER_F_REPLACE_ALLOWEDIPS.
+  assert.deepEqual(
+    bodies.filter((body) => /08000300\s*02000000/.test(body)),
+    bodies.slice(0, 1),
+  );
+});
+
 test("decodeDevice() terminates and throws only NetlinkError on random input", () => {
   fuzzReader([0x20], (message) => decodeDevice(message));
   fuzzReader([0x10], (message) => decodeFamilyId(message));

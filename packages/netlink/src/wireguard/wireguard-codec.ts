@@ -39,13 +39,21 @@ const KEY_BYTES = 32;
 /** Sizes of `struct sockaddr_in` and `struct sockaddr_in6`. */
 const SOCKADDR_BYTES = { 4: 16, 6: 28 } as const;
 
+/** A peer's entry in one message. A continuation adds its allowed IPs to those of the peer's earlier entries. */
+export type PeerFragment = WireguardPeerChange & { readonly isContinuation?: true };
+
+/** The part of a change that fits in one message. */
+export interface ChangeFragment extends WireguardChange {
+  readonly peers?: readonly PeerFragment[];
+}
+
 /** Encodes a request to read a WireGuard device by name. */
 export function writeDeviceRequest(writer: MessageWriter, name: string): void {
   writeGenericBody(writer, WG_CMD.GET_DEVICE, WG_VERSION);
   writer.attrString(WGDEVICE.IFNAME, name);
 }
 
-export function writeDeviceChange(writer: MessageWriter, change: WireguardChange): void {
+export function writeDeviceChange(writer: MessageWriter, change: ChangeFragment): void {
   writeGenericBody(writer, WG_CMD.SET_DEVICE, WG_VERSION);
   writer.attrString(WGDEVICE.IFNAME, change.name);
   if (change.replacePeers === true) writer.attrU32(WGDEVICE.FLAGS, WGDEVICE_F_REPLACE_PEERS);
@@ -63,13 +71,14 @@ export function writeDeviceChange(writer: MessageWriter, change: WireguardChange
   writer.endNest(peers);
 }
 
-function writePeer(writer: MessageWriter, peer: WireguardPeerChange): void {
+function writePeer(writer: MessageWriter, peer: PeerFragment): void {
   writer.attrBytes(WGPEER.PUBLIC_KEY, keyBytes(peer.publicKey));
   if (peer.remove === true) {
     writer.attrU32(WGPEER.FLAGS, WGPEER_F.REMOVE_ME);
     return;
   }
-  if (peer.allowedIps !== undefined) writer.attrU32(WGPEER.FLAGS, WGPEER_F.REPLACE_ALLOWEDIPS);
+  if (peer.allowedIps !== undefined && peer.isContinuation !== true)
+    writer.attrU32(WGPEER.FLAGS, WGPEER_F.REPLACE_ALLOWEDIPS);
   if (peer.endpoint !== undefined) writer.attrBytes(WGPEER.ENDPOINT, endpointBytes(peer.endpoint));
   if (peer.keepaliveSeconds !== undefined) writer.attrU16(WGPEER.KEEPALIVE, peer.keepaliveSeconds);
   if (peer.allowedIps === undefined || peer.allowedIps.length === 0) return;

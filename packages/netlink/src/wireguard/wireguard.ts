@@ -61,7 +61,7 @@ export interface WireguardConnection {
   /** Returns the named device, or `undefined` if it does not exist or is not a WireGuard device. */
   device(name: string): WireguardDevice | undefined;
   /**
-   * Applies a device update. A long peer list is sent as several messages, so the update is not atomic.
+   * Applies a device update. Many peers or allowed IPs take several messages, so the update is not atomic.
    *
    * @throws NetlinkError NETLINK_REFUSED, with ENODEV if the device does not exist.
    */
