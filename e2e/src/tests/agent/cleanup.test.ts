@@ -206,6 +206,27 @@ labTests(import.meta.filename, () => {
     assert.match(nodeState(), /table ip calico/);
   });
 
+  test("keeps the addresses of tunl0 that are in no IP pool", TIMEOUT, async (t) => {
+    await cleanup(0);
+    await (await startAgent(["endpoint-status/", "\nbase\n"])).stop();
+    // Cleanup finds the device by name, so the test needs no ipip module.
+    shell("ip link add tunl0 type ifb; ip address add 10.65.0.99/32 dev tunl0; ip address add 192.0.2.80/32 dev tunl0");
+    t.after(() => shell("ip link del tunl0"));
+    for (const run of ["with saved state", "without saved state"]) {
+      await cleanup(0);
+      assert.deepEqual(shell("ip -4 address show tunl0").match(/inet \S+/g), ["inet 192.0.2.80/32"], run);
+    }
+  });
+
+  test("removes only its own files from BULRUSH_BGP_DIR", TIMEOUT, async () => {
+    const directory = "/run/custom-bgp";
+    mkdirSync(directory);
+    for (const name of ["bird.conf", "passwords.json", "passwords.json.new", "other"])
+      writeFileSync(join(directory, name), "");
+    await cleanup(0, { FELIX_NETWORKINGMODE: "BGP", BULRUSH_BGP_DIR: directory });
+    assert.deepEqual(readdirSync(directory), ["other"]);
+  });
+
   test("a node changes between Felix and the agent without losing its rules", TIMEOUT, async (t) => {
     let status = 200;
     const felix = createServer((_, response) => response.writeHead(status).end("| FelixStartup |"));

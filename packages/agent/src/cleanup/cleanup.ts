@@ -33,7 +33,7 @@ import {
 } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
-import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY } from "../state/state-files.ts";
+import { FLOWS_DIRECTORY, listStateFiles, MANIFESTS_DIRECTORY, readState } from "../state/state-files.ts";
 import { statusPrefix } from "../status/status-keys.ts";
 import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
@@ -41,6 +41,12 @@ const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
 const DATASTORE_TIMEOUT_MS = 30_000;
 /** Where bulrush-bgp keeps BIRD's configuration and the passwords. */
 const BGP_DIRECTORY = "/run/bulrush/bgp";
+/** The files that bulrush-bgp and bulrush-bird create in their directory. */
+const BGP_FILES = [
+  ...["bird.conf", "passwords.json", "sessions.json"].flatMap((name) => [name, `${name}.new`]),
+  "bird.ctl",
+  "started",
+];
 
 /**
  * Error codes that mean the datastore is unavailable. Cleanup treats them as warnings, because it must also work on a
@@ -104,14 +110,13 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
 
   // Remove the CNI files first, so that no pod is attached to a network that is being removed.
   await step("CNI files", () => removeCniFiles(config));
-  cleanKernel(dataplaneConfig(config), reporter);
+  cleanKernel(dataplaneConfig(config), reporter, await savedPools(config));
   for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removePaths([path]));
   if (config.EndpointStatusPathPrefix !== "")
     await step("endpoint status files", () =>
       removePaths([statusDirectory(config.EndpointStatusPathPrefix)], { recursive: true }),
     );
-  if (config.NetworkingMode === "BGP")
-    await step("BGP configuration", () => removePaths([BGP_DIRECTORY], { recursive: true }));
+  if (config.NetworkingMode === "BGP") await step("BGP configuration", removeBgpFiles);
   await step("Node annotations", withdrawNetwork);
   await step("tunnel addresses in the datastore", releaseTunnelAddresses);
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
@@ -201,6 +206,30 @@ async function savedFiles(directory: string): Promise<string[]> {
 function withSavedSettings({ sources }: LocalSettings): FelixConfig {
   const values = new Map([...(sources.lastGood ?? [])].map(([name, { text }]) => [name, text]));
   return loadFelixConfig({ ...sources, layers: [{ name: "saved settings", values }] }).values;
+}
+
+/** Returns the CIDRs of the IP pools in the readable part of the agent's saved state. */
+async function savedPools({ FelixHostname, StateDir }: FelixConfig): Promise<string[]> {
+  if (StateDir === "") return [];
+  const pools = new Set<string>();
+  try {
+    await readState(StateDir, FelixHostname, (updates) => {
+      for (const { key, value } of updates) {
+        if (key.type !== "IPPool") continue;
+        if (value === undefined) pools.delete(key.cidr);
+        else pools.add(key.cidr);
+      }
+    });
+  } catch {
+    // Missing or damaged state must not block an uninstall. At worst, tunl0 keeps its tunnel address.
+  }
+  return [...pools];
+}
+
+function removeBgpFiles({ env }: Context): Promise<string[]> {
+  const custom = env["BULRUSH_BGP_DIR"];
+  // A directory that the user chose may also hold other programs' files.
+  return removePaths(custom ? BGP_FILES.map((name) => join(custom, name)) : [BGP_DIRECTORY], { recursive: true });
 }
 
 /** Removes the given paths and returns the paths that existed. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { areWithin } from "@bulrush/ip";
 import {
   type Link,
   openRouteConnection,
@@ -25,7 +26,7 @@ export interface CleanupReporter {
 
 /** A description of a kernel object and the writes that remove it. */
 type Removal = readonly [item: string, ...operations: RouteOperation[]];
-type FindRemovals = (kernel: RouteConnection, config: DataplaneConfig) => Iterable<Removal>;
+type FindRemovals = (kernel: RouteConnection, config: DataplaneConfig, pools: readonly string[]) => Iterable<Removal>;
 
 /** Cleanup steps in execution order. Each step reads the kernel state after the previous step has finished. */
 const STEPS: Readonly<Record<string, FindRemovals>> = {
@@ -44,8 +45,10 @@ const STEPS: Readonly<Record<string, FindRemovals>> = {
  * Routes and neighbor entries of local pods are kept. The dataplane takes them over from the CNI plugin, so the pods
  * would be unreachable without them; the kernel deletes them with the pod's interface. Sysctls are kept for the same
  * reason.
+ *
+ * @param pools The CIDRs of the IP pools, which identify the tunnel addresses of `tunl0`.
  */
-export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter): void {
+export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter, pools: readonly string[] = []): void {
   const remove = (item: string, write: () => void): void => {
     try {
       write();
@@ -68,7 +71,7 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter):
 
   for (const [name, find] of Object.entries(STEPS))
     step(name, openRouteConnection, (kernel) => {
-      for (const [item, ...operations] of find(kernel, config))
+      for (const [item, ...operations] of find(kernel, config, pools))
         remove(item, () => {
           const [failure] = kernel.apply(operations);
           if (failure !== undefined) throw failure.error;
@@ -151,13 +154,15 @@ function* bridgeOptions(kernel: RouteConnection): Iterable<Removal> {
 
 /**
  * Yields the addresses to remove from the kernel's IP-in-IP device, which itself cannot be deleted. The addresses are
- * kept while another program, such as BIRD, has routes through the device.
+ * kept while another program, such as BIRD, has routes through the device. An address outside the IP pools is another
+ * program's, such as a load balancer's with direct server return.
  */
-function* ipipAddresses(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
+function* ipipAddresses(kernel: RouteConnection, config: DataplaneConfig, pools: readonly string[]): Iterable<Removal> {
   const device = kernel.link(IPIP_DEVICE)?.index;
   if (device === undefined || config.RouteSyncDisabled || kernel.routes({ device, family: 4 }).length > 0) return;
   for (const address of kernel.addresses({ device, family: 4 }))
-    yield [`address ${address.address} of ${IPIP_DEVICE}`, { kind: "delete-address", address }];
+    if (areWithin([address.address], pools))
+      yield [`address ${address.address} of ${IPIP_DEVICE}`, { kind: "delete-address", address }];
 }
 
 function isWorkload({ name }: Link, config: DataplaneConfig): boolean {
