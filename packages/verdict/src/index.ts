@@ -19,7 +19,7 @@ export type {
 export { nodeEndsText } from "./flow/node-ends-text.ts";
 export { podsOfFlow } from "./flow/packet.ts";
 export { type Direction, ruleListOf } from "./flow/flow.ts";
-export { builtInMatches, routingDrop } from "./flow/built-in.ts";
+export { builtInDrop, builtInMatches, dropSettingsKey } from "./flow/built-in.ts";
 export { hostEndpointNode, hostEndpointsOf, isNodeAddress, type ResolvedEnd } from "./flow/host-endpoints.ts";
 export { evaluateHosts } from "./flow/host-path.ts";
 export { type MatchContext, matchRule } from "./flow/match-rule.ts";

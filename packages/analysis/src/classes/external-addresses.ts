@@ -37,8 +37,16 @@ const PREFERRED_SAMPLES = ["203.0.113.7", "198.51.100.7", "192.0.2.7", "2001:db8
   must(parseAddress(text), text),
 );
 
-/** Partitions the addresses of both IP versions that belong to no endpoint. The classes are in address order. */
-export function classifyExternal(states: readonly DataplaneState[], traits: AddressTraits): readonly ExternalClass[] {
+/**
+ * Partitions the addresses of both IP versions that belong to no endpoint. The classes are in address order.
+ *
+ * @param nodes Addresses that represent only the blocks that have no other address.
+ */
+export function classifyExternal(
+  states: readonly DataplaneState[],
+  traits: AddressTraits,
+  nodes: ReadonlySet<string> = new Set(),
+): readonly ExternalClass[] {
   const known = new Set(states.flatMap((state) => [...endpointAddresses(state)]));
   const listed = [...traits.addresses].filter((text) => !known.has(text));
   const cidrs = [
@@ -55,9 +63,11 @@ export function classifyExternal(states: readonly DataplaneState[], traits: Addr
   }
   const classes = new Map<string, { address: Address; blocks: [AddressBlock, ...AddressBlock[]] }>();
   for (const block of blocks) {
-    block.sample = ownAddresses(block).find((address) => !known.has(formatAddress(address)));
+    const free = () => ownAddresses(block).filter((address) => !known.has(formatAddress(address)));
+    const ordinary = free().find((address) => !nodes.has(formatAddress(address)));
+    block.sample = ordinary ?? free().next().value;
     if (block.sample === undefined) continue;
-    const key = traits.keyOf(block.sample);
+    const key = `${traits.keyOf(block.sample)} ${ordinary === undefined}`;
     const existing = classes.get(key);
     if (existing === undefined) classes.set(key, { address: block.sample, blocks: [block] });
     else existing.blocks.push(block);

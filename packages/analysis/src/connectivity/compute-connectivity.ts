@@ -5,10 +5,10 @@ import { AddressTraits } from "../classes/address-traits.ts";
 import type { Endpoint } from "../classes/endpoint-classes.ts";
 import { classifyExternal, type ExternalClass } from "../classes/external-addresses.ts";
 import { allRules } from "../classes/policy-chain.ts";
-import { type Explainer, FlowError, isDomainName } from "@bulrush/verdict";
+import { builtInMatches, type Explainer, FlowError, isDomainName } from "@bulrush/verdict";
 import { ConnectionTable, type Target } from "./connection-table.ts";
 import type { Connectivity, ConnectivityOptions, Peer } from "./connectivity.ts";
-import { classifyMembers } from "./members.ts";
+import { allNodeAddresses, classifyMembers } from "./members.ts";
 import { isShareNamed, overlaps, type Share, sharesOf } from "./peers.ts";
 import { type Party, Reachability } from "./reachability.ts";
 
@@ -24,15 +24,18 @@ interface Group {
 /**
  * Computes who may reach whom under the enforced policies, with the verdicts of `Explainer.explain`. Traffic between a
  * pod and its own node is not described. A domain name is listed only for the workloads whose rules mention it.
+ * An address range that contains both nodes and other machines has the built-in drops of the other machines.
  *
  * @throws FlowError with the code FLOW_ENDPOINT_UNKNOWN if `from` or `to` names nothing.
  */
 export function computeConnectivity(explainer: Explainer, options: ConnectivityOptions = {}): Connectivity {
   const { maxSteps = CONNECTIVITY_LIMITS.maxSteps, maxConnections = CONNECTIVITY_LIMITS.maxConnections } = options;
   const states = [explainer.state];
-  const traits = new AddressTraits(states, allRules(explainer));
-  const external = classifyExternal(states, traits);
-  const classes = classifyMembers(explainer, traits, external, options.hostNetworkPods ?? []);
+  const { hostNetworkPods = [] } = options;
+  const settings = hostNetworkPods.map(({ spec }) => explainer.settingsOf(spec?.nodeName ?? ""));
+  const traits = new AddressTraits(states, [...allRules(explainer), ...builtInMatches(explainer.state, settings)]);
+  const external = classifyExternal(states, traits, allNodeAddresses(explainer));
+  const classes = classifyMembers(explainer, traits, external, hostNetworkPods);
   const shares = sharesOf(explainer, classes, options);
   const namespaces = options.namespaces && new Set(options.namespaces);
   const isInScope = ({ namespace }: Peer): boolean => namespace !== undefined && (namespaces?.has(namespace) ?? true);

@@ -7,7 +7,7 @@ import { Explainer } from "@bulrush/verdict";
 import { computeConnectivity } from "./compute-connectivity.ts";
 import type { ConnectivityOptions } from "./connectivity.ts";
 
-function update(key: Update["key"], value: object): Update {
+function update(key: Update["key"], value: object | string): Update {
   return { key, path: formatKey(key), value } as Update;
 }
 
@@ -160,4 +160,44 @@ test("omits BGP and BFD that leave the pod network from a node in BGP mode", () 
   assert.deepEqual(allowed("shop/routed", "192.0.2.1"), ["443"]);
   assert.deepEqual(allowed("shop/routed", "shop/plain"), ["179", "443", "3784"]);
   assert.deepEqual(allowed("shop/plain", "192.0.2.1"), ["179", "443", "3784"]);
+});
+
+test("omits the tunnel packets and Service CIDR loops that nodes drop, as explain does", () => {
+  const resource = (kind: string, name: string, spec: object): Update =>
+    update({ type: "Resource", kind, namespace: "", name } as Update["key"], { kind, metadata: { name }, spec });
+  const setting = (hostname: string, name: string, value: string): Update =>
+    update({ type: "HostConfig", hostname, name }, value);
+  const looping = pod("shop/looping", "10.0.1.1", {});
+  const udp = { protocol: "udp", dst_ports: [53, 4789] };
+  const explainer = explainerOf([
+    resource("Node", "peer", { bgp: { ipv4Address: "192.168.0.2/24" } }),
+    resource("BGPConfiguration", "default", { serviceClusterIPs: [{ cidr: "10.96.0.0/12" }] }),
+    update({ type: "IPPool", cidr: "10.0.0.0/16" }, { cidr: "10.0.0.0/16", vxlan_mode: "always" }),
+    setting("other", "ServiceLoopPrevention", "Disabled"),
+    setting("peer", "ExternalNodesCIDRList", "172.16.0.0/24"),
+    pod("shop/web", "10.0.0.1", {}),
+    update({ ...looping.key, hostname: "other" } as Update["key"], looping.value as object),
+    policy("all", "all()", [{}], [{ ...udp, dst_nets: ["192.168.0.2/31"] }, udp]),
+  ]);
+  const hostNetworkPods = [
+    { metadata: { namespace: "ops", name: "agent" }, spec: { nodeName: "peer" }, status: { podIP: "192.168.0.2" } },
+  ] as unknown as NonNullable<ConnectivityOptions["hostNetworkPods"]>;
+  for (const [from, to, expected] of [
+    ["10.0.0.1", "192.168.0.2", [53]],
+    ["10.0.0.1", "192.168.0.3", [53, 4789]],
+    ["10.0.0.1", "10.96.0.1", []],
+    ["10.0.1.1", "10.96.0.1", [53, 4789]],
+    ["192.0.2.1", "192.168.0.2", [53]],
+    ["172.16.0.1", "192.168.0.2", [53, 4789]],
+  ] as const) {
+    const listed = computeConnectivity(explainer, { from, to, hostNetworkPods })
+      .connections.flatMap(({ traffic }) => traffic)
+      .flatMap(({ protocol, ports = [{ first: 0, last: 65_535 }] }) => (protocol === "udp" ? ports : []));
+    const flow = { source: { address: from }, destination: { address: to }, protocol: "udp" };
+    const actual = {
+      explain: udp.dst_ports.filter((port) => explainer.explain({ ...flow, port }).verdict === "allow"),
+      listed: udp.dst_ports.filter((port) => listed.some(({ first, last }) => first <= port && port <= last)),
+    };
+    assert.deepEqual({ from, to, ...actual }, { from, to, explain: expected, listed: expected });
+  }
 });

@@ -1,10 +1,10 @@
 import { must } from "@bulrush/base";
-import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
+import { type Address, canonicalAddress, formatAddress, parseAddress } from "@bulrush/ip";
 import type { PodResource } from "@bulrush/model";
 import type { AddressTraits } from "../classes/address-traits.ts";
 import { classifyEndpoints, type Endpoint } from "../classes/endpoint-classes.ts";
 import type { ExternalClass } from "../classes/external-addresses.ts";
-import { type Explainer, podOwner } from "@bulrush/verdict";
+import { dropSettingsKey, type Explainer, podOwner } from "@bulrush/verdict";
 
 /** A workload endpoint, a host endpoint, or a pod that uses the host network. */
 export interface Member extends Endpoint {
@@ -20,6 +20,14 @@ export function sourceAddresses({ state }: Explainer, { addresses, node }: Membe
   return [...addresses, ...others.flatMap((text) => parseAddress(text) ?? [])];
 }
 
+/** Returns the addresses of all Nodes in canonical form. */
+export function allNodeAddresses({ state }: Explainer): ReadonlySet<string> {
+  const nets = state.hostMetadata
+    .values()
+    .flatMap((node) => [node.ipv4_addr, node.ipv6_addr, ...(node.other_addrs ?? [])]);
+  return new Set([...nets].flatMap((net) => canonicalAddress(net.split("/")[0] ?? "") ?? []));
+}
+
 /** Returns the classes of endpoints, followed by the classes of `hostNetworkPods`. */
 export function classifyMembers(
   explainer: Explainer,
@@ -29,7 +37,7 @@ export function classifyMembers(
 ): readonly (readonly Member[])[] {
   const nodeKeyOf = ({ hostTiers, resolved }: Endpoint): unknown => {
     const node = resolved.workload?.id.hostname ?? "";
-    return hostTiers.length > 0 ? node : explainer.settingsOf(node).NetworkingMode === "BGP";
+    return hostTiers.length > 0 ? node : dropSettingsKey(explainer.settingsOf(node));
   };
   const classes = classifyEndpoints([explainer], traits, nodeKeyOf).map((members) =>
     members.map(([only]): Member => {
@@ -66,7 +74,12 @@ export function classifyMembers(
       pod: { name, owner: podOwner(name, metadata.generateName, new Map(Object.entries(metadata.labels ?? {}))) },
     };
   });
+  const nodes = allNodeAddresses(explainer);
   const keyOf = (member: Member): string =>
-    JSON.stringify([sourceAddresses(explainer, member).map((address) => traits.keyOf(address)), member.resolved.host]);
+    JSON.stringify([
+      sourceAddresses(explainer, member).map((address) => [traits.keyOf(address), nodes.has(formatAddress(address))]),
+      member.resolved.host,
+      member.node && dropSettingsKey(explainer.settingsOf(member.node)),
+    ]);
   return [...classes, ...Map.groupBy(pods, keyOf).values()];
 }

@@ -1,5 +1,5 @@
 import { ipSetsOfRule } from "@bulrush/calc";
-import type { Address, Family } from "@bulrush/ip";
+import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { AddressTraits, Trait } from "../classes/address-traits.ts";
 import { chainRules, netsOf } from "../classes/policy-chain.ts";
@@ -13,18 +13,19 @@ import {
   unionOf,
 } from "../classes/traffic-set.ts";
 import {
+  builtInDrop,
   builtInMatches,
   type Direction,
+  dropSettingsKey,
   evaluateHosts,
   evaluateWorkload,
   type Explainer,
   type MatchContext,
   parseProtocol,
   type ResolvedEnd,
-  routingDrop,
   sourceToRemotePod,
 } from "@bulrush/verdict";
-import { type Member, sourceAddresses } from "./members.ts";
+import { allNodeAddresses, type Member, sourceAddresses } from "./members.ts";
 
 /** A class of endpoints or external addresses, or a domain name, in one IP version. */
 export interface Party {
@@ -37,7 +38,7 @@ export interface Party {
   readonly domain?: string;
 }
 
-/** The egress or ingress policy of a class of workloads. */
+/** The egress or ingress policy of a class of workloads, or the built-in rules of a node. */
 interface Side {
   readonly rules: readonly DataplaneRule[];
   /** The CIDRs and IP set IDs in `rules`. Peers that agree on these are treated alike. */
@@ -66,20 +67,22 @@ export class Reachability {
   readonly #sides = { egress: new Map<Party, Side>(), ingress: new Map<Party, Side>() };
   readonly #sets = new Map<string, TrafficSet>([[JSON.stringify(ALL_TRAFFIC), ALL_TRAFFIC]]);
   readonly #intersections = new Map<TrafficSet, Map<TrafficSet, TrafficSet>>();
-  /** The traffic that a node in BGP mode lets out of the pod network. It is the same for all such nodes. */
-  #withoutRouting: TrafficSet | undefined;
+  /** The built-in rules, by direction and `dropSettingsKey`. */
+  readonly #builtInSides = new Map<string, Side>();
+  readonly #nodeAddresses: ReadonlySet<string>;
 
   constructor(explainer: Explainer, traits: AddressTraits, family: Family) {
     this.#traits = traits;
     this.#explainer = explainer;
     this.#family = family;
+    this.#nodeAddresses = allNodeAddresses(explainer);
     this.classifier = new TrafficClassifier([explainer.state]);
   }
 
   /** Returns the traffic that a member of `source` may send to a different member of `destination`. */
   between(sender: Party, destination: Party): TrafficSet {
     const source = this.#withSourceAddress(sender, destination);
-    const egress = this.#dropRouting(this.#allowed(source, "egress", destination), source, destination);
+    const egress = this.#withoutBuiltInDrops(this.#allowed(source, "egress", destination), source, destination);
     if (egress.length === 0) return egress;
     const allowed = this.#intersect(egress, this.#allowed(destination, "ingress", source));
     if (allowed.length === 0 || !(hasHostPolicy(source) || hasHostPolicy(destination))) return allowed;
@@ -126,8 +129,7 @@ export class Reachability {
       const rules = party.endpoint?.resolved.workload
         ? chainRules(this.#explainer.state, party.endpoint.chain, direction)
         : [];
-      const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...ipSetsOfRule(rule)]));
-      this.#sides[direction].set(party, (side = { rules, references, allowed: new Map() }));
+      this.#sides[direction].set(party, (side = sideOf(rules)));
     }
     return side;
   }
@@ -136,8 +138,7 @@ export class Reachability {
     const workload = party.endpoint?.resolved.workload;
     if (workload === undefined) return ALL_TRAFFIC;
     const side = this.#side(party, direction);
-    let key = peer.domain ?? "";
-    for (const { reference, id } of peer.traits) if (side.references.has(reference)) key += ` ${id}`;
+    const key = peerKey(side, peer);
     let allowed = side.allowed.get(key);
     if (allowed === undefined) {
       const [source, destination] = direction === "egress" ? [party, peer] : [peer, party];
@@ -152,21 +153,28 @@ export class Reachability {
     return allowed;
   }
 
-  /** Removes the BGP and BFD traffic that the node of `source` drops whatever the policy. */
-  #dropRouting(traffic: TrafficSet, source: Party, destination: Party): TrafficSet {
-    const workload = source.endpoint?.resolved.workload;
-    if (workload === undefined || destination.endpoint?.resolved.workload !== undefined) return traffic;
+  /** Removes what a node drops as a pod's traffic leaves the pod network, or as external traffic reaches the node. */
+  #withoutBuiltInDrops(traffic: TrafficSet, source: Party, destination: Party): TrafficSet {
+    if (traffic.length === 0 || destination.endpoint?.resolved.workload !== undefined) return traffic;
+    const [node, from, to, peer] = source.endpoint
+      ? ([source.endpoint.resolved.workload?.id.hostname, "workload", "network", destination] as const)
+      : ([destination.endpoint?.node, "network", "host", source] as const);
+    if (node === undefined) return traffic;
     const { state } = this.#explainer;
-    const settings = this.#explainer.settingsOf(workload.id.hostname ?? "");
-    if (settings.NetworkingMode !== "BGP") return traffic;
-    const hop = { from: "workload", to: "network", translates: false, settings } as const;
-    this.#withoutRouting ??= this.#select(
-      builtInMatches(state, [settings]),
-      source,
-      destination,
-      ({ packet }) => routingDrop(state, { ...hop, packet }, () => false) === undefined,
-    );
-    return this.#intersect(traffic, this.#withoutRouting);
+    const settings = this.#explainer.settingsOf(node);
+    const sideKey = `${from} ${dropSettingsKey(settings)}`;
+    let side = this.#builtInSides.get(sideKey);
+    if (side === undefined) this.#builtInSides.set(sideKey, (side = sideOf(builtInMatches(state, [settings]))));
+    const key = peer.address ? `${this.#nodeAddresses.has(formatAddress(peer.address))}${peerKey(side, peer)}` : "";
+    let allowed = side.allowed.get(key);
+    if (allowed === undefined) {
+      allowed = this.#select(side.rules, source, destination, ({ packet }) => {
+        const hop = { node, settings, from, to, arriving: packet, packet, translates: false };
+        return builtInDrop(state, hop, () => false) === undefined;
+      });
+      side.allowed.set(key, allowed);
+    }
+    return allowed === ALL_TRAFFIC ? traffic : this.#intersect(traffic, allowed);
   }
 
   #allowedByHosts(from: Party, to: Party): TrafficSet {
@@ -232,6 +240,18 @@ export class Reachability {
     if (!this.#sets.has(key)) this.#sets.set(key, set);
     return this.#sets.get(key) ?? set;
   }
+}
+
+function sideOf(rules: readonly DataplaneRule[]): Side {
+  const references = new Set(rules.flatMap((rule) => [...netsOf(rule), ...ipSetsOfRule(rule)]));
+  return { rules, references, allowed: new Map() };
+}
+
+/** Returns a key that is equal for peers that the rules of `side` treat alike. */
+function peerKey(side: Side, peer: Party): string {
+  let key = peer.domain ?? "";
+  for (const { reference, id } of peer.traits) if (side.references.has(reference)) key += ` ${id}`;
+  return key;
 }
 
 function hasHostPolicy({ endpoint }: Party): boolean {

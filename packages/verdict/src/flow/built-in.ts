@@ -23,7 +23,7 @@ const NEIGHBOR_DISCOVERY: ReadonlySet<number | undefined> = new Set([130, 131, 1
 export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops: readonly Hop[]): BuiltInVerdicts {
   for (const hop of hops) {
     const isToPod = () => flow.destination.workload !== undefined && hop.packet.destination === flow.packet.destination;
-    const packets = tunnelDrop(state, hop) ?? routingDrop(state, hop, isToPod) ?? serviceLoop(state, hop);
+    const packets = builtInDrop(state, hop, isToPod);
     if (packets === undefined) continue;
     return { [hop.from === "workload" ? "egress" : "ingress"]: builtIn("deny", `a built-in rule drops ${packets}`) };
   }
@@ -38,6 +38,23 @@ export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops:
     return {};
   const hairpin = builtIn("allow", "traffic from a workload to itself, including through a service, is always allowed");
   return { egress: hairpin, ingress: hairpin };
+}
+
+/** Returns the description of the packets that a node drops whatever the policy, if the hop's is one of them. */
+export function builtInDrop(state: DataplaneState, hop: Hop, isToPod: () => boolean): string | undefined {
+  return tunnelDrop(state, hop) ?? routingDrop(state, hop, isToPod) ?? serviceLoop(state, hop);
+}
+
+/** Returns a key that is equal for settings that `builtInDrop` treats alike. */
+export function dropSettingsKey(settings: NodeSettings): string {
+  return [
+    settings.NetworkingMode === "BGP",
+    settings.ServiceLoopPrevention === "Disabled",
+    settings.VXLANPort,
+    settings.AllowVXLANPacketsFromWorkloads,
+    settings.AllowIPIPPacketsFromWorkloads,
+    settings.ExternalNodesCIDRList,
+  ].join();
 }
 
 /**
