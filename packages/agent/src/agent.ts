@@ -100,6 +100,8 @@ export interface AgentListener extends Pick<SourceCallbacks, "onServers"> {
    * node's scope, which lacks remote workload endpoints and most policies, profiles and Services.
    */
   onUpdates?(updates: readonly Update[]): void;
+  /** Called when the source restarts. All keys follow, but no deletions for those that have disappeared. */
+  onReset?(): void;
   /** Called after the listener has received all keys. */
   onInSync?(): void;
   /** Receives the effective settings before the first update and after each change. */
@@ -279,6 +281,7 @@ export class Agent {
           // The new source sends no deletions for the keys that only the old one knew.
           this.#invalidPolicies.clear();
           this.#pendingPods.clear();
+          for (const listener of this.#listeners) listener.onReset?.();
         });
       },
     });

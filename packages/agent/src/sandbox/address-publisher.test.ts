@@ -65,6 +65,12 @@ class Rig {
     return this.wait(0);
   }
 
+  /** Restarts the source, whose new snapshot has no pod. */
+  restartSource(): void {
+    this.#publisher.onReset();
+    this.#publisher.onInSync();
+  }
+
   async wait(ms: number): Promise<string[]> {
     await this.clock.advance(ms);
     return this.#writes.splice(0);
@@ -145,4 +151,11 @@ test("writes other pods while one is refused", async () => {
   await rig.sandboxes(SANDBOX);
   const other = { ...SANDBOX, workload: "shop/db", uid: "u2", addresses: ["10.0.0.6"] };
   assert.deepEqual(await rig.sandboxes(SANDBOX, other), ["db u2 10.0.0.6"]);
+});
+
+test("writes the address of a pod whose predecessor was deleted while the source restarted", async () => {
+  const rig = new Rig();
+  await rig.stream("status", "u0");
+  rig.restartSource();
+  assert.deepEqual(await rig.sandboxes(SANDBOX), [SET]);
 });

@@ -71,6 +71,12 @@ export class AddressPublisher {
     if (hasChanged) this.#reconcile();
   }
 
+  onReset(): void {
+    // Until the endpoints are back, every running pod would look new.
+    this.#isInSync = false;
+    this.#endpoints.clear();
+  }
+
   onInSync(): void {
     this.#isInSync = true;
     this.#reconcile();

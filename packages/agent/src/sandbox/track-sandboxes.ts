@@ -105,6 +105,7 @@ export function trackSandboxes({ clock, config, env, logger, random }: TrackerCo
 
   return {
     onUpdates: (updates) => publisher.onUpdates(updates),
+    onReset: () => publisher.onReset(),
     onInSync: () => publisher.onInSync(),
     start(running) {
       agent = running;
