@@ -32,7 +32,8 @@ export const FAMILIES = [4, 6] as const;
 
 /** Tunnels that other software could have created, by kernel module. Loading a module would affect the whole machine. */
 const OTHER_TUNNELS = {
-  vxlan: "vxlan id 7 dstport 7777",
+  // By default, learned entries expire after five minutes, which would change the forwarding state during a run.
+  vxlan: "vxlan id 7 dstport 7777 ageing 86400",
   geneve: "geneve external",
   ipip: "ipip remote any",
   ip_gre: "gre remote any",
