@@ -61,7 +61,7 @@ export class DesiredTable {
   readonly family: TableFamily;
   readonly name: string;
   /** If true, the table exists in the kernel only while it has a base chain. */
-  readonly onDemand: boolean;
+  readonly #onDemand: boolean;
   /**
    * Returns the fallback rules (a `ChainGuard`) for a chain that is referenced but not registered. If it returns
    * undefined, {@link renderPending} throws.
@@ -86,14 +86,19 @@ export class DesiredTable {
   readonly #appliedFlowtables = new Map<string, FlowtableState>();
 
   constructor(family: TableFamily, name: string, { onDemand = false }: { readonly onDemand?: boolean } = {}) {
-    this.onDemand = onDemand;
+    this.#onDemand = onDemand;
     this.family = family;
     this.name = name;
   }
 
   /** Whether the table should exist in the kernel. */
   get shouldExist(): boolean {
-    return !this.onDemand || this.#roots.size > 0;
+    return !this.#onDemand || this.#roots.size > 0;
+  }
+
+  /** Whether the table existed in the kernel after the last successful write. */
+  get wasCreated(): boolean {
+    return !this.#onDemand || this.#appliedChains.size > 0;
   }
 
   /** Adds or replaces a base chain. Base chains are always programmed. */

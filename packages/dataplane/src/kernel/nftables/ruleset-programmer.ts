@@ -287,7 +287,8 @@ export class RulesetProgrammer {
       if (difference === undefined) continue;
       if (!table.shouldExist) transaction.append(planDeletion([table]));
       else {
-        if (table.onDemand) transaction.addTable({ family: table.family, name: table.name });
+        // Adding the table with every write would recreate it without its rules if another process has deleted it.
+        if (!table.wasCreated) transaction.addTable({ family: table.family, name: table.name });
         planTable(difference.desired, difference.current, transaction);
       }
     }
