@@ -46,7 +46,9 @@ kernelTests(import.meta.filename, () => {
 
     await start(settings);
     if (fate === "terminated")
-      await waitFor("the flows are blocked", () => lab.run("nft list tables").includes("calico-blocklist"));
+      await waitFor("the flows are blocked", () =>
+        /set blocked-flows \{[^}]*elements/.test(lab.run("nft list ruleset")),
+      );
     assert.equal(await lab.connect("ext", "10.65.0.3", 80), "timeout");
     await expectEchoes(allowed, "enforced");
     await expectEchoes(denied, "enforced", fate === "kept" ? "enforced" : "");

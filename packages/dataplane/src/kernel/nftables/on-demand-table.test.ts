@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { ChainState } from "@bulrush/nftables";
+import type { ChainState, Transaction } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
 import { ManualClock } from "@bulrush/testkit";
 import { zeroCounters } from "../../api/status.ts";
+import { address, inSet } from "../../features/policy/render/statements.ts";
+import { transactionError } from "../../testing/single-pod-fixture.ts";
+import { LARGE_SET_ELEMENTS } from "./desired-set.ts";
 import { DesiredTable } from "./desired-table.ts";
 import { RulesetProgrammer } from "./ruleset-programmer.ts";
 
 const TABLE = { family: "inet", name: "on-demand" } as const;
-const baseChain = (hook: "input" | "output"): ChainState => ({
+const baseChain = (hook: "input" | "output", set?: string): ChainState => ({
   name: hook,
-  rules: [],
+  rules: set === undefined ? [] : [{ statements: [inSet(address("src", 4), set)] }],
   base: { type: "filter", hook, priority: 0, policy: "accept" },
 });
 
@@ -27,19 +30,32 @@ describe("an on-demand table", () => {
   };
   const chains = (): string[] | undefined => nft.readTable(TABLE.family, TABLE.name)?.chains.keys().toArray();
 
-  beforeEach(async () => {
-    nft = new FakeNft();
-    clock = new ManualClock();
+  const deleteTable = (): void => nft.edit((transaction) => transaction.addTable(TABLE).deleteTable(TABLE));
+  const beforeEachWrite = (action: (transaction: Transaction) => void): void => {
+    const run = nft.run.bind(nft);
+    nft.run = (transaction, options): void => {
+      action(transaction);
+      run(transaction, options);
+    };
+  };
+  const start = (): void => {
     table = new DesiredTable(TABLE.family, TABLE.name, { onDemand: true });
     const { signal } = new AbortController();
     programmer = new RulesetProgrammer({
       nft,
       clock,
       signal,
-      tables: [table],
+      tables: [new DesiredTable("ip", "policy"), table],
       counters: zeroCounters(),
+      enforcesPolicy: (candidate) => candidate !== table,
       log: () => undefined,
     });
+  };
+
+  beforeEach(async () => {
+    nft = new FakeNft();
+    clock = new ManualClock();
+    start();
     await apply();
     table.registerBaseChain(baseChain("input"));
     await apply();
@@ -63,9 +79,43 @@ describe("an on-demand table", () => {
   });
 
   it("is restored in full by the next write after another process deletes it", async () => {
-    nft.edit((transaction) => transaction.deleteTable(TABLE));
+    deleteTable();
     table.registerBaseChain(baseChain("output"));
     await apply();
     assert.deepEqual(chains(), ["input", "output"]);
+  });
+
+  it("is restored in full by a write that adds a large set", async () => {
+    deleteTable();
+    const addresses = Array.from({ length: LARGE_SET_ELEMENTS }, (_, i) => `10.0.${i >> 8}.${i & 255}`);
+    table.replaceSet("large", "ipv4_addr", false, addresses);
+    table.registerBaseChain(baseChain("output", "large"));
+    await apply();
+    assert.deepEqual(chains(), ["input", "output"]);
+  });
+
+  it("is not regarded as unsupported when another process keeps deleting it", async () => {
+    let deletions = 5;
+    beforeEachWrite(({ operations }) => {
+      if (operations.some(({ kind }) => kind === "add-chain" || kind === "add-rule") && deletions-- > 0) deleteTable();
+    });
+    // An interval set is written in a transaction of its own, before the chains.
+    table.replaceSet("nets", "ipv4_addr", true, ["10.0.0.0/8"]);
+    table.registerBaseChain(baseChain("output", "nets"));
+    await apply();
+    assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
+  });
+
+  it("leaves no standby copy if a restarted process rebuilds the ruleset without it", async () => {
+    programmer.moveToStandby();
+    start();
+    let failures = 6;
+    beforeEachWrite(() => {
+      if (failures-- > 0) throw transactionError();
+    });
+    await apply();
+    programmer.queueRefresh();
+    await apply();
+    assert.equal(nft.readTable(TABLE.family, `${TABLE.name}-standby`), undefined);
   });
 });

@@ -176,7 +176,8 @@ export class RulesetProgrammer {
         this.#inSync = true;
         this.#hasGap = false;
         this.#hasApplied = true;
-        this.#mayHaveStandby = false;
+        // Only a read-back finds the standby copies of tables that are no longer needed.
+        if (recovery !== undefined) this.#mayHaveStandby = false;
         this.#budgetBytes = undefined;
         return;
       } catch (error) {
@@ -217,7 +218,7 @@ export class RulesetProgrammer {
     const { enforcesPolicy, expendable } = this.#options;
     const isUnsupported = UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName));
     const isSkippable = (table: DesiredTable): boolean =>
-      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false);
+      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false && !this.#wasDeleted(table));
     const rejected = this.#tables.filter((table) => failuresIn(table, error).length > 0);
     if (!rejected.every(isSkippable)) return;
     this.#tables = this.#tables.filter((table) => !rejected.includes(table));
@@ -225,6 +226,19 @@ export class RulesetProgrammer {
       this.#options.log("warn", "Skipping nftables table that the kernel does not support", {
         table: `${family} ${name}`,
       });
+  }
+
+  /**
+   * Returns true if a table that this process wrote is known to be missing. Writes to it fail with ENOENT, as do those
+   * that need a missing kernel module.
+   */
+  #wasDeleted({ family, name, wasCreated }: DesiredTable): boolean {
+    try {
+      return this.#hasApplied && wasCreated && this.#options.nft.readTable(family, name, withoutElements) === undefined;
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      return false;
+    }
   }
 
   /**

@@ -10,6 +10,7 @@ export function stageLargeSets(transaction: Transaction): Transaction[] {
   if (recreatedTables(operations).size > 0) return [transaction];
   const deleted = new Set<string>();
   const created = new Set<string>();
+  const newTables = new Set(operations.filter(({ kind }) => kind === "add-table").map(tableKey));
   const stages = new Map<string, Transaction>();
   for (const operation of operations) {
     if (operation.kind === "delete-set" || operation.kind === "delete-map")
@@ -18,8 +19,11 @@ export function stageLargeSets(transaction: Transaction): Transaction[] {
     const { set, table } = operation;
     const key = setKey(operation, set.name);
     if (operation.kind === "add-set") created.add(key);
-    else if (operation.elements.length >= LARGE_SET_ELEMENTS && created.has(key) && !deleted.has(key))
-      stages.set(key, new Transaction().addTable(table).addSet(table, set).push(operation));
+    else if (operation.elements.length >= LARGE_SET_ELEMENTS && created.has(key) && !deleted.has(key)) {
+      // Any other table must exist. If another process has deleted it, the stage must fail.
+      const stage = newTables.has(tableKey(operation)) ? new Transaction().addTable(table) : new Transaction();
+      stages.set(key, stage.addSet(table, set).push(operation));
+    }
   }
   const [, rest] = transaction.partition(
     (operation) =>
