@@ -94,17 +94,28 @@ describe("an on-demand table", () => {
     assert.deepEqual(chains(), ["input", "output"]);
   });
 
-  it("is not regarded as unsupported when another process keeps deleting it", async () => {
-    let deletions = 5;
-    beforeEachWrite(({ operations }) => {
-      if (operations.some(({ kind }) => kind === "add-chain" || kind === "add-rule") && deletions-- > 0) deleteTable();
+  for (const [when, prepare] of Object.entries({
+    "an update": (): void => undefined,
+    "its first write": async (): Promise<void> => {
+      table.unregisterBaseChain("input");
+      await apply();
+    },
+    startup: start,
+  }))
+    it(`is not regarded as unsupported when another process keeps deleting it during ${when}`, async () => {
+      await prepare();
+      let deletions = 5;
+      beforeEachWrite(({ operations }) => {
+        if (operations.some(({ kind }) => kind === "add-chain" || kind === "add-rule") && deletions-- > 0)
+          deleteTable();
+      });
+      // An interval set is written in a transaction of its own, before the chains.
+      table.replaceSet("nets", "ipv4_addr", true, ["10.0.0.0/8"]);
+      table.registerBaseChain(baseChain("input"));
+      table.registerBaseChain(baseChain("output", "nets"));
+      await apply();
+      assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
     });
-    // An interval set is written in a transaction of its own, before the chains.
-    table.replaceSet("nets", "ipv4_addr", true, ["10.0.0.0/8"]);
-    table.registerBaseChain(baseChain("output", "nets"));
-    await apply();
-    assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
-  });
 
   it("leaves no standby copy if a restarted process rebuilds the ruleset without it", async () => {
     programmer.moveToStandby();

@@ -62,6 +62,13 @@ describe("a table that the kernel rejects", () => {
     assert.deepEqual([count(WARNING), count(FAILED)], [1, 3], "the skipped table is not retried");
   });
 
+  it("is skipped if the kernel lacks a module for it", async () => {
+    reject(["arp"], Number.POSITIVE_INFINITY, "ENOENT");
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    await host.advance(1000);
+    assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 1, 3]);
+  });
+
   it("is not skipped after a transient error", async () => {
     reject(["arp"], 5, "EBUSY");
     await host.send(dataplane, ...INITIAL_MESSAGES);

@@ -118,6 +118,8 @@ export class RulesetProgrammer {
   #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
+  /** The tables that the latest transaction added, whether or not the kernel accepted it. */
+  #addedTables: readonly NftOperation["table"][] = [];
   #timeoutSetCreations = 0;
 
   constructor(options: ProgrammerOptions) {
@@ -218,7 +220,7 @@ export class RulesetProgrammer {
     const { enforcesPolicy, expendable } = this.#options;
     const isUnsupported = UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName));
     const isSkippable = (table: DesiredTable): boolean =>
-      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false && !this.#wasDeleted(table));
+      table === expendable || (isUnsupported && enforcesPolicy?.(table) === false && !this.#mayBeDeleted(table, error));
     const rejected = this.#tables.filter((table) => failuresIn(table, error).length > 0);
     if (!rejected.every(isSkippable)) return;
     this.#tables = this.#tables.filter((table) => !rejected.includes(table));
@@ -229,15 +231,20 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Returns true if a table that this process wrote is known to be missing. Writes to it fail with ENOENT, as do those
-   * that need a missing kernel module.
+   * Returns true if a write may have failed because another process deleted the table or its standby copy. Such a write
+   * fails with ENOENT, as does one that needs a missing kernel module.
    */
-  #wasDeleted({ family, name, wasCreated }: DesiredTable): boolean {
+  #mayBeDeleted(table: DesiredTable, error: CodedError): boolean {
+    const { family } = table;
+    const [first] = failuresIn(table, error);
+    if (first?.errnoName !== "ENOENT") return false;
+    const [, , name = ""] = first.operation.split(" ");
+    if (this.#addedTables.some((added) => added.family === family && added.name === name)) return false;
     try {
-      return this.#hasApplied && wasCreated && this.#options.nft.readTable(family, name, withoutElements) === undefined;
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      return false;
+      return this.#options.nft.readTable(family, name, withoutElements) === undefined;
+    } catch (failure) {
+      if (!(failure instanceof CodedError)) throw failure;
+      return true;
     }
   }
 
@@ -274,7 +281,10 @@ export class RulesetProgrammer {
       this.#options.log("warn", "Failed to read nftables ruleset; skipping refresh", { error: messageOf(error) });
       return;
     }
-    if (plan.isEmpty) return;
+    if (plan.isEmpty) {
+      this.#mayHaveStandby = false;
+      return;
+    }
     try {
       this.#detectDriftGap(plan, new Set());
       this.#run(plan);
@@ -470,6 +480,7 @@ export class RulesetProgrammer {
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
     for (const part of stageTableDeletion(transaction)) {
+      this.#addedTables = part.operations.filter(({ kind }) => kind === "add-table").map(({ table }) => table);
       if (watch === undefined) nft.run(part);
       else this.#runUnwatched(part, watch);
       this.#options.counters.nftTransactions++;
