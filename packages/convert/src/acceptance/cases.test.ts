@@ -47,7 +47,7 @@ function loadCases(file: string): readonly TestCase[] {
 }
 
 /** Returns the updated values by key path. Deletions are null, as in the JSON test cases. */
-function kvsOf(change: TrackedChange): Record<string, unknown> {
+function kvsOf(change: Pick<TrackedChange, "updates">): Record<string, unknown> {
   return Object.fromEntries(Object.entries(valuesByPath(change)).map(([path, value]) => [path, value ?? null]));
 }
 

@@ -51,6 +51,7 @@ interface Entry {
   packed: string;
   readonly versions: readonly Version[];
   readonly owner: Owner;
+  isDeletionPending?: true;
 }
 
 /** The receiver of the effects that a change to another object has on an item. */
@@ -87,6 +88,12 @@ export class BudgetLedger {
     return perCount((_, i) => must(quotas[i], "a quota").requested.total);
   }
 
+  /** Returns the most IP sets that the admitted policies of a namespace can use. */
+  setsOf(namespace: string): number {
+    const quota = this.#accounts.get(namespace)?.quotas.find(({ count }) => count === "sets");
+    return Math.min(quota?.requested.total ?? 0, this.budget.sets);
+  }
+
   /** Returns the number of a namespace's rules that may get the domain names of its NetworkSets. */
   setSelectorsOf(namespace: string): number {
     return this.#accounts.get(namespace)?.setSelectors ?? 0;
@@ -120,6 +127,15 @@ export class BudgetLedger {
 
   delete(key: ItemKey): void {
     if (isCharged(key.kind)) this.#replace(key, undefined);
+  }
+
+  /**
+   * Keeps an item that does not fit from being admitted until it is deleted or set again. Its rules would otherwise
+   * take effect after its author has deleted it.
+   */
+  expectDeletion(key: ItemKey): void {
+    const entry = this.#accounts.get(key.namespace)?.entries.get(idOf(key));
+    if (entry !== undefined) entry.isDeletionPending = true;
   }
 
   #accountOf(namespace: string): Account {
@@ -169,6 +185,7 @@ export class BudgetLedger {
     const changed = new Set<Entry>();
     for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
       const rejectedBy = version.exceeds ?? quotas.find((quota) => quota.rejects(version))?.count;
+      if (rejectedBy === undefined && entryOf(version).isDeletionPending) continue;
       if (rejectedBy === undefined && version.isDiscarded) entryOf(version).owner.onMissing();
       else if (rejectedBy !== version.rejectedBy) {
         version.rejectedBy = rejectedBy;

@@ -35,6 +35,8 @@ interface Claim {
 }
 
 export interface TrackedChange {
+  /** The item, or its placeholder if it exceeds the budget. */
+  readonly admitted: ConvertedItem;
   readonly updates: readonly Update[];
   /** The problems found while validating and converting the resource. */
   readonly issues: readonly Issue[];
@@ -110,7 +112,7 @@ export class KeyTracker {
     const next = this.#pairsOf(admitted);
     const isUnchanged = current?.revision === revision && current.validity === next.validity;
     const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
-    return this.#describe(item, id, next, updates);
+    return this.#describe(admitted, id, next, updates);
   }
 
   #write(item: ConvertedItem, id: string, { pairs, bytes, validity, issues }: Conversion, revision: string): Update[] {
@@ -144,15 +146,11 @@ export class KeyTracker {
       if (owner !== id)
         issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
-    if (validity === "valid") return { updates, issues };
-    if (item.isLastGood && !issues.some(isOverBudget))
-      return { updates, issues, effect: "keeping the last good version" };
-    if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
-    return {
-      updates,
-      issues,
-      effect: failsClosed(item) || issues.some(isOverBudget) ? "failing closed" : "field ignored",
-    };
+    const change = { admitted: item, updates, issues };
+    if (validity === "valid") return change;
+    if (item.isLastGood && !issues.some(isOverBudget)) return { ...change, effect: "keeping the last good version" };
+    if (pairs.length === 0) return { ...change, effect: "resource ignored" };
+    return { ...change, effect: failsClosed(item) || issues.some(isOverBudget) ? "failing closed" : "field ignored" };
   }
 
   delete(item: ItemKey, revision: string): Update[] {

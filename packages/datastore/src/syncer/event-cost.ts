@@ -1,6 +1,5 @@
-import { isCharged } from "@bulrush/convert";
-import type { DatastoreKind, EndpointSliceResource, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
-import type { Item } from "../api/driver.ts";
+import { type BudgetLedger, type ConvertedItem, isCharged, type ItemKey, parseProfileName } from "@bulrush/convert";
+import type { EndpointSliceResource, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
 import { BURST_COST } from "./fair-queue.ts";
 
 /** Rough CPU times in Typha and one agent, in microseconds. */
@@ -9,6 +8,7 @@ const COST = {
   storedByte: 1 / 64,
   /** Every field of a policy or NetworkSet is validated, even if the object then exceeds the budget. */
   validatedByte: 1 / 4,
+  validatedRule: 25,
   sentByte: 1 / 8,
   /** Policies and NetworkSets are programmed into the kernel. */
   programmedByte: 1,
@@ -28,36 +28,50 @@ const FREE_SERVICE_PAIRS = 500;
 /** The longest that one event can delay the later events of its namespace is about ten seconds. */
 const MAX_EVENT_COST = 4 * BURST_COST;
 
-interface Work {
-  readonly kind: DatastoreKind;
-  /** Absent for a deletion. */
-  readonly item?: Item;
-  /** The size of the object that was validated. */
-  readonly storedBytes?: number;
-  /** The size of the resulting updates, including those of the objects that started or stopped fitting the budget. */
-  readonly sentBytes: number;
-  /** The number of IP sets that the policies of the namespace use. */
-  readonly sets?: number;
-  /** The number of the namespace's rules that may get the domain names of its NetworkSets. */
-  readonly setSelectors?: number;
+/**
+ * Estimates the cost of a watch event, for the fair queue.
+ *
+ * @param agentsCost The {@link agentCost} of all objects that the event changes.
+ * @param written The object as it was written, or undefined for a deletion.
+ * @param storedBytes The size of that object in the datastore.
+ */
+export function eventCost(agentsCost: number, written?: ConvertedItem, storedBytes = 0): number {
+  const perByte = written !== undefined && isCharged(written.kind) ? COST.validatedByte : COST.storedByte;
+  const validation = perByte * storedBytes + COST.validatedRule * countRules(written);
+  return Math.min(COST.event + validation + agentsCost, MAX_EVENT_COST);
 }
 
-/** Estimates the cost of a watch event, for the fair queue. */
-export function eventCost({ kind, item, storedBytes = 0, sentBytes, sets = 0, setSelectors = 0 }: Work): number {
-  const { ingress, egress, nets, allowedEgressDomains } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec &
-    NetworkSetSpec;
+/**
+ * Estimates what it costs an agent to add an object or to remove it again.
+ *
+ * @param sent The object as agents receive it, which is a placeholder if it exceeds the budget.
+ * @param sentBytes The size of its updates.
+ */
+export function agentCost(sent: ConvertedItem, sentBytes: number, ledger: BudgetLedger): number {
+  const { kind, value } = sent;
+  const namespace = namespaceOf(sent);
+  const { nets, allowedEgressDomains } = (value?.spec ?? {}) as NetworkSetSpec;
   const perSet =
     kind === "WorkloadEndpoint" || kind === "Profile" ? COST.podInSet : COST.addressInSet * (nets?.length ?? 0);
-  const pairs = kind === "KubernetesEndpointSlice" && item?.value ? countPairs(item.value) : 0;
-  const cost =
-    COST.event +
-    (isCharged(kind) ? COST.validatedByte : COST.storedByte) * storedBytes +
+  const pairs = kind === "KubernetesEndpointSlice" && value ? countPairs(value) : 0;
+  return (
     (isCharged(kind) ? COST.programmedByte : COST.sentByte) * sentBytes +
-    COST.rule * ((ingress?.length ?? 0) + (egress?.length ?? 0)) +
-    perSet * sets +
-    (allowedEgressDomains ? COST.domainsInRule * setSelectors : 0) +
-    COST.servicePair * Math.max(0, pairs - FREE_SERVICE_PAIRS);
-  return Math.min(cost, MAX_EVENT_COST);
+    COST.rule * countRules(sent) +
+    perSet * ledger.setsOf(namespace) +
+    (allowedEgressDomains ? COST.domainsInRule * ledger.setSelectorsOf(namespace) : 0) +
+    COST.servicePair * Math.max(0, pairs - FREE_SERVICE_PAIRS)
+  );
+}
+
+/** Returns the namespace whose users can write an item, or "" if there is none. */
+export function namespaceOf({ kind, namespace, name }: ItemKey): string {
+  const profile = kind === "Profile" ? parseProfileName(name) : undefined;
+  return profile?.serviceAccount === undefined ? namespace : profile.namespace;
+}
+
+function countRules(item: ConvertedItem | undefined): number {
+  const { ingress, egress } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec;
+  return (ingress?.length ?? 0) + (egress?.length ?? 0);
 }
 
 function countPairs({ endpoints, ports }: EndpointSliceResource): number {

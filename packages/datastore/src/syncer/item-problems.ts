@@ -54,7 +54,7 @@ export class ItemProblems {
   }
 
   /** Replaces the problems of an item, and logs them if they changed. */
-  set(item: Omit<Item, "revision">, { issues, effect }: TrackedChange): void {
+  set(item: Omit<Item, "revision">, { issues, effect }: Omit<TrackedChange, "admitted">): void {
     if (issues.length === 0) return this.delete(item);
     const id = `${item.namespace}/${item.name}`;
     const existing = this.#byItem.get(id);

@@ -1,16 +1,20 @@
-import type { BoundedQueue, Clock } from "@bulrush/base";
-import { type BudgetLedger, type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
+import { type BoundedQueue, type Clock, setOrDelete } from "@bulrush/base";
+import { type BudgetLedger, type Converter, type ItemKey, KeyTracker, type TrackedChange } from "@bulrush/convert";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { Result } from "./aggregator.ts";
+import { agentCost } from "./event-cost.ts";
 import { ItemProblems } from "./item-problems.ts";
+import { idOf } from "./kind-queue.ts";
+
+const MIN_RECORDED_COST = 5000;
 
 interface KindOutputOptions {
   readonly convert: Converter;
   readonly ledger: BudgetLedger;
-  /** Counts the bytes that all outputs of the ledger emit, so that an event also pays for the objects that it displaces. */
-  readonly emitted: { bytes: number };
+  /** Sums the cost of what all outputs of the ledger emit, so that an event also pays for the objects that it displaces. */
+  readonly emitted: { cost: number };
   /** Requests a list, to read an object that fits its budget again. */
   readonly relist: () => void;
   readonly clock: Clock;
@@ -38,6 +42,8 @@ export class KindOutput {
   readonly #options: KindOutputOptions;
   readonly #tracker: KeyTracker;
   readonly #backlog = new Map<string, Update>();
+  /** The cost of each expensive item that agents have. It is charged again when the item is replaced or deleted. */
+  readonly #costs = new Map<string, ItemKey & { readonly cost: number }>();
   /** The updates since the last `flush`. */
   #batch: Update[] = [];
   #unqueuedBytes = 0;
@@ -53,8 +59,7 @@ export class KindOutput {
       ledger: options.ledger,
       onMissing: options.relist,
       onChange: (item, change) => {
-        this.problems.set(item, change);
-        this.#add(change.updates);
+        this.#onChange(item, change);
         // The cause can be an object of another kind, whose watch does not flush this output.
         this.flush(this.#status);
       },
@@ -69,28 +74,25 @@ export class KindOutput {
     return this.#blocked !== undefined;
   }
 
-  /** Applies an item, and returns the estimated encoded size of the resulting updates. */
+  /** Applies an item, and returns what the resulting updates cost an agent. */
   set(item: Item): number {
-    const before = this.#options.emitted.bytes;
-    const change = this.#tracker.set(item, item.revision);
-    this.problems.set(item, change);
-    return this.#add(change.updates) - before;
+    const before = this.#options.emitted.cost;
+    this.#onChange(item, this.#tracker.set(item, item.revision));
+    return this.#options.emitted.cost - before;
   }
 
-  /** Deletes an item, and returns a size as `set` does. */
+  /** Deletes an item, and returns a cost as `set` does. */
   delete(item: ItemKey, revision: string): number {
-    const before = this.#options.emitted.bytes;
+    const before = this.#options.emitted.cost;
     this.problems.delete(item);
-    return this.#add(this.#tracker.delete(item, revision)) - before;
+    this.#add(this.#tracker.delete(item, revision));
+    this.#charge(item, 0);
+    return this.#options.emitted.cost - before;
   }
 
-  /** Returns the number of IP sets that the policies of a namespace use. */
-  setsIn(namespace: string): number {
-    return this.#options.ledger.usageOf(namespace).sets;
-  }
-
-  setSelectorsIn(namespace: string): number {
-    return this.#options.ledger.setSelectorsOf(namespace);
+  /** See {@link BudgetLedger.expectDeletion}. */
+  expectDeletion(item: ItemKey): void {
+    this.#options.ledger.expectDeletion(item);
   }
 
   /** Returns the paths of the v1 keys that an item has produced. */
@@ -109,6 +111,7 @@ export class KindOutput {
     const deletions = this.#tracker.finishResync(revision);
     this.#add(deletions);
     this.problems.retain((key) => this.#tracker.keysOf(key) !== undefined);
+    for (const [id, key] of this.#costs) if (this.#tracker.keysOf(key) === undefined) this.#costs.delete(id);
     return deletions.length > 0;
   }
 
@@ -131,12 +134,24 @@ export class KindOutput {
     await this.#drain({ type: "end" });
   }
 
-  /** Returns the running count of emitted bytes. */
-  #add(updates: readonly Update[]): number {
-    for (const update of updates) this.#batch.push(update);
+  #onChange(item: Omit<Item, "revision">, change: TrackedChange): void {
+    this.problems.set(item, change);
     const bytes = this.#tracker.takeEmittedBytes();
     this.#unqueuedBytes += bytes;
-    return (this.#options.emitted.bytes += bytes);
+    this.#add(change.updates);
+    if (change.updates.length > 0) this.#charge(item, agentCost(change.admitted, bytes, this.#options.ledger));
+  }
+
+  /** Counts the cost of an item's new version, or that of the version that it replaces if that is higher. */
+  #charge(item: ItemKey, cost: number): void {
+    const { kind, namespace, name } = item;
+    const id = idOf(item);
+    this.#options.emitted.cost += Math.max(cost, this.#costs.get(id)?.cost ?? 0);
+    setOrDelete(this.#costs, id, cost < MIN_RECORDED_COST ? undefined : { kind, namespace, name, cost });
+  }
+
+  #add(updates: readonly Update[]): void {
+    for (const update of updates) this.#batch.push(update);
   }
 
   async #drain(first: Result): Promise<void> {

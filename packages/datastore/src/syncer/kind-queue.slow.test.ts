@@ -237,3 +237,56 @@ test("a change to a NetworkSet's domain names is charged for the rules that may 
   assert.equal(await heldAfter((i) => ({ nets: [`192.0.2.${i}`] })), 0);
   assert.equal(await heldAfter((i) => ({ allowedEgressDomains: [`${i}.example.com`] })), 1);
 });
+
+/** Returns a policy with `rules` rules. The budget of a namespace is 10,000. */
+function manyRules(name: string, rules: number): Resource {
+  const spec = { ingress: Array.from({ length: rules }, () => ({ action: "Allow" })) };
+  return { apiVersion: "projectcalico.org/v3", kind: "NetworkPolicy", metadata: { name, namespace: "guest" }, spec };
+}
+
+test("a syncer does not delay the deletion of objects whose contents agents do not have", async () => {
+  const cases: Record<string, readonly Resource[]> = {
+    "large only as stored": ["a", "b", "c"].map((name) => policy("guest", name, 0)),
+    "over the budget": ["a", "b"].map((name) => manyRules(name, 10_001)),
+    "displaced by a smaller object": [manyRules("a", 9000), manyRules("b", 2000)],
+  };
+  for (const [name, objects] of Object.entries(cases)) {
+    const s = await start();
+    for (const object of objects) s.put(object, 1_500_000);
+    await s.advance(60_000);
+    for (const object of objects) s.remove(object);
+    await s.advance(0);
+    assert.deepEqual(s.syncer.backlogs(), [], name);
+    assert.deepEqual(s.streamed(), s.expected(), name);
+  }
+});
+
+test("a deletion is charged for the rules that it removes from agents, and for those that it lets in", async () => {
+  const s = await start();
+  const [small, large] = [manyRules("small", 1), manyRules("large", 10_000)];
+  for (const object of [small, large]) s.put(object);
+  for (const object of [small, large]) {
+    await s.advance(60_000);
+    s.remove(object);
+    await s.advance(0);
+    s.put(account("next", 0));
+    await s.advance(5000);
+    assert.equal(s.syncer.backlogs().length, 1, object.metadata.name);
+  }
+});
+
+test("a policy that exceeded the budget does not take effect while its deletion is held", async () => {
+  for (const isRecreated of [false, true]) {
+    const s = await start();
+    const [small, large] = [manyRules("small", 2), manyRules("large", 9999)];
+    for (const object of [small, large]) s.put(object);
+    await s.advance(60_000);
+    await s.exhaust();
+    for (const object of [small, large]) s.remove(object);
+    if (isRecreated) s.put(large);
+    await s.advance(60_000);
+    const types = s.take().flatMap((line) => (/\blarge\b/.test(line) ? line.split(" ", 1) : []));
+    assert.deepEqual([...new Set(types)], [isRecreated ? "updated" : "deleted"]);
+    assert.deepEqual(s.streamed(), s.expected());
+  }
+});

@@ -1,22 +1,17 @@
-import { setOrDelete } from "@bulrush/base";
-import { type ItemKey, parseProfileName } from "@bulrush/convert";
+import type { ItemKey } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
-import { eventCost } from "./event-cost.ts";
+import { eventCost, namespaceOf } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
-
-const MIN_RECORDED_COST = 5000;
 
 /** The receiver of a kind's events. */
 interface Target {
-  /** Applies an item, and returns the estimated size of the resulting updates in bytes. */
+  /** Applies an item, and returns what the resulting updates cost an agent. */
   set(item: Item): number;
-  /** Deletes an item, and returns the size of the updates to other items that this caused. */
+  /** Deletes an item, and returns a cost as `set` does. */
   delete(key: ItemKey, revision: string): number;
-  /** Returns the number of IP sets that the policies of a namespace use. */
-  setsIn(namespace: string): number;
-  /** Returns the number of a namespace's rules that may get the domain names of its NetworkSets. */
-  setSelectorsIn(namespace: string): number;
+  /** Announces a deletion, which may be held. */
+  expectDeletion(key: ItemKey): void;
   /** Passes on the updates of an event that was held. */
   flush(): void;
 }
@@ -32,8 +27,6 @@ export class KindQueue {
   readonly #target: Target;
   /** The address claims of each pod that has changed since the last list, by namespace and name. */
   readonly #claims = new Map<string, string>();
-  /** The cost of each expensive object that has changed since the last list. Undoing it costs agents about as much. */
-  readonly #costs = new Map<string, number>();
 
   constructor(kind: DatastoreKind, queue: FairQueue, target: Target) {
     this.#kind = kind;
@@ -59,9 +52,9 @@ export class KindQueue {
 
   delete(key: ItemKey, revision: string): void {
     const namespace = namespaceOf(key);
-    const apply = (): number =>
-      Math.max(this.#swapCost(key, 0), eventCost({ kind: this.#kind, sentBytes: this.#target.delete(key, revision) }));
+    const apply = (): number => eventCost(this.#target.delete(key, revision));
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
+      this.#target.expectDeletion(key);
       this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
       return;
     }
@@ -73,7 +66,6 @@ export class KindQueue {
   /** Removes and yields the held events. Call before a list, which may also change the addresses of any pod. */
   drain(): Iterable<HeldEvent> {
     this.#claims.clear();
-    this.#costs.clear();
     return this.#queue.drain(this.#kind);
   }
 
@@ -116,27 +108,11 @@ export class KindQueue {
 
   /** Passes an item to the target, and returns the cost. */
   #apply(item: Item, storedBytes = 0): number {
-    const sentBytes = this.#target.set(item);
-    const sets = this.#target.setsIn(namespaceOf(item));
-    const setSelectors = this.#target.setSelectorsIn(namespaceOf(item));
-    const cost = eventCost({ kind: this.#kind, item, storedBytes, sentBytes, sets, setSelectors });
-    return Math.max(cost, this.#swapCost(item, cost));
-  }
-
-  /** Records the cost of an object's new version, and returns that of the version that it replaces. */
-  #swapCost(key: ItemKey, cost: number): number {
-    const previous = this.#costs.get(idOf(key)) ?? 0;
-    setOrDelete(this.#costs, idOf(key), cost < MIN_RECORDED_COST ? undefined : cost);
-    return previous;
+    return eventCost(this.#target.set(item), item, storedBytes);
   }
 }
 
-/** Returns the namespace whose users can write an item, or "" if there is none. */
-function namespaceOf({ kind, namespace, name }: ItemKey): string {
-  const profile = kind === "Profile" ? parseProfileName(name) : undefined;
-  return profile?.serviceAccount === undefined ? namespace : profile.namespace;
-}
-
-function idOf({ namespace, name }: ItemKey): string {
+/** Returns a string that identifies an item within its kind. */
+export function idOf({ namespace, name }: ItemKey): string {
   return [namespace, name].join("/");
 }

@@ -162,7 +162,7 @@ class WatcherSyncer implements Syncer {
     if (type === "felix")
       this.#addresses = new OwnedAddresses({ callbacks, clock, logger, onProblems: reportProblems });
     this.#aggregator = new Aggregator(kinds.length, queue, this.#addresses ?? callbacks);
-    const emitted = { bytes: 0 };
+    const emitted = { cost: 0 };
     this.#kinds = kinds.map(({ cache, convert }, index) => {
       const output = new KindOutput({
         convert,

@@ -134,13 +134,13 @@ export class WatcherCache {
     this.health = new KindHealth(kind, clock, logger);
     this.freshness = new Freshness(clock, (signal, isRequested) => this.#checkFreshness(signal, isRequested));
     this.#options = options;
-    const sumOf = (apply: (output: KindOutput) => number): number =>
-      this.#outputs.values().reduce((sum, output) => sum + apply(output), 0);
+    // Each output has its own clients, so their costs do not add up.
+    const costOf = (apply: (output: KindOutput) => number): number =>
+      this.#outputs.values().reduce((cost, output) => Math.max(cost, apply(output)), 0);
     this.#queue = new KindQueue(kind, options.queue, {
-      set: (item) => sumOf((output) => output.set(item)),
-      delete: (key, revision) => sumOf((output) => output.delete(key, revision)),
-      setsIn: (namespace) => sumOf((output) => output.setsIn(namespace)),
-      setSelectorsIn: (namespace) => sumOf((output) => output.setSelectorsIn(namespace)),
+      set: (item) => costOf((output) => output.set(item)),
+      delete: (key, revision) => costOf((output) => output.delete(key, revision)),
+      expectDeletion: (key) => this.#outputs.forEach((output) => output.expectDeletion(key)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
   }
