@@ -11,6 +11,7 @@ import { DesiredTable } from "./desired-table.ts";
 import { RulesetProgrammer } from "./ruleset-programmer.ts";
 
 const TABLE = { family: "inet", name: "on-demand" } as const;
+const MANY_ADDRESSES = Array.from({ length: LARGE_SET_ELEMENTS }, (_, i) => `10.0.${i >> 8}.${i & 255}`);
 const baseChain = (hook: "input" | "output", set?: string): ChainState => ({
   name: hook,
   rules: set === undefined ? [] : [{ statements: [inSet(address("src", 4), set)] }],
@@ -87,8 +88,7 @@ describe("an on-demand table", () => {
 
   it("is restored in full by a write that adds a large set", async () => {
     deleteTable();
-    const addresses = Array.from({ length: LARGE_SET_ELEMENTS }, (_, i) => `10.0.${i >> 8}.${i & 255}`);
-    table.replaceSet("large", "ipv4_addr", false, addresses);
+    table.replaceSet("large", "ipv4_addr", false, MANY_ADDRESSES);
     table.registerBaseChain(baseChain("output", "large"));
     await apply();
     assert.deepEqual(chains(), ["input", "output"]);
@@ -102,20 +102,21 @@ describe("an on-demand table", () => {
     },
     startup: start,
   }))
-    it(`is not regarded as unsupported when another process keeps deleting it during ${when}`, async () => {
-      await prepare();
-      let deletions = 5;
-      beforeEachWrite(({ operations }) => {
-        if (operations.some(({ kind }) => kind === "add-chain" || kind === "add-rule") && deletions-- > 0)
-          deleteTable();
+    for (const set of ["interval", "large"])
+      it(`is not regarded as unsupported when another process keeps deleting it during ${when} (${set} set)`, async () => {
+        await prepare();
+        let deletions = 5;
+        beforeEachWrite(({ operations }) => {
+          if (operations.some(({ kind }) => kind === "add-chain" || kind === "add-rule") && deletions-- > 0)
+            deleteTable();
+        });
+        // Either set is written in a transaction of its own, before the chains.
+        table.replaceSet("nets", "ipv4_addr", set === "interval", set === "interval" ? ["10.0.0.0/8"] : MANY_ADDRESSES);
+        table.registerBaseChain(baseChain("input"));
+        table.registerBaseChain(baseChain("output", "nets"));
+        await apply();
+        assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
       });
-      // An interval set is written in a transaction of its own, before the chains.
-      table.replaceSet("nets", "ipv4_addr", true, ["10.0.0.0/8"]);
-      table.registerBaseChain(baseChain("input"));
-      table.registerBaseChain(baseChain("output", "nets"));
-      await apply();
-      assert.deepEqual([programmer.isSupported(table), chains()], [true, ["input", "output"]]);
-    });
 
   it("leaves no standby copy if a restarted process rebuilds the ruleset without it", async () => {
     programmer.moveToStandby();

@@ -282,6 +282,7 @@ export class RulesetProgrammer {
       return;
     }
     if (plan.isEmpty) {
+      // The plan would have deleted any standby table.
       this.#mayHaveStandby = false;
       return;
     }

@@ -20,15 +20,16 @@ export function stageLargeSets(transaction: Transaction): Transaction[] {
     const key = setKey(operation, set.name);
     if (operation.kind === "add-set") created.add(key);
     else if (operation.elements.length >= LARGE_SET_ELEMENTS && created.has(key) && !deleted.has(key)) {
-      // Any other table must exist. If another process has deleted it, the stage must fail.
-      const stage = newTables.has(tableKey(operation)) ? new Transaction().addTable(table) : new Transaction();
+      // A table is added only once. If another process then deletes it, the later stages must fail.
+      const stage = newTables.delete(tableKey(operation)) ? new Transaction().addTable(table) : new Transaction();
       stages.set(key, stage.addSet(table, set).push(operation));
     }
   }
-  const [, rest] = transaction.partition(
-    (operation) =>
-      (operation.kind === "add-set" || operation.kind === "add-elements") &&
-      stages.has(setKey(operation, operation.set.name)),
+  const [, rest] = transaction.partition((operation) =>
+    operation.kind === "add-table"
+      ? operation.dormant === undefined && !newTables.has(tableKey(operation))
+      : (operation.kind === "add-set" || operation.kind === "add-elements") &&
+        stages.has(setKey(operation, operation.set.name)),
   );
   return [...stages.values(), rest];
 }
