@@ -14,7 +14,7 @@ export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
 export { keepsLastGood } from "./fail-closed/recovery.ts";
-export type { ConvertedItem, ItemKey } from "./item/item.ts";
+export { type ConvertedItem, itemId, type ItemKey } from "./item/item.ts";
 export {
   boundedProblems,
   formatProblem,
@@ -26,6 +26,7 @@ export {
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
 export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
+export type { RollbackResource } from "./rollback/attach.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernetes/profile.ts";

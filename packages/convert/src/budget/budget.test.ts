@@ -280,7 +280,7 @@ void test("the outcome depends only on the current objects, which are all admitt
     const errors = new Map<string, number>();
     const ledger = new BudgetLedger(budget);
     const trackers = new Map<string, KeyTracker>();
-    const onChange = ({ kind, name }: ConvertedItem, { updates, issues }: Omit<TrackedChange, "admitted">) => {
+    const onChange = ({ kind, name }: ConvertedItem, { updates, issues }: Omit<TrackedChange, "sent">) => {
       errors.set(kind + name, issues.length);
       for (const { path, value } of updates)
         if (value) sent.set(path, value);

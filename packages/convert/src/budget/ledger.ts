@@ -51,7 +51,8 @@ interface Entry {
   packed: string;
   readonly versions: readonly Version[];
   readonly owner: Owner;
-  isDeletionPending?: true;
+  /** Whether a change or deletion of the item is on its way. */
+  isSuperseded?: true;
 }
 
 /** The receiver of the effects that a change to another object has on an item. */
@@ -72,7 +73,7 @@ interface Account {
 /**
  * Charges policies and NetworkSets to their namespace's budget, and replaces those that do not fit with placeholders.
  * The smallest objects are admitted first, so the outcome depends only on the current objects, and a large object
- * cannot displace a smaller one.
+ * cannot displace a smaller one. The exception is temporary: see {@link BudgetLedger.supersede}.
  */
 export class BudgetLedger {
   readonly budget: Budget;
@@ -131,11 +132,15 @@ export class BudgetLedger {
 
   /**
    * Keeps an item that does not fit from being admitted until it is deleted or set again. Its rules would otherwise
-   * take effect after its author has deleted it.
+   * take effect after its author has withdrawn them.
    */
-  expectDeletion(key: ItemKey): void {
+  supersede(key: ItemKey): void {
     const entry = this.#accounts.get(key.namespace)?.entries.get(idOf(key));
-    if (entry !== undefined) entry.isDeletionPending = true;
+    if (entry !== undefined) entry.isSuperseded = true;
+  }
+
+  isSuperseded(key: ItemKey): boolean {
+    return this.#accounts.get(key.namespace)?.entries.get(idOf(key))?.isSuperseded === true;
   }
 
   #accountOf(namespace: string): Account {
@@ -185,7 +190,7 @@ export class BudgetLedger {
     const changed = new Set<Entry>();
     for (const version of [...added, ...quotas.flatMap((quota) => quota.replace(removed, added))]) {
       const rejectedBy = version.exceeds ?? quotas.find((quota) => quota.rejects(version))?.count;
-      if (rejectedBy === undefined && entryOf(version).isDeletionPending) continue;
+      if (rejectedBy === undefined && entryOf(version).isSuperseded) continue;
       if (rejectedBy === undefined && version.isDiscarded) entryOf(version).owner.onMissing();
       else if (rejectedBy !== version.rejectedBy) {
         version.rejectedBy = rejectedBy;

@@ -38,3 +38,9 @@ export const OVER_BUDGET = "over-budget";
 export function isOverBudget({ code }: Issue): boolean {
   return code === OVER_BUDGET;
 }
+
+/** Returns a string that identifies an item within its kind. */
+export function itemId({ namespace, name }: ItemKey): string {
+  // join() copies its inputs into one flat string. A template literal would keep the input strings in memory.
+  return namespace === "" ? name : [namespace, name].join("/");
+}

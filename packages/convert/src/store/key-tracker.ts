@@ -16,7 +16,7 @@ import { checkSendable } from "../boundary/sendable.ts";
 import type { BudgetLedger, Owner } from "../budget/ledger.ts";
 import { quarantineOf } from "../budget/placeholder.ts";
 import { RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
-import { type ConvertedItem, isOverBudget, type ItemKey } from "../item/item.ts";
+import { type ConvertedItem, isOverBudget, itemId, type ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
 /** The version of a datastore item that is in effect. */
@@ -36,7 +36,7 @@ interface Claim {
 
 export interface TrackedChange {
   /** The item, or its placeholder if it exceeds the budget. */
-  readonly admitted: ConvertedItem;
+  readonly sent: ConvertedItem;
   readonly updates: readonly Update[];
   /** The problems found while validating and converting the resource. */
   readonly issues: readonly Issue[];
@@ -104,13 +104,15 @@ export class KeyTracker {
 
   /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
   set(item: ConvertedItem, revision: string): TrackedChange {
-    const id = idOf(item);
+    const id = itemId(item);
     const current = this.#entries.get(id);
     if (current !== undefined) current.generation = this.#generation;
     this.#kind = item.kind;
+    // A superseded item may have started to fit without being emitted.
+    const isSameRevision = current?.revision === revision && !this.#budget?.ledger.isSuperseded(item);
     const admitted = this.#budget?.ledger.set(item, this.#owner) ?? item;
     const next = this.#pairsOf(admitted);
-    const isUnchanged = current?.revision === revision && current.validity === next.validity;
+    const isUnchanged = isSameRevision && current.validity === next.validity;
     const updates = isUnchanged ? [] : this.#write(admitted, id, next, revision);
     return this.#describe(admitted, id, next, updates);
   }
@@ -127,7 +129,7 @@ export class KeyTracker {
 
   readonly #owner: Owner = {
     onChange: (item) => {
-      const id = idOf(item);
+      const id = itemId(item);
       const conversion = this.#pairsOf(item);
       const updates = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
       this.#budget?.onChange(item, this.#describe(item, id, conversion, updates));
@@ -146,7 +148,7 @@ export class KeyTracker {
       if (owner !== id)
         issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
-    const change = { admitted: item, updates, issues };
+    const change = { sent: item, updates, issues };
     if (validity === "valid") return change;
     if (item.isLastGood && !issues.some(isOverBudget)) return { ...change, effect: "keeping the last good version" };
     if (pairs.length === 0) return { ...change, effect: "resource ignored" };
@@ -154,12 +156,12 @@ export class KeyTracker {
   }
 
   delete(item: ItemKey, revision: string): Update[] {
-    return this.#delete(idOf(item), revision);
+    return this.#delete(itemId(item), revision);
   }
 
   /** Returns the v1 keys that an item has produced, or undefined if the item does not exist. */
   keysOf(item: ItemKey): readonly Key[] | undefined {
-    return this.#entries.get(idOf(item))?.keys;
+    return this.#entries.get(itemId(item))?.keys;
   }
 
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
@@ -265,11 +267,6 @@ function lifetimeOf({ kind, value }: ConvertedItem): Details | undefined {
 
 function createdAtOf({ update }: Claim): number {
   return update.createdAtMs ?? Number.MAX_SAFE_INTEGER;
-}
-
-function idOf({ namespace, name }: ItemKey): string {
-  // join() copies its inputs into one flat string. A template literal would keep the input strings in memory.
-  return namespace === "" ? name : [namespace, name].join("/");
 }
 
 function failsClosed({ kind }: ItemKey): boolean {

@@ -37,7 +37,7 @@ export function applyState(
   kind: DatastoreKind,
   name: string,
   state: ResourceState | undefined,
-): Omit<TrackedChange, "admitted"> {
+): Omit<TrackedChange, "sent"> {
   const { revision = String(++revisions), spec, status, ...metadata } = state ?? {};
   if (state === undefined) return { updates: keyTracker.delete({ kind, namespace: "", name }, revision), issues: [] };
   const parts = { ...(spec !== undefined && { spec }), ...(status !== undefined && { status }) };

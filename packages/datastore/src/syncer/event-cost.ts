@@ -1,4 +1,11 @@
-import { type BudgetLedger, type ConvertedItem, isCharged, type ItemKey, parseProfileName } from "@bulrush/convert";
+import {
+  type BudgetLedger,
+  type ConvertedItem,
+  isCharged,
+  type ItemKey,
+  parseProfileName,
+  type RollbackResource,
+} from "@bulrush/convert";
 import type { EndpointSliceResource, GlobalNetworkPolicySpec, NetworkSetSpec } from "@bulrush/model";
 import { BURST_COST } from "./fair-queue.ts";
 
@@ -31,14 +38,14 @@ const MAX_EVENT_COST = 4 * BURST_COST;
 /**
  * Estimates the cost of a watch event, for the fair queue.
  *
- * @param agentsCost The {@link agentCost} of all objects that the event changes.
+ * @param updatesCost The {@link agentCost} of all objects that the event changes.
  * @param written The object as it was written, or undefined for a deletion.
  * @param storedBytes The size of that object in the datastore.
  */
-export function eventCost(agentsCost: number, written?: ConvertedItem, storedBytes = 0): number {
+export function eventCost(updatesCost: number, written?: ConvertedItem, storedBytes = 0): number {
   const perByte = written !== undefined && isCharged(written.kind) ? COST.validatedByte : COST.storedByte;
   const validation = perByte * storedBytes + COST.validatedRule * countRules(written);
-  return Math.min(COST.event + validation + agentsCost, MAX_EVENT_COST);
+  return Math.min(COST.event + validation + updatesCost, MAX_EVENT_COST);
 }
 
 /**
@@ -69,9 +76,11 @@ export function namespaceOf({ kind, namespace, name }: ItemKey): string {
   return profile?.serviceAccount === undefined ? namespace : profile.namespace;
 }
 
+/** Counts a policy's rules, including those of the version that an unconfirmed change reverts to. */
 function countRules(item: ConvertedItem | undefined): number {
-  const { ingress, egress } = (item?.value?.spec ?? {}) as GlobalNetworkPolicySpec;
-  return (ingress?.length ?? 0) + (egress?.length ?? 0);
+  const value: RollbackResource | undefined = item?.value;
+  const specs = [value?.spec, value?.rollback?.previous] as (GlobalNetworkPolicySpec | undefined)[];
+  return specs.reduce((sum, spec) => sum + (spec?.ingress?.length ?? 0) + (spec?.egress?.length ?? 0), 0);
 }
 
 function countPairs({ endpoints, ports }: EndpointSliceResource): number {

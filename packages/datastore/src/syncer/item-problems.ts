@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import { formatProblem, type ItemKey, type Problem, problemOf, type TrackedChange } from "@bulrush/convert";
+import { formatProblem, itemId, type ItemKey, type Problem, problemOf, type TrackedChange } from "@bulrush/convert";
 import { isBlocking } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -54,9 +54,9 @@ export class ItemProblems {
   }
 
   /** Replaces the problems of an item, and logs them if they changed. */
-  set(item: Omit<Item, "revision">, { issues, effect }: Omit<TrackedChange, "admitted">): void {
+  set(item: Omit<Item, "revision">, { issues, effect }: Omit<TrackedChange, "sent">): void {
     if (issues.length === 0) return this.delete(item);
-    const id = `${item.namespace}/${item.name}`;
+    const id = itemId(item);
     const existing = this.#byItem.get(id);
     const maxProblems = existing?.maxProblems ?? (this.#byItem.size < MAX_DETAILED_ITEMS ? MAX_ISSUES_PER_ITEM : 1);
     const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
@@ -81,7 +81,7 @@ export class ItemProblems {
   }
 
   delete({ kind, namespace, name }: ItemKey): void {
-    if (!this.#byItem.delete(`${namespace}/${name}`)) return;
+    if (!this.#byItem.delete(itemId({ kind, namespace, name }))) return;
     this.#logger?.info("Invalid resource was fixed or deleted", { kind, namespace, name });
     this.#onChange();
   }

@@ -1,19 +1,26 @@
 import { type BoundedQueue, type Clock, setOrDelete } from "@bulrush/base";
-import { type BudgetLedger, type Converter, type ItemKey, KeyTracker, type TrackedChange } from "@bulrush/convert";
+import {
+  type BudgetLedger,
+  type Converter,
+  itemId,
+  type ItemKey,
+  KeyTracker,
+  type TrackedChange,
+} from "@bulrush/convert";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { Result } from "./aggregator.ts";
 import { agentCost } from "./event-cost.ts";
 import { ItemProblems } from "./item-problems.ts";
-import { idOf } from "./kind-queue.ts";
 
+/** Lower costs are not recorded, which saves an entry for nearly every object. */
 const MIN_RECORDED_COST = 5000;
 
 interface KindOutputOptions {
   readonly convert: Converter;
   readonly ledger: BudgetLedger;
-  /** Sums the cost of what all outputs of the ledger emit, so that an event also pays for the objects that it displaces. */
+  /** The cost of the current event in all outputs of the ledger, so that it also pays for the objects that it displaces. */
   readonly emitted: { cost: number };
   /** Requests a list, to read an object that fits its budget again. */
   readonly relist: () => void;
@@ -76,23 +83,23 @@ export class KindOutput {
 
   /** Applies an item, and returns what the resulting updates cost an agent. */
   set(item: Item): number {
-    const before = this.#options.emitted.cost;
+    this.#options.emitted.cost = 0;
     this.#onChange(item, this.#tracker.set(item, item.revision));
-    return this.#options.emitted.cost - before;
+    return this.#options.emitted.cost;
   }
 
   /** Deletes an item, and returns a cost as `set` does. */
   delete(item: ItemKey, revision: string): number {
-    const before = this.#options.emitted.cost;
+    this.#options.emitted.cost = 0;
     this.problems.delete(item);
     this.#add(this.#tracker.delete(item, revision));
     this.#charge(item, 0);
-    return this.#options.emitted.cost - before;
+    return this.#options.emitted.cost;
   }
 
-  /** See {@link BudgetLedger.expectDeletion}. */
-  expectDeletion(item: ItemKey): void {
-    this.#options.ledger.expectDeletion(item);
+  /** See {@link BudgetLedger.supersede}. */
+  supersede(item: ItemKey): void {
+    this.#options.ledger.supersede(item);
   }
 
   /** Returns the paths of the v1 keys that an item has produced. */
@@ -139,13 +146,13 @@ export class KindOutput {
     const bytes = this.#tracker.takeEmittedBytes();
     this.#unqueuedBytes += bytes;
     this.#add(change.updates);
-    if (change.updates.length > 0) this.#charge(item, agentCost(change.admitted, bytes, this.#options.ledger));
+    if (change.updates.length > 0) this.#charge(item, agentCost(change.sent, bytes, this.#options.ledger));
   }
 
   /** Counts the cost of an item's new version, or that of the version that it replaces if that is higher. */
   #charge(item: ItemKey, cost: number): void {
     const { kind, namespace, name } = item;
-    const id = idOf(item);
+    const id = itemId(item);
     this.#options.emitted.cost += Math.max(cost, this.#costs.get(id)?.cost ?? 0);
     setOrDelete(this.#costs, id, cost < MIN_RECORDED_COST ? undefined : { kind, namespace, name, cost });
   }

@@ -275,18 +275,20 @@ test("a deletion is charged for the rules that it removes from agents, and for t
   }
 });
 
-test("a policy that exceeded the budget does not take effect while its deletion is held", async () => {
-  for (const isRecreated of [false, true]) {
+test("a policy that exceeded the budget does not take effect while its deletion or next version is held", async () => {
+  for (const action of ["delete", "recreate", "shrink"]) {
     const s = await start();
     const [small, large] = [manyRules("small", 2), manyRules("large", 9999)];
     for (const object of [small, large]) s.put(object);
     await s.advance(60_000);
     await s.exhaust();
-    for (const object of [small, large]) s.remove(object);
-    if (isRecreated) s.put(large);
+    s.remove(small);
+    if (action === "shrink") s.put(manyRules("large", 1));
+    else s.remove(large);
+    if (action === "recreate") s.put(large);
     await s.advance(60_000);
     const types = s.take().flatMap((line) => (/\blarge\b/.test(line) ? line.split(" ", 1) : []));
-    assert.deepEqual([...new Set(types)], [isRecreated ? "updated" : "deleted"]);
-    assert.deepEqual(s.streamed(), s.expected());
+    assert.deepEqual(types, [action === "delete" ? "deleted" : "updated"], action);
+    assert.deepEqual(s.streamed(), s.expected(), action);
   }
 });

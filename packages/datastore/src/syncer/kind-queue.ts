@@ -1,4 +1,4 @@
-import type { ItemKey } from "@bulrush/convert";
+import { itemId, type ItemKey } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
 import { eventCost, namespaceOf } from "./event-cost.ts";
@@ -10,8 +10,8 @@ interface Target {
   set(item: Item): number;
   /** Deletes an item, and returns a cost as `set` does. */
   delete(key: ItemKey, revision: string): number;
-  /** Announces a deletion, which may be held. */
-  expectDeletion(key: ItemKey): void;
+  /** Announces that an event of the item is being held. */
+  supersede(key: ItemKey): void;
   /** Passes on the updates of an event that was held. */
   flush(): void;
 }
@@ -54,11 +54,10 @@ export class KindQueue {
     const namespace = namespaceOf(key);
     const apply = (): number => eventCost(this.#target.delete(key, revision));
     if (namespace !== "" && this.#kind !== "WorkloadEndpoint") {
-      this.#target.expectDeletion(key);
       this.#queue.submit(namespace, apply, () => ({ ...this.#held(key, revision, 0, apply), isDeletion: true }));
       return;
     }
-    this.#claims.delete(idOf(key));
+    this.#claims.delete(itemId(key));
     this.#queue.discard(namespace, key);
     apply();
   }
@@ -80,7 +79,7 @@ export class KindQueue {
     const { node, interfaceName, ipNetworks, ipNATs } = (item.value?.spec ?? {}) as Partial<WorkloadEndpointSpec>;
     const lifetime = [uid, creationTimestamp, deletionTimestamp, annotations?.[UNCONFIRMED_ADDRESSES_ANNOTATION]];
     const claims = JSON.stringify([lifetime, node, interfaceName, ipNetworks, ipNATs]);
-    const id = idOf(item);
+    const id = itemId(item);
     if (this.#claims.get(id) === claims) return false;
     this.#claims.set(id, claims);
     return true;
@@ -98,6 +97,7 @@ export class KindQueue {
   }
 
   #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
+    this.#target.supersede(key);
     const release = (): number => {
       const cost = apply();
       this.#target.flush();
@@ -110,9 +110,4 @@ export class KindQueue {
   #apply(item: Item, storedBytes = 0): number {
     return eventCost(this.#target.set(item), item, storedBytes);
   }
-}
-
-/** Returns a string that identifies an item within its kind. */
-export function idOf({ namespace, name }: ItemKey): string {
-  return [namespace, name].join("/");
 }

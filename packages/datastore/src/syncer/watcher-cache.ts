@@ -140,7 +140,7 @@ export class WatcherCache {
     this.#queue = new KindQueue(kind, options.queue, {
       set: (item) => costOf((output) => output.set(item)),
       delete: (key, revision) => costOf((output) => output.delete(key, revision)),
-      expectDeletion: (key) => this.#outputs.forEach((output) => output.expectDeletion(key)),
+      supersede: (key) => this.#outputs.forEach((output) => output.supersede(key)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
   }
