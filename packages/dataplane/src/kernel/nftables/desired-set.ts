@@ -62,7 +62,7 @@ export class DesiredSet {
 
   /** Replaces all elements of the set. */
   replace(elements: Iterable<string>): void {
-    const desired = new Set(elements);
+    const desired: ReadonlySet<string> = elements instanceof Set ? elements : new Set(elements);
     for (const element of this.#elements) if (!desired.has(element)) this.delete(element);
     for (const element of desired) this.add(element);
   }

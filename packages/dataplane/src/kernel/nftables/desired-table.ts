@@ -181,6 +181,8 @@ export class DesiredTable {
       // Reuse a removed set that is still in the kernel, so that only its element changes are written.
       set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval, flags);
       assert(set.interval === interval, () => `Cannot change the interval flag of set ${name}`);
+      // Most removed sets are never reused, so they keep their elements until now.
+      set.replace([]);
       this.#sets.set(setKey(name), set);
       this.#dirty.add(setKey(name));
     }
@@ -208,7 +210,6 @@ export class DesiredTable {
   }
 
   removeSet(name: string): void {
-    this.#sets.get(setKey(name))?.replace([]);
     this.#sets.delete(setKey(name));
     this.#dirty.add(setKey(name));
   }

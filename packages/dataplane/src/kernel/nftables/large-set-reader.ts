@@ -58,7 +58,8 @@ export class LargeSetReader {
     let elements = 0;
     for (const [set, table] of this.#unchecked) {
       this.#unchecked.delete(set);
-      if (set.isApplied) yield [set, table];
+      if (!set.isApplied) continue;
+      yield [set, table];
       if ((elements += set.size) >= ELEMENTS_PER_STEP) return;
     }
   }

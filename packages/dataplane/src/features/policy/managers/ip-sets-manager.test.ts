@@ -48,6 +48,15 @@ describe("IpSetsManager", () => {
       assert.deepEqual(names(4), expected);
     });
 
+  it("keeps a member that returns to an emptied set while its removal is deferred", () => {
+    manager.onUpdate(ipSet(ID, "NET", "10.0.0.0/24"));
+    tables.get(4)?.set(netSetName(4, ID), ["ipv4_addr"], true).markApplied(true);
+    for (const members of [["10.0.0.1/32"], [], ["10.0.0.0/24"]]) manager.onUpdate(ipSet(ID, "NET", ...members));
+    manager.completeDeferredWork();
+    manager.completeDeferredWork();
+    assert.ok(has(4, netSetName(4, ID), "10.0.0.0/24"));
+  });
+
   it("fires onShapeChange only when the list of kernel sets changes", () => {
     manager.onUpdate(ipSet(ID, "NET", "10.0.0.1/32"));
     shapeChanges.length = 0;

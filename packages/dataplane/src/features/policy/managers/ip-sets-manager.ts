@@ -26,11 +26,8 @@ interface KernelSets {
   readonly net: ShardedSet | undefined;
 }
 
-/** An element and the kernel set that it belongs in. */
-interface SetEntry {
-  readonly element: string;
-  readonly set: ShardedSet;
-}
+/** Elements, by the kernel set that they belong in. */
+type Elements = ReadonlyMap<ShardedSet, readonly string[]>;
 
 interface IpSet {
   readonly type: IPSetType;
@@ -100,21 +97,15 @@ export class IpSetsManager implements Manager {
     if (existing !== undefined && existing.type !== type) this.remove(id);
     const set = this.#sets.get(id) ?? this.#create(id, type, canShard);
     this.#sets.set(id, set);
-    if (isEmpty(set)) {
-      this.#mutate(id, set, () => this.#fill(id, set, members));
-      return;
+    const additions = this.#resolve(id, set, members);
+    const removals = new Map<ShardedSet, string[]>();
+    for (const kernelSet of set.kernelSets.values().flatMap(listKernelSets)) {
+      if (kernelSet.size === 0) continue;
+      const desired = new Set(additions.get(kernelSet));
+      const obsolete = [...kernelSet.elements()].filter((element) => !desired.has(element));
+      if (obsolete.length > 0) removals.set(kernelSet, obsolete);
     }
-    const entries = this.#resolve(id, set, members);
-    const removals: SetEntry[] = [];
-    for (const kernelSets of set.kernelSets.values())
-      for (const kernelSet of listKernelSets(kernelSets)) {
-        if (kernelSet.size === 0) continue;
-        const desired = new Set<string>();
-        for (const entry of entries) if (entry.set === kernelSet) desired.add(entry.element);
-        for (const element of kernelSet.elements())
-          if (!desired.has(element)) removals.push({ set: kernelSet, element });
-      }
-    this.#updateElements(id, set, removals, entries);
+    this.#updateElements(id, set, removals, additions);
   }
 
   /** Removes an IP set. Unknown IDs are ignored. */
@@ -176,19 +167,9 @@ export class IpSetsManager implements Manager {
     return { type, kernelSets, lengths: new PrefixLengths() };
   }
 
-  /** Adds members to an empty IP set. This fast path needs no diff and has no deferred removals to consider. */
-  #fill(id: string, set: IpSet, members: readonly string[]): void {
-    const hosts = set.type === "IP_AND_PORT" ? undefined : set.kernelSets.get(4)?.main;
-    for (const member of members) {
-      const host = hosts === undefined ? undefined : parseIpv4Host(member);
-      if (host !== undefined) hosts?.add(host);
-      else for (const { element, set: kernelSet } of this.#resolve(id, set, [member])) kernelSet.add(element);
-    }
-  }
-
   /** Assigns each IP set member to its nftables set. Skips invalid members and members of a disabled IP family. */
-  #resolve(id: string, { kernelSets, lengths, type }: IpSet, members: readonly string[]): SetEntry[] {
-    const out: SetEntry[] = [];
+  #resolve(id: string, { kernelSets, lengths, type }: IpSet, members: readonly string[]): Elements {
+    const out = new Map<ShardedSet, string[]>();
     for (const member of members) {
       const parsed = parseMember(type, member);
       if (parsed === undefined) {
@@ -198,7 +179,10 @@ export class IpSetsManager implements Manager {
       const { main, net } = kernelSets.get(parsed.family) ?? {};
       const kernelSet = parsed.part === "net" ? net : main;
       if (parsed.part === "net") lengths.add(parsed.element);
-      if (kernelSet !== undefined) out.push({ element: parsed.element, set: kernelSet });
+      if (kernelSet === undefined) continue;
+      const elements = out.get(kernelSet);
+      if (elements === undefined) out.set(kernelSet, [parsed.element]);
+      else elements.push(parsed.element);
     }
     return out;
   }
@@ -211,20 +195,22 @@ export class IpSetsManager implements Manager {
   }
 
   /** Removes and adds elements of an IP set. A removal is deferred if an addition takes over some of its addresses. */
-  #updateElements(id: string, set: IpSet, removals: readonly SetEntry[], additions: readonly SetEntry[]): void {
+  #updateElements(id: string, set: IpSet, removals: Elements, additions: Elements): void {
     const nets = [...set.kernelSets.values()].flatMap(({ net }) => net ?? []);
-    const hasNets = (entries: readonly SetEntry[]): boolean => entries.some((entry) => nets.includes(entry.set));
-    const added = removals.length > 0 && (hasNets(removals) || hasNets(additions)) ? coverOf(additions) : undefined;
+    const canOverlap = removals.size > 0 && nets.some((net) => removals.has(net) || additions.has(net));
+    const added = canOverlap ? new OverlapCover([...additions.values()].flat()) : undefined;
     this.#mutate(id, set, () => {
-      for (const { element, set: kernelSet } of removals)
-        if (added?.overlaps(element) && kernelSet.shardOf(element).isApplied && kernelSet.has(element))
-          this.#deferredRemovals.defer(kernelSet, element);
-        else kernelSet.delete(element);
-      for (const { element, set: kernelSet } of additions) {
-        if (this.#deferredRemovals.isPending) this.#deferredRemovals.cancel(kernelSet, element);
-        kernelSet.add(element);
+      for (const [kernelSet, elements] of removals)
+        for (const element of elements)
+          if (added?.overlaps(element) && kernelSet.shardOf(element).isApplied && kernelSet.has(element))
+            this.#deferredRemovals.defer(kernelSet, element);
+          else kernelSet.delete(element);
+      for (const [kernelSet, elements] of additions) {
+        if (this.#deferredRemovals.isPending)
+          for (const element of elements) this.#deferredRemovals.cancel(kernelSet, element);
+        kernelSet.add(elements);
       }
-      for (const net of nets) this.#removeOverlapped(net, additions);
+      for (const net of nets) this.#removeOverlapped(net, additions.get(net) ?? []);
     });
   }
 
@@ -232,10 +218,10 @@ export class IpSetsManager implements Manager {
    * Stops deferring the removal of CIDRs that overlap a CIDR added to the same shard, because the kernel rejects
    * overlaps.
    */
-  #removeOverlapped(net: ShardedSet, additions: readonly SetEntry[]): void {
+  #removeOverlapped(net: ShardedSet, additions: readonly string[]): void {
     const deferred = Map.groupBy(this.#deferredRemovals.pendingElements(net), (element) => net.shardOf(element));
     for (const [shard, elements] of deferred) {
-      const added = coverOf(additions.filter(({ element, set }) => set === net && shard.has(element)));
+      const added = new OverlapCover(additions.filter((element) => shard.has(element)));
       for (const element of elements) {
         if (!added.overlaps(element)) continue;
         net.delete(element);
@@ -280,15 +266,6 @@ function selectsLocalNode(id: string, set: IpSet | undefined): boolean {
   return isNodeSet(id) && set?.kernelSets.get(4)?.main.has(LOCAL_NODE_ELEMENT) === true;
 }
 
-function isEmpty({ kernelSets }: IpSet): boolean {
-  for (const { main, net } of kernelSets.values()) if (main.size > 0 || (net?.size ?? 0) > 0) return false;
-  return true;
-}
-
 function listKernelSets({ main, net }: KernelSets): ShardedSet[] {
   return net === undefined ? [main] : [main, net];
-}
-
-function coverOf(entries: readonly SetEntry[]): OverlapCover {
-  return new OverlapCover(entries.map(({ element }) => element));
 }

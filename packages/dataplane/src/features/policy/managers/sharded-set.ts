@@ -56,10 +56,12 @@ export class ShardedSet {
     return this.shardOf(element).has(element);
   }
 
-  add(element: string): void {
-    this.shardOf(element).add(element);
-    if (this.#canShard && this.#shards.length === 1 && this.size > MAX_UNSHARDED_ELEMENTS)
+  /** Adds elements. If they make the set large, it is split first, so that they need not be moved. */
+  add(elements: readonly string[]): void {
+    const room = this.#canShard && this.#shards.length === 1 ? MAX_UNSHARDED_ELEMENTS - this.size : Infinity;
+    if (elements.length > room && elements.filter((element) => !this.has(element)).length > room)
       this.#moveTo(Array.from({ length: 1 << SHARD_BITS }, (_, i) => `${this.#name}-${i}`));
+    for (const element of elements) this.shardOf(element).add(element);
   }
 
   delete(element: string): void {

@@ -1,9 +1,17 @@
 import { must } from "@bulrush/base";
-import { type Family, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import {
+  type Cidr,
+  type Family,
+  formatAddress,
+  formatCidr,
+  isHostCidr,
+  maskCidr,
+  outermostCidrs,
+  parseCidr,
+} from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
 import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
 import { address, addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
-import { withoutOverlaps } from "../without-overlaps.ts";
 
 /**
  * Maximum number of CIDRs that are compared one by one. Longer lists use an nftables set, which costs the kernel more
@@ -30,35 +38,39 @@ export function anyOf(alternatives: readonly (readonly Statement[])[]): FieldMat
   return second === undefined ? { kind: "all", statements: only } : { kind: "any", alternatives };
 }
 
-function netsOfFamily(nets: readonly string[], family: Family): string[] {
-  const texts = new Set<string>();
+function netsOfFamily(nets: readonly string[], family: Family): Cidr[] {
+  const cidrs: Cidr[] = [];
   for (const net of nets) {
     const cidr = must(parseCidr(net), `a valid CIDR instead of "${net}"`);
-    if (cidr.family === family) texts.add(formatCidr(maskCidr(cidr)));
+    if (cidr.family === family) cidrs.push(maskCidr(cidr));
   }
+  return cidrs;
+}
+
+/** Returns the distinct CIDRs, or undefined if there are too many to compare one by one. */
+function inlineNets(nets: readonly Cidr[]): string[] | undefined {
+  const texts = new Set<string>();
+  for (const net of nets) if (texts.add(formatCidr(net)).size > MAX_INLINE_NETS) return undefined;
   return [...texts];
 }
 
-function lookUpNets(side: Side, op: "==" | "!=", nets: readonly string[], family: Family): FieldMatch {
-  const elements = withoutOverlaps(nets).map((net) => net.replace(family === 4 ? "/32" : "/128", ""));
-  const set = constantSet(
-    "cali-nets",
-    addressKey(family),
-    elements.some((net) => net.includes("/")),
-    elements,
-  );
+function lookUpNets(side: Side, op: "==" | "!=", nets: readonly Cidr[], family: Family): FieldMatch {
+  const disjoint = outermostCidrs(nets);
+  const elements = disjoint.map((net) => (isHostCidr(net) ? formatAddress(net) : formatCidr(net)));
+  const set = constantSet("cali-nets", addressKey(family), !disjoint.every(isHostCidr), elements);
   return { kind: "all", statements: [match(address(side, family), op, set)] };
 }
 
-const isCatchAll = (net: string): boolean => net.endsWith("/0");
+const isCatchAll = (net: Cidr): boolean => net.prefixLength === 0;
 
 /** Matches addresses in any of the CIDRs. A list that has only CIDRs of the other IP family matches nothing. */
 export function matchNets(side: Side, nets: readonly string[] | undefined, family: Family): FieldMatch {
   if (nets === undefined || nets.length === 0) return ALWAYS;
   const familyNets = netsOfFamily(nets, family);
   if (familyNets.some(isCatchAll)) return ALWAYS;
-  if (familyNets.length > MAX_INLINE_NETS) return lookUpNets(side, "==", familyNets, family);
-  return anyOf(familyNets.map((net) => [inNet(address(side, family), net)]));
+  const inline = inlineNets(familyNets);
+  if (inline === undefined) return lookUpNets(side, "==", familyNets, family);
+  return anyOf(inline.map((net) => [inNet(address(side, family), net)]));
 }
 
 /**
@@ -69,6 +81,7 @@ export function matchNoNets(side: Side, nets: readonly string[] | undefined, fam
   if (nets === undefined || nets.length === 0) return ALWAYS;
   const familyNets = netsOfFamily(nets, family);
   if (familyNets.length === 0 || familyNets.some(isCatchAll)) return NEVER;
-  if (familyNets.length > MAX_INLINE_NETS) return lookUpNets(side, "!=", familyNets, family);
-  return { kind: "all", statements: familyNets.map((net) => notInNet(address(side, family), net)) };
+  const inline = inlineNets(familyNets);
+  if (inline === undefined) return lookUpNets(side, "!=", familyNets, family);
+  return { kind: "all", statements: inline.map((net) => notInNet(address(side, family), net)) };
 }
