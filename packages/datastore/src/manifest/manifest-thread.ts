@@ -65,7 +65,8 @@ export class ManifestThread {
     const entry = import.meta.url.endsWith(".ts") ? "./manifest-worker.ts" : "./manifest-worker.js";
     const worker = new Worker(new URL(entry, import.meta.url), {
       name: "manifest",
-      resourceLimits: { maxOldGenerationSizeMb: this.#limits.maxHeapMiB },
+      // By default, parsing a series of files grows the young generation to more than 100 MB.
+      resourceLimits: { maxOldGenerationSizeMb: this.#limits.maxHeapMiB, maxYoungGenerationSizeMb: 24 },
     });
     const fail = (error: unknown): void => {
       if (this.#worker === worker) this.stop(`Cannot read the file: ${messageOf(error)}`);

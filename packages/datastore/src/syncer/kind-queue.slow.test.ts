@@ -6,6 +6,7 @@ import { type DatastoreKind, plainValue, type Resource, type Update, type Worklo
 import fc from "fast-check";
 import { type Item, LazyItemEvent } from "../api/driver.ts";
 import { errorEvent, harness } from "../testing/syncer-harness.ts";
+import { MAX_HELD_BYTES } from "./fair-queue.ts";
 
 /** The stored size of a policy that costs a whole burst. Its memory is never touched. */
 const HUGE = Buffer.allocUnsafe(2_000_000);
@@ -108,6 +109,24 @@ test("a syncer validates only the latest version of an object that it holds, and
   assert.equal(s.validations(), before + 1);
   assert.deepEqual(s.streamed(), s.expected());
   assert.equal(s.syncer.heldPaths().size, 0);
+});
+
+test("a syncer keeps holding objects that fit in the queue only compressed, and reads their original bytes", async () => {
+  const s = await start();
+  await s.exhaust();
+  const stored = Buffer.alloc(MAX_HELD_BYTES / 4, '"192.0.2.0/24",');
+  const reads: boolean[] = [];
+  for (let i = 0; i < 5; i++) {
+    const item = { ...must(toItem(policy("guest", `p${i}`, 0)), "an item"), revision: String(100 + i) };
+    const read = (bytes: Buffer): Item => (reads.push(bytes.equals(stored)), item);
+    s.driver.stream(item.kind).emit(new LazyItemEvent("modified", item.revision, { key: item, bytes: stored, read }));
+  }
+  await s.advance(0);
+  assert.equal(reads.length, 0);
+  await s.advance(5000);
+  assert.equal(reads.length, 1, "an object is charged for its original size");
+  await s.advance(60_000);
+  assert.deepEqual(reads, [true, true, true, true, true]);
 });
 
 test("a syncer holds a ServiceAccount and a pod's labels, but not a Namespace or a pod's addresses", async () => {
@@ -273,6 +292,15 @@ test("a deletion is charged for the rules that it removes from agents, and for t
     await s.advance(5000);
     assert.equal(s.syncer.backlogs().length, 1, object.metadata.name);
   }
+});
+
+test("a change is not charged for the change before it", async () => {
+  const s = await start();
+  s.put(manyRules("large", 5000));
+  await s.advance(60_000);
+  for (const name of ["a", "b"]) s.put(manyRules(name, 1));
+  await s.advance(0);
+  assert.deepEqual(s.syncer.backlogs(), []);
 });
 
 test("a policy that exceeded the budget does not take effect while its deletion or next version is held", async () => {

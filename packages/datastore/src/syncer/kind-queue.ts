@@ -1,8 +1,14 @@
+import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { itemId, type ItemKey } from "@bulrush/convert";
 import { type DatastoreKind, UNCONFIRMED_ADDRESSES_ANNOTATION, type WorkloadEndpointSpec } from "@bulrush/model";
 import type { EncodedItem, Item, ItemEvent } from "../api/driver.ts";
 import { eventCost, namespaceOf } from "./event-cost.ts";
 import type { FairQueue, HeldEvent } from "./fair-queue.ts";
+
+/** A larger object is held compressed, because events that do not fit in the queue escape its rate limit. */
+const MAX_PLAIN_BYTES = 64 * 1024;
+/** The most compression that the queue counts, which bounds the work that waits in it. */
+const MAX_COMPRESSION_RATIO = 8;
 
 /** The receiver of a kind's events. */
 interface Target {
@@ -92,8 +98,12 @@ export class KindQueue {
 
   /** Holds only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
   #heldEncoded({ key, bytes, read }: EncodedItem, revision: string): HeldEvent {
-    const copy = Buffer.from(new Uint8Array(bytes).buffer);
-    return this.#held(key, revision, copy.length, () => this.#apply(read(copy), copy.length));
+    const { length } = bytes;
+    const isLarge = length > MAX_PLAIN_BYTES;
+    const copy = Buffer.from(new Uint8Array(isLarge ? zstdCompressSync(bytes) : bytes).buffer);
+    return this.#held(key, revision, Math.max(copy.length, Math.ceil(length / MAX_COMPRESSION_RATIO)), () =>
+      this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), length),
+    );
   }
 
   #held(key: ItemKey, revision: string, bytes: number, apply: () => number): HeldEvent {
