@@ -26,13 +26,13 @@ export {
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
 export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
-export type { RollbackResource } from "./rollback/attach.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName, profileName } from "./kubernetes/profile.ts";
 export { singleRulePolicy } from "./kubernetes/single-rule-policy.ts";
 export { AddressOwnership, withOwnedAddresses } from "./ownership/address-ownership.ts";
 export { ADDRESS_CONFLICT } from "./ownership/conflicts.ts";
+export type { RollbackResource } from "./rollback/attach.ts";
 export {
   canRollBack,
   checkRollback,

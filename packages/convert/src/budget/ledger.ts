@@ -352,5 +352,9 @@ function unpack({ item, packed }: Entry): ConvertedItem {
   const json = packed.startsWith("z") ? inflateRawSync(Buffer.from(packed.slice(1), "latin1")).toString() : packed;
   const revive = (name: string, part: unknown): unknown =>
     name === "annotations" && Array.isArray(part) ? new Map(part as [string, string][]) : part;
-  return { ...item, value: JSON.parse(json, revive) as RollbackResource };
+  // A reviver makes parsing several times slower.
+  return {
+    ...item,
+    value: JSON.parse(json, json.includes('"annotations":[') ? revive : undefined) as RollbackResource,
+  };
 }

@@ -35,6 +35,8 @@ const MAPPED_PREFIX_LENGTH = 96;
  * them. Any other text is returned unchanged.
  */
 export function canonicalSpelling(text: string): string {
+  // Strictly valid IPv4 has only one spelling.
+  if (!text.includes(":") && parseCidr(text) !== undefined) return text;
   const [host = "", length, extra] = text.replaceAll(/(?<![\da-f])0+(?=[\da-f])/gi, "").split("/");
   const address = parseAddress(host);
   if (address === undefined || extra !== undefined) return text;
