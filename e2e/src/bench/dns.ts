@@ -6,7 +6,7 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { execa } from "execa";
-import { buildBundle } from "../harness/bundle.ts";
+import { labBundle, prepareLabBundle } from "../harness/bundle.ts";
 import {
   ALLOWED_PORT,
   DNS_SERVICE,
@@ -25,8 +25,6 @@ import { Connection } from "../scenarios/revocation/connection.ts";
 import { FIRST_PORTS, SERVER_PORTS, track } from "./conntrack/track.ts";
 import type { Bench } from "./row.ts";
 
-/** Passes the directory of the bundles to the process inside the lab. */
-const BUNDLE_VARIABLE = "BULRUSH_BENCH_BUNDLE";
 const SELECTED = "shop/client";
 const UNSELECTED = { name: "other/unselected", address: "10.65.0.30" } as const;
 const LOOKUPS_PER_SECOND = 500;
@@ -55,14 +53,14 @@ export const dnsBench: Bench = {
       if (process.getuid?.() !== 0)
         throw new Error("This benchmark needs root, because iptables sends a large ruleset");
       await corednsBinary();
-      process.env[BUNDLE_VARIABLE] = await buildBundle();
+      await prepareLabBundle();
       process.exitCode = await runInsideLab({ keepRoot: true });
       return;
     }
     prepareLab();
     labSignal().addEventListener("abort", () => process.exit(1));
     const print: Print = (row) => printRow({ bench: "dns", ...row });
-    const options = { bundle: process.env[BUNDLE_VARIABLE], env: { FELIX_TERMINATEDENIEDCONNECTIONS: "true" } };
+    const options = { bundle: labBundle(), env: { FELIX_TERMINATEDENIEDCONNECTIONS: "true" } };
     await DnsLab.use(options, async (dns) => {
       await measureLatency(dns, quick ? 1 : 5, print);
       await measureRestore(dns, quick ? 1 : 3, print);

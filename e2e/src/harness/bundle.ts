@@ -1,14 +1,27 @@
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { REPOSITORY } from "./paths.ts";
+
+const BUNDLE_VARIABLE = "BULRUSH_LAB_BUNDLE";
 
 /** Builds the programs as the images ship them, and returns the temporary directory that holds their `bin`. */
 export async function buildBundle(...flags: string[]): Promise<string> {
   const directory = tempDirectory();
   await execa(process.execPath, [join(REPOSITORY, "scripts/bundle.ts"), ...flags, directory]);
   return directory;
+}
+
+/** Builds the programs for a lab that this process starts later. */
+export async function prepareLabBundle(): Promise<void> {
+  process.env[BUNDLE_VARIABLE] = await buildBundle();
+}
+
+/** Inside a lab, returns the directory that {@link prepareLabBundle} has built. */
+export function labBundle(): string {
+  return must(process.env[BUNDLE_VARIABLE], BUNDLE_VARIABLE);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { NetNamespace } from "./lab/namespace.ts";
 import { REPOSITORY } from "./paths.ts";
 
@@ -49,7 +49,8 @@ export class Program {
     const launch = (): ChildProcess =>
       spawn("setpriv", ["--pdeathsig", "SIGKILL", executable, ...args], {
         stdio: ["ignore", log, log],
-        env: { PATH: process.env["PATH"], ...env },
+        // The launchers of a bundle look for Node.js in PATH.
+        env: { PATH: `${dirname(process.execPath)}:${process.env["PATH"]}`, ...env },
       });
     this.child = namespace === undefined ? launch() : namespace.run(launch);
     closeSync(log);

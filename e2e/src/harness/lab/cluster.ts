@@ -23,6 +23,8 @@ export interface ClusterOptions {
    * unset, Typha watches `manifestDir`.
    */
   readonly openStore?: () => Promise<LabStore>;
+  /** Runs Typha and the agents from this bundle instead of from source. */
+  readonly bundle?: string;
   /** Additional environment variables for Typha and for the agents. */
   readonly typhaEnv?: Readonly<Record<string, string>>;
   readonly agentEnv?: Readonly<Record<string, string>>;
@@ -81,6 +83,7 @@ export class LabCluster {
   startTypha(env: Readonly<Record<string, string>> = {}): void {
     this.#typha = Program.start({
       name: "bulrush-typha",
+      bundle: this.#options.bundle,
       logFile: join(this.#options.workDir, "typha.log"),
       env: {
         ...this.store.typhaEnv,
@@ -104,6 +107,7 @@ export class LabCluster {
     mkdirSync(stateDir, { recursive: true });
     const agent = Program.start({
       name: "bulrush-agent",
+      bundle: this.#options.bundle,
       namespace,
       logFile: join(this.#options.workDir, `agent-${host}.log`),
       env: {

@@ -3,6 +3,7 @@ import pMap from "p-map";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { maxOf, messageOf, must } from "@bulrush/base";
+import { labBundle } from "../../harness/bundle.ts";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { mismatches, probesFor } from "../../harness/lab/cells.ts";
@@ -50,12 +51,6 @@ const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
 /** Each of four writers pauses this long after a rewrite. A directory would otherwise take writes as fast as the CPU allows. */
 const REWRITE_PAUSE_MS = 20;
-/** The memory settings of the launchers in the images. */
-const LAUNCHER_ENV = {
-  NODE_OPTIONS: "--max-semi-space-size=8",
-  MALLOC_ARENA_MAX: "1",
-  MALLOC_MMAP_THRESHOLD_: "131072",
-};
 
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
@@ -87,8 +82,7 @@ export class Fixture {
     const cluster = await LabCluster.create({
       workDir,
       manifestDir,
-      typhaEnv: LAUNCHER_ENV,
-      agentEnv: LAUNCHER_ENV,
+      bundle: labBundle(),
       ...(mode !== "directory" && { openStore: () => KubernetesStore.start() }),
     });
     await using cleanup = new AsyncDisposableStack();

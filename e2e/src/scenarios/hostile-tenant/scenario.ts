@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { cpus } from "node:os";
 import { setTimeout } from "node:timers/promises";
+import { prepareLabBundle } from "../../harness/bundle.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { corednsBinary } from "../../harness/real-cluster/tools.ts";
 import { LimitError, type Scenario } from "../scenario.ts";
@@ -28,7 +29,7 @@ export const hostileTenant: Scenario = {
   summary:
     "Oversized and forged objects in one namespace crash nothing, open nothing and do not block other namespaces",
   needsKube: true,
-  prepare: corednsBinary,
+  prepare: () => Promise.all([corednsBinary(), prepareLabBundle()]),
   async run({ seed, quick, steps = quick ? 12 : 500, progress }) {
     const generated: KubeObject[] = [];
     /** The fields for which the API server accepts no generated value, such as enumerations. */
