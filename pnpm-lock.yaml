@@ -425,6 +425,10 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/ctl:
     dependencies:
@@ -616,6 +620,10 @@ importers:
       '@scure/base':
         specifier: 2.4.0
         version: 2.4.0
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/kube:
     dependencies:

@@ -10,6 +10,7 @@ import { test } from "node:test";
 import { felixParametersOf } from "@bulrush/config";
 import { type ConvertedItem, converterOf, convertResources, KeyTracker, toItem } from "@bulrush/convert";
 import { DATASTORE_KINDS, type Resource, validateResource, validateV1 } from "@bulrush/model";
+import { IS_LONG } from "@bulrush/testkit";
 import { withWriteDefaults } from "./api/write-defaults.ts";
 import { keyOf } from "./drivers/etcd/key-layout.ts";
 import { readItem } from "./drivers/etcd/read-item.ts";
@@ -19,7 +20,7 @@ import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
 import { parseManifest } from "./manifest/parse.ts";
 
 /** Long test runs use a random seed; the default run uses a fixed seed. */
-const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 30_000 } : { numRuns: 400, seed: 1 };
+const PARAMETERS = IS_LONG ? { numRuns: 30_000 } : { numRuns: 400, seed: 1 };
 
 const OBJECTS = JSON.parse(
   readFileSync(join(import.meta.dirname, "..", "testdata", "every-field.json"), "utf8"),

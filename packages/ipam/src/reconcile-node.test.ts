@@ -3,6 +3,7 @@ import { describe, test } from "node:test";
 import type { DatastoreErrorCode } from "@bulrush/datastore";
 import { type MemoryWriter, memoryWriter } from "@bulrush/datastore/testing";
 import { type Block, CALICO_V3, type NodeResource } from "@bulrush/model";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { emptyBlock, type Owner, withOwner } from "./block.ts";
 import { reconcileTunnelAddresses, type TunnelAddressOptions } from "./reconcile-node.ts";
@@ -336,7 +337,7 @@ test("assigns a distinct address to every device in one Node update", async () =
 });
 
 /** Long test runs use a random seed. Normal runs use a fixed seed. */
-const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 2000 } : { numRuns: 100, seed: 1 };
+const PARAMETERS = IS_LONG ? { numRuns: 2000 } : { numRuns: 100, seed: 1 };
 const MODES = fc.constantFrom("Always", "CrossSubnet", "Never");
 const STEP = fc.record({
   node: fc.constantFrom("n1", "n2", "n3"),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientMessage, Hello, KV, ServerMessage, Welcome } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
@@ -175,7 +176,6 @@ class ModelClient {
   }
 }
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 /** The number of distinct keys. */
 const PATHS = 64;
 /** The initial contents of the datastore. */

@@ -1,5 +1,11 @@
 import { assert, type Random, seededRandom } from "@bulrush/base";
 
+/** Seed of every random test, from BULRUSH_SEED (default 1). The test runner and the scenario runner print it. */
+export const SEED: number = Number(process.env["BULRUSH_SEED"] ?? 1);
+
+/** True under `npm run test:long`, in which random tests run many more iterations. */
+export const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
+
 let random: Random | undefined;
 
 /**

@@ -3,14 +3,12 @@ import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { ServerMessage } from "@bulrush/proto";
 import type { Update } from "@bulrush/model";
-import { ManualClock } from "@bulrush/testkit";
+import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import type { Breadcrumb } from "./cache/breadcrumb.ts";
 import { SnapshotCache } from "./cache/snapshot-cache.ts";
 import { FakeTransport } from "./testing/fake-transport.ts";
 import { memoryServer } from "./testing/memory-server.ts";
 import { testHello } from "./testing/websocket-client.ts";
-
-const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
 
 const yieldToEventLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

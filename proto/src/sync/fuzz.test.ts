@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { decodeMessage, encodeMessage } from "./codec.ts";
 import { ProtoError } from "./errors.ts";
@@ -8,7 +9,7 @@ import { type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import type { SyncMessage } from "./message.ts";
 
 const LIMITS: DecodeLimits = { ...SERVER_MESSAGE_LIMITS, from: "either" };
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 100_000 : 5_000;
+const RUNS = IS_LONG ? 100_000 : 5_000;
 /** The heap growth in bytes allowed while decoding the mutated frames. */
 const MAX_HEAP_GROWTH = 64 * 1024 * 1024;
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { IS_LONG } from "@bulrush/testkit";
 import { execa } from "execa";
 import { type Scenario, skipReason } from "../scenario.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -9,7 +10,7 @@ import { REPOSITORY } from "../../harness/paths.ts";
 export function scenarioTest(scenario: Scenario): void {
   void test(`${scenario.name}: ${scenario.summary}`, { skip: skipReason(scenario) }, async (context) => {
     const args = ["--conditions=bulrush-source", join(REPOSITORY, "e2e/src/scenarios/main.ts"), scenario.name];
-    if (process.env["BULRUSH_LONG_TESTS"] !== "1") args.push("--quick");
+    if (!IS_LONG) args.push("--quick");
     const { stdout } = await execa(process.execPath, args, { cancelSignal: context.signal });
     const result = stdout.split("\n").at(-1) ?? "";
     assert.partialDeepStrictEqual(JSON.parse(result), { scenario: scenario.name, passed: true });

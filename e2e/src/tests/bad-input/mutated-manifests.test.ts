@@ -8,6 +8,7 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { isObject, LAST_TIER, type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
 import { planLab } from "../../harness/lab/plan.ts";
@@ -15,7 +16,6 @@ import { loadSemanticsCases } from "../../harness/oracles/semantics-cases.ts";
 import { generateMutations } from "./mutate.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
-const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
 const SEED: number = IS_LONG ? Date.now() % 1_000_000 : 1;
 const TESTDATA: string = join(REPOSITORY, "e2e/testdata");
 

@@ -10,7 +10,7 @@ import { after, before, describe, test } from "node:test";
 import { formatDeadline } from "@bulrush/model";
 import { type SyncClient, tlsOptions } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
-import { freePorts, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
+import { freePorts, IS_LONG, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { parse, stringify } from "yaml";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
@@ -28,7 +28,6 @@ import { LightClient } from "../../load/light-client.ts";
 import { LoadRecord } from "../../load/load-record.ts";
 import { containerOf, DEPLOY, envOf, render } from "./chart.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const SIMULATED_NODES = IS_LONG ? 1000 : 50;
 const WAIT = { timeoutMs: 90_000, intervalMs: 100 };
 const CALICO = "crd.projectcalico.org/v1";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
 import { CALICO_CRD_V1, CALICO_V3, type FieldPath, formatPath, lookupKind } from "@bulrush/model";
-import { testRandom, waitFor } from "@bulrush/testkit";
+import { IS_LONG, testRandom, waitFor } from "@bulrush/testkit";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -13,7 +13,6 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { DEPLOY, MIGRATION, render } from "./chart.ts";
 import { fieldSamples } from "./field-samples.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const ACCEPTED = "accepted";
 
 /** Fields that the CRDs define but always reject. */

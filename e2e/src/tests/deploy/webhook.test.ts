@@ -7,7 +7,7 @@ import { systemClock } from "@bulrush/base";
 import { probeWebhook, runCli } from "@bulrush/ctl/testing";
 import { openTransport } from "@bulrush/kube";
 import { isObject, KINDS } from "@bulrush/model";
-import { freePorts, waitFor } from "@bulrush/testkit";
+import { freePorts, IS_LONG, waitFor } from "@bulrush/testkit";
 import type { V1ValidatingWebhook } from "@kubernetes/client-node";
 import { execa } from "execa";
 import fc from "fast-check";
@@ -182,7 +182,7 @@ describe("validating webhook", { skip: skipWithoutKube() }, () => {
           verdicts.add(allowed);
         },
       ),
-      { numRuns: process.env["BULRUSH_LONG_TESTS"] === "1" ? 5000 : 150 },
+      { numRuns: IS_LONG ? 5000 : 150 },
     );
     assert.equal(verdicts.size, 2);
   });

@@ -5,13 +5,12 @@ import { convertResources } from "@bulrush/convert";
 import { applyDefaults, type Resource, type ServiceResource } from "@bulrush/model";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow } from "@bulrush/proto/testing";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { Explainer, selectablePods, selectedSlices } from "@bulrush/verdict";
 import { replayChange } from "./change-replay.ts";
 import { Replayer } from "./replayer.ts";
 
-const CLUSTERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 2000 : 40;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const CLUSTERS = IS_LONG ? 2000 : 40;
 
 function object(kind: string, id: string, spec?: object, labels = {}): Resource {
   const [name = "", namespace] = id.split("/").reverse();

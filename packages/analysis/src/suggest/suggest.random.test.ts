@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
 import { parseManifest } from "@bulrush/datastore/manifests";
 import type { FlowPeer, RecordedFlow } from "@bulrush/proto/flows";
-import { Choices, testRandom } from "@bulrush/testkit";
+import { Choices, IS_LONG, testRandom } from "@bulrush/testkit";
 import { suggestPolicies } from "./suggest.ts";
 
 interface Selector {
@@ -112,7 +112,7 @@ test("after a rollout, a draft allows exactly the answered flows, and needs each
   const state = { resources: [], updates: convertResources([]).updates };
   const input = { namespace: "shop", kind: "kubernetes", fromMs: 0, state } as const;
   const works = ({ answered, decision }: RecordedFlow): boolean => answered > 0 && decision.verdict === "allow";
-  for (let round = 0; round < (process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20); round++) {
+  for (let round = 0; round < (IS_LONG ? 500 : 20); round++) {
     const flows = [...randomFlows(choose)].filter((flow) => endsOf(flow)[0].namespace === "shop");
     const { yaml, broken, problems } = suggestPolicies({ ...input, flows });
     assert.deepEqual([broken, problems], [[], []], yaml);

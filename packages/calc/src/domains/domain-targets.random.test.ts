@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { NAMESPACE_LABEL, type Resource, type WorkloadEndpoint } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { DEFAULT_CALC_CONFIG } from "../graph/config.ts";
 import { randomNode, randomPool } from "../testing/brute-force/random-address-plan.ts";
 import { randomWorkload } from "../testing/brute-force/random-endpoint.ts";
@@ -13,8 +13,7 @@ import type { Step } from "../testing/brute-force/sequence.ts";
 import { policy, workload } from "../testing/fixtures.ts";
 import { HOST, type KV } from "../testing/harness.ts";
 
-const SEQUENCES = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3000 : 30;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const SEQUENCES = IS_LONG ? 3000 : 30;
 
 /** These include an address of a pod and one of a node. */
 const ADDRESSES = ["10.96.0.1", "10.96.0.2", "fd01::1", "172.16.0.1", "10.0.0.1", "192.168.0.1"];

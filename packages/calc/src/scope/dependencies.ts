@@ -28,7 +28,7 @@ const NONE: readonly Dependency[] = [];
 
 /**
  * Lists what the calculation graph reads because of a key. Whenever the graph starts to read something new, add it here;
- * Typha's `scopes.property.slow.test.ts` compares the two.
+ * Typha's `scopes.property.test.ts` compares the two.
  */
 export class Dependencies {
   readonly #topicOf: (tag: string) => TopicSpec;

@@ -10,13 +10,14 @@ import {
   validateResource,
   validateV1,
 } from "@bulrush/model";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
 import { isNoWider, type Packet, type Endpoint, verdictOf } from "../testing/policy-oracle.ts";
 
 /** Long test runs use a random seed. Normal runs use a fixed seed. */
-const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 20_000 } : { numRuns: 500, seed: 1 };
+const PARAMETERS = IS_LONG ? { numRuns: 20_000 } : { numRuns: 500, seed: 1 };
 
 const V3 = "projectcalico.org/v3";
 

@@ -11,12 +11,12 @@ import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { convertResources } from "@bulrush/convert";
 import { planTable, Transaction } from "@bulrush/nftables";
 import { FakeNft } from "@bulrush/nftables/testing";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import { createSyncedGraph } from "../input/graph.ts";
 import { edgeCaseHost } from "../testing/edge-case-host.ts";
 import { EDGE_CASE_SETTINGS } from "../testing/edge-case-values.ts";
 
-const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 2000 : 60;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const ITERATIONS = IS_LONG ? 2000 : 60;
 
 function randomSettings(random: () => number): Map<string, string> {
   const settings = new Map<string, string>();

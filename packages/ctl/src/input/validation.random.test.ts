@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { validateManifests } from "./validation.ts";
 
 /** Long test runs use a random seed; short runs use a fixed seed. */
-const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 1500 } : { numRuns: 60, seed: 1 };
+const PARAMETERS = IS_LONG ? { numRuns: 1500 } : { numRuns: 60, seed: 1 };
 
 /** A fixture with one fully populated resource of each kind. */
 const FILE = join(import.meta.dirname, "..", "..", "..", "datastore", "testdata", "every-field.json");

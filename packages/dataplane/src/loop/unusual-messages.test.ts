@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import {
   clusterRoute,
@@ -181,7 +182,7 @@ describe("createDataplane() with fuzzed messages", () => {
       await dataplane.stop();
     };
     // Use a fixed seed unless long tests are enabled.
-    const parameters = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 2000 } : { numRuns: 60, seed: 1 };
+    const parameters = IS_LONG ? { numRuns: 2000 } : { numRuns: 60, seed: 1 };
     await fc.assert(fc.asyncProperty(messages, run), parameters);
   });
 });

@@ -4,13 +4,14 @@ import { setImmediate as turn } from "node:timers/promises";
 import { must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { settingUpdate } from "../testing/updates.ts";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
 import { hashPath } from "./trie.ts";
 
-const numRuns = process.env["BULRUSH_LONG_TESTS"] === "1" ? 20_000 : 200;
+const numRuns = IS_LONG ? 20_000 : 200;
 
 const CANDIDATES = Array.from({ length: 10_000 }, (_, i) => `k${i}`);
 const SAME_LEAF = CANDIDATES.filter((path) => hashPath(path) >> 20 === 7).slice(0, 4);

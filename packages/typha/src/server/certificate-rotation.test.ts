@@ -2,12 +2,11 @@ import assert from "node:assert/strict";
 import { appendFileSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ManualClock, tempDirectory } from "@bulrush/testkit";
+import { IS_LONG, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { type ListeningServer, serve } from "../testing/listening-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { certificateFile, clientTls, dial, type TestClient, testHello } from "../testing/websocket-client.ts";
 
-const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
 const STREAMS = IS_LONG ? 100 : 10;
 const SWAPS = IS_LONG ? 60 : 6;
 const NEW_CLIENTS = 3;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/testkit";
+import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
@@ -13,7 +13,7 @@ import { testHello } from "../testing/websocket-client.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { SyncEndpoint } from "./sync-endpoint.ts";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 100_000 : 1500;
+const RUNS = IS_LONG ? 100_000 : 1500;
 const MAX_HEAP_GROWTH = 96 * 1024 * 1024;
 
 /** An in-memory server socket that discards all writes. */

@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import type { SyncStatus } from "@bulrush/model";
 import type { Hello } from "@bulrush/proto";
-import { ManualClock } from "@bulrush/testkit";
+import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { testHello } from "../testing/websocket-client.ts";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 100;
+const RUNS = IS_LONG ? 10_000 : 100;
 /** Event loop turns after which the in-memory server has nothing left to do. */
 const SETTLE_TURNS = 100;
 

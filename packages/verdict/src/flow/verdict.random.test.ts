@@ -16,16 +16,14 @@ import {
 } from "@bulrush/calc/testing";
 import { type Address, formatAddress } from "@bulrush/ip";
 import { allNodeAddresses, type NodeResource, formatKey } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { SideVerdict } from "./flow.ts";
 import { randomFlow, type RandomFlow } from "../testing/random-flow.ts";
 import { evaluateNaively, type NaiveVerdict } from "../testing/verdict.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const CLUSTERS = IS_LONG ? 5_000 : 400;
 const FLOWS = 40;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 /** The verdict reasons and rule mismatch reasons that the random flows must cover. */
 const REASONS = [

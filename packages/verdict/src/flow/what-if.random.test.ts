@@ -4,14 +4,13 @@ import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { randomContents, type KV, update } from "@bulrush/calc/testing";
 import { formatKey, type Policy, type PolicyKey } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { randomFlow } from "../testing/random-flow.ts";
 import { Explainer } from "./explainer.ts";
 import type { Outcome, SideVerdict } from "./flow.ts";
 
-const CLUSTERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 2_000 : 100;
+const CLUSTERS = IS_LONG ? 2_000 : 100;
 const FLOWS = 20;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 /** Prefixes a policy name with its kind, so that only a staged policy and its enforced counterpart share a name. */
 function withUniqueName({ key, value }: KV): KV {

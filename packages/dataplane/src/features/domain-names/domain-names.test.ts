@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom, systemClock } from "@bulrush/base";
+import { SEED } from "@bulrush/testkit";
 import { type Answer, encode } from "dns-packet";
 import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { testConfig } from "../../testing/config.ts";
@@ -15,7 +16,6 @@ import { MessageStream } from "./message-stream.ts";
 import { QueueTable } from "./queue-table.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const QUESTION = { name: "api.example.com", type: "A" } as const;
 const QUERY = encode({ type: "query", id: 1, questions: [QUESTION] });
 const replyWith = (...answers: Answer[]): Buffer => encode({ type: "response", id: 1, questions: [QUESTION], answers });

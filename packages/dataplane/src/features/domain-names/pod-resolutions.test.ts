@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { DomainTarget } from "@bulrush/proto";
+import { SEED } from "@bulrush/testkit";
 import { MAX_ENTRIES, PodResolutions } from "./pod-resolutions.ts";
 import { Scope } from "./scope.ts";
 
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const POD = "10.0.0.1";
 const LISTS = [
   { id: "exact", patterns: ["a.test"] },

@@ -33,10 +33,9 @@ import {
   type WorkloadEndpoint,
 } from "@bulrush/model";
 import type { KV } from "@bulrush/proto";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 
-const SEQUENCES = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3000 : 150;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const SEQUENCES = IS_LONG ? 3000 : 150;
 const DEADLINE_MS = 1000;
 const BY_NAME = policy("by-name", { outbound_rules: [{ action: "allow", dst_domains: ["example.com"] }] });
 

@@ -13,6 +13,7 @@ import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
 import { Explainer, type FlowEnd } from "@bulrush/verdict";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import { createSyncedGraph } from "../input/graph.ts";
 import {
   ADDRESSES,
@@ -22,10 +23,8 @@ import {
   HOST_ENDPOINT_LAYOUTS,
 } from "../testing/random-host.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const ITERATIONS = IS_LONG ? 400 : 40;
 const FLOWS = 40;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 const SETTINGS = new Map([
   ["FailsafeInboundHostPorts", "none"],

@@ -8,10 +8,11 @@ import { test } from "node:test";
 import { convertResources, createWireValidator, formatProblem } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, type Policy, type Resource, type Update, validateEnvelope } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 
-const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 5000 } : { numRuns: 200, seed: 1 };
+const PARAMETERS = IS_LONG ? { numRuns: 5000 } : { numRuns: 200, seed: 1 };
 const OBJECTS = JSON.parse(
   readFileSync(new URL("../../../datastore/testdata/every-field.json", import.meta.url), "utf8"),
 ) as readonly Resource[];

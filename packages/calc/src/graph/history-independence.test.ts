@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatKey } from "@bulrush/model";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { anyKV, mixFields, type Step, steps } from "../testing/arbitraries.ts";
 import { freshState, HOST, type KV, GraphHarness, update } from "../testing/harness.ts";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 400;
+const RUNS = IS_LONG ? 10_000 : 400;
 
 const CONFIG = { vxlanEnabled: true };
 

@@ -4,13 +4,13 @@ import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
 import type { Resource, Update } from "@bulrush/model";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import { compareStates } from "./compare.ts";
 import type { FlowChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
-const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 10;
+const ITERATIONS = IS_LONG ? 500 : 10;
 const FLOWS = 400;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 const V3 = "projectcalico.org/v3";
 const PODS = ["a", "b", "c", "d", "e", "f"];

@@ -3,17 +3,14 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { formatKey, sameValue, validateV1, type Value } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { Coverage, FULL_COVERAGE } from "./coverage.ts";
 import { runSequence } from "./run-sequence.ts";
 import { randomSequence, type Sequence } from "./sequence.ts";
 import { setId } from "./sets.ts";
 import { shrink } from "./shrink.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const SEQUENCES = IS_LONG ? 10_000 : 200;
-/** Seed of the first sequence; later sequences use consecutive seeds. Set BULRUSH_SEED to replay a failure. */
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 test("the brute-force model produces known IP set IDs", () => {
   const ids = [

@@ -4,11 +4,10 @@ import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { Explainer, knownEnds, parseFlow } from "@bulrush/verdict";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 5_000 : 100;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const RUNS = IS_LONG ? 5_000 : 100;
 
 const APPS = ["web", "db", "job"];
 const OUTSIDE = "192.0.2.1";

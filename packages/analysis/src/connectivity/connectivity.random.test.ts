@@ -5,16 +5,15 @@ import { type KV, randomContents } from "@bulrush/calc/testing";
 import { containsAddress, parseCidr } from "@bulrush/ip";
 import { formatKey, PROTOCOL_NUMBERS, type Update } from "@bulrush/model";
 import type { PortRange } from "@bulrush/proto";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import type { Traffic } from "../classes/traffic-set.ts";
 import { Explainer, type Flow, type Packet, type ResolvedEnd, resolveFlow } from "@bulrush/verdict";
 import { randomFlow } from "@bulrush/verdict/testing";
 import { computeConnectivity } from "./compute-connectivity.ts";
 import type { Peer } from "./connectivity.ts";
 
-const CLUSTERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 3_000 : 150;
+const CLUSTERS = IS_LONG ? 3_000 : 150;
 const FLOWS = 150;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const FAILSAFE = {
   FailsafeInboundHostPorts: [{ protocol: "tcp", port: 9, net: "10.0.0.0/30" }],
   FailsafeOutboundHostPorts: [],

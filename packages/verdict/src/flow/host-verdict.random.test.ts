@@ -22,17 +22,15 @@ import {
 } from "@bulrush/model";
 import type { HostEndpointKey } from "@bulrush/model/testing";
 import type { WorkloadEndpointID } from "@bulrush/proto";
-import { Choices } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { Packet } from "../testing/packet.ts";
 import { hasStagePolicy, evaluateNaively, type NaiveVerdict, type Stage } from "../testing/verdict.ts";
 import { nodeSettings } from "./node-settings.ts";
 
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const CLUSTERS = IS_LONG ? 3_000 : 300;
 const FLOWS = 30;
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const NO_FAILSAFE = { ...nodeSettings(), FailsafeInboundHostPorts: [], FailsafeOutboundHostPorts: [] };
 
 /** Formats the verdict and steps of one host endpoint stage for comparison. */

@@ -7,13 +7,12 @@ import { withAssumedBackends } from "@bulrush/analysis/repository";
 import { seededRandom } from "@bulrush/base";
 import { convertResources, withOwnedAddresses } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { tempDirectory } from "@bulrush/testkit";
+import { IS_LONG, SEED, tempDirectory } from "@bulrush/testkit";
 import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 
-const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
-const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (process.env["BULRUSH_LONG_TESTS"] === "1" ? 3_000 : 120));
+const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (IS_LONG ? 3_000 : 120));
 const ADDRESSES = [
   "10.0.0.99",
   "10.9.9.9",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/testkit";
+import { IS_LONG, ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { seededRandom } from "@bulrush/base";
 import { forecastMoves } from "@bulrush/proto/admin";
@@ -18,8 +18,6 @@ const SETTINGS: BalancerSettings = {
 };
 
 const TYPES = ["felix", "bgp", "tunnel-ip-allocation", "node-status"];
-
-const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 
 interface Case {
   readonly servers: number;
