@@ -6,19 +6,24 @@ import { spec, type TestEvent } from "node:test/reporters";
  * Formats a test run with Node's spec reporter, followed by the skipped tests and the runner's totals.
  *
  * Sets `process.exitCode` to 1 if the run failed. Two cases that Node accepts also count as failures: a skip without a
- * reason, and one of `files` that exits with 0 before its tests have finished or that has no tests. With
- * `failOnSkip`, so does every skip.
+ * reason, and a file that exits with 0 before its tests have finished or that has no tests. With `failOnSkip`, so does
+ * every skip.
+ *
+ * @param plan The scripts that were started, each with the test files that it runs: only itself, or one suite per file.
  */
 export async function* report(
   events: AsyncIterable<TestEvent>,
-  files: readonly string[],
+  plan: ReadonlyMap<string, readonly string[]>,
   { failOnSkip }: { readonly failOnSkip: boolean },
 ): AsyncGenerator<string> {
-  const unfinished = new Set(files.map((file) => resolve(file)));
+  const unfinished = new Set([...plan.values()].flat().map((file) => resolve(file)));
   const skips: string[] = [];
   const problems: string[] = [];
   const totals: string[] = [];
+  const aborted: string[] = [];
   let succeeded = false;
+  /** Whether the current top-level suite has reported a test. A suite's result follows those of its tests. */
+  let hasTests = false;
 
   async function* inspect(): AsyncGenerator<TestEvent> {
     for await (const event of events) {
@@ -30,14 +35,18 @@ export async function* report(
       if (type === "test:summary") {
         if (data.file === undefined) succeeded = data.success;
         else unfinished.delete(resolve(data.file));
-      } else if (type === "test:fail" && files.includes(data.name)) {
-        // The Node.js test runner has already counted this test file as failed, so do not report it as unfinished too.
-        unfinished.delete(resolve(data.name));
+      } else if (type === "test:fail" && plan.has(data.name)) {
+        // Node.js has already counted this process as failed, so its files are not counted again.
+        for (const file of plan.get(data.name) ?? []) if (unfinished.delete(resolve(file))) aborted.push(`  ${file}\n`);
       } else if (type === "test:pass" && data.skip !== undefined) {
         const test = `${relative(".", data.file ?? ".")}: ${data.name}`;
         if (failOnSkip) problems.push(`${test}: skipped (${data.skip}), which this suite does not allow`);
         else if (typeof data.skip === "string" && data.skip !== "") skips.push(`  ${test}\n    ${data.skip}\n`);
         else problems.push(`${test}: skipped without a reason`);
+      }
+      if (type === "test:pass" || type === "test:fail") {
+        if (data.nesting === 0 && (hasTests || type === "test:fail")) unfinished.delete(resolve(data.name));
+        hasTests = data.nesting > 0;
       }
       yield event;
     }
@@ -48,6 +57,7 @@ export async function* report(
   if (!succeeded || problems.length > 0) process.exitCode = 1;
 
   if (skips.length > 0) yield `\nSkipped:\n${skips.join("")}`;
+  if (aborted.length > 0) yield `\nNot finished, because their process failed:\n${aborted.join("")}`;
   for (const problem of problems) yield `\n✖ ${problem}\n`;
   yield "\n";
   for (const line of totals)

@@ -1,16 +1,18 @@
 /**
  * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm|boot] [--long] [--concurrency N]
- * [PATTERN...]
+ * [--changed [--base COMMIT]] [PATTERN...]
  *
- * Test files are found below the working directory. A pattern selects the files whose path contains it.
+ * Test files are found below the working directory. A pattern selects the files whose path contains it, and
+ * `--changed` those that a change since COMMIT can affect.
  */
-import { globSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { globSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { parseArgs } from "node:util";
 import { report } from "./test-reporter.ts";
+import { affectedTests, changedFiles, packageOf } from "./test-selection.ts";
 
 const isUnit = (file: string): boolean =>
   file === "e2e/src/tests/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
@@ -20,6 +22,9 @@ const runsInVm = (file: string): boolean => file.endsWith(".vm.test.ts");
 /** These files boot a guest of their own. */
 const bootsVm = (file: string): boolean => file.endsWith(".boot.test.ts");
 const needsVm = (file: string): boolean => runsInVm(file) || bootsVm(file);
+
+/** A kernel test replaces its process to enter namespaces, and so may a test of another suite. */
+const sharesProcess = (file: string): boolean => isUnit(file) && !needsVm(file) && !file.endsWith(".kernel.test.ts");
 
 /** Kernel tests that skip on a kernel without WireGuard, flowtables or VRFs. The vm suite runs them too. */
 const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-offload|flow-paths|open-nft-connection)\.kernel\.test\.ts$/;
@@ -56,16 +61,59 @@ const { values, positionals: patterns } = parseArgs({
     suite: { type: "string", default: "unit" },
     long: { type: "boolean", default: false },
     concurrency: { type: "string" },
+    changed: { type: "boolean", default: false },
+    base: { type: "string" },
   },
 });
 const suite =
   SUITES.get(values.suite) ?? usageError(`Unknown suite '${values.suite}'; expected unit, e2e, all, vm or boot`);
 const concurrency = Number(values.concurrency ?? suite.filesPerCore * Math.min(availableParallelism(), 4));
 if (!Number.isInteger(concurrency) || concurrency < 1) usageError("--concurrency must be a positive integer");
-const files = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/**/*.test.ts"])
-  .filter((file) => suite.includes(file) && (patterns.length === 0 || patterns.some((part) => file.includes(part))))
+if (values.base !== undefined && !values.changed) usageError("--base needs --changed");
+
+const matching = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/**/*.test.ts"])
+  .filter((file) => patterns.length === 0 || patterns.some((part) => file.includes(part)))
   .sort();
-if (files.length === 0) usageError(`No test file of the ${values.suite} suite matches ${patterns.join(", ")}`);
+const selected = values.changed ? await selectChanged(matching) : matching;
+const files = selected.filter(suite.includes);
+const others = selected.filter((file) => !suite.includes(file));
+if (others.length > 0 && (values.changed || patterns.length > 0)) {
+  const shown = others.slice(0, 5).map((file) => `  ${file}\n`);
+  if (others.length > shown.length) shown.push(`  and ${others.length - shown.length} more\n`);
+  process.stdout.write(`Selected, but not in the ${values.suite} suite (see CONTRIBUTING.md):\n${shown.join("")}`);
+}
+if (files.length === 0) {
+  if (!values.changed) usageError(`No test file of the ${values.suite} suite matches ${patterns.join(", ")}`);
+  process.stdout.write(`The change affects no test file of the ${values.suite} suite\n`);
+  process.exit(0);
+}
+
+async function selectChanged(tests: readonly string[]): Promise<string[]> {
+  try {
+    return await affectedTests(tests, changedFiles(values.base));
+  } catch (error) {
+    return usageError(`Cannot select the tests of the change: ${(error as Error).message}`);
+  }
+}
+
+/**
+ * Returns the scripts to start, each with the test files that it runs. Loading modules costs more than most tests, so
+ * the files of a package share one process. The largest packages come first, so that none runs alone at the end.
+ */
+function planProcesses(): Map<string, readonly string[]> {
+  const directory = mkdtempSync(join(tmpdir(), "bulrush-tests-"));
+  process.on("exit", () => rmSync(directory, { recursive: true }));
+  const plan = new Map<string, readonly string[]>();
+  const groups = [...Map.groupBy(files.filter(sharesProcess), packageOf)];
+  for (const [name, members] of groups.toSorted(([, a], [, b]) => b.length - a.length)) {
+    const script = join(directory, `${name.replace("/", "-")}.mjs`);
+    const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
+    writeFileSync(script, `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`);
+    plan.set(script, members);
+  }
+  for (const file of files) if (!sharesProcess(file)) plan.set(file, [file]);
+  return plan;
+}
 
 if (values.long) process.env["BULRUSH_LONG_TESTS"] = "1";
 process.env["BULRUSH_SEED"] ??= "1";
@@ -82,8 +130,9 @@ process.stdout.write(
   `Running ${files.length} test files, ${concurrency} at a time, with BULRUSH_SEED=${process.env["BULRUSH_SEED"]}\n`,
 );
 const isVm = values.suite === "vm";
+const plan = planProcesses();
 const events = run({
-  files,
+  files: [...plan.keys()],
   concurrency,
   signal: interrupt.signal,
   execArgv: [
@@ -92,4 +141,4 @@ const events = run({
     ...(isVm ? [`--test-skip-pattern=${MISSING_KERNEL_FEATURE}`] : []),
   ],
 });
-await pipeline(report(events, files, { failOnSkip: isVm || values.suite === "boot" }), process.stdout);
+await pipeline(report(events, plan, { failOnSkip: isVm || values.suite === "boot" }), process.stdout);

@@ -337,7 +337,7 @@ test("assigns a distinct address to every device in one Node update", async () =
 });
 
 /** Long test runs use a random seed. Normal runs use a fixed seed. */
-const PARAMETERS = IS_LONG ? { numRuns: 2000 } : { numRuns: 100, seed: 1 };
+const PARAMETERS = { numRuns: IS_LONG ? 2000 : 100 };
 const MODES = fc.constantFrom("Always", "CrossSubnet", "Never");
 const STEP = fc.record({
   node: fc.constantFrom("n1", "n2", "n3"),

@@ -11,7 +11,7 @@ export {
   skipWithoutDscp,
   skipWithoutNamespaces,
 } from "./namespaces.ts";
-export { Choices, IS_LONG, SEED, testRandom } from "./random.ts";
+export { Choices, IS_LONG, restartTestRandom, SEED, testRandom } from "./random.ts";
 export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
 export { gobStructDefinition } from "./gob.ts";
 export { runReadme } from "./run-readme.ts";

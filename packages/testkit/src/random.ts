@@ -9,12 +9,17 @@ export const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
 let random: Random | undefined;
 
 /**
- * Replaces `Math.random` in tests and harnesses: one sequence per process, seeded on first use from BULRUSH_SEED
- * (default 1). The test runner and the scenario runner print the seed.
+ * Replaces `Math.random` in tests and harnesses: one sequence per test file or process, seeded on first use from
+ * BULRUSH_SEED (default 1). The test runner and the scenario runner print the seed.
  */
 export function testRandom(): number {
   random ??= seededRandom(Number(process.env["BULRUSH_SEED"] ?? 1));
   return random();
+}
+
+/** Starts the sequence of {@link testRandom} again. The test runner calls it before each file. */
+export function restartTestRandom(): void {
+  random = undefined;
 }
 
 /** Draws values from a random source. The same seed produces the same sequence of choices. */

@@ -17,7 +17,7 @@ import { convertResources } from "../store/convert-resources.ts";
 import { isNoWider, type Packet, type Endpoint, verdictOf } from "../testing/policy-oracle.ts";
 
 /** Long test runs use a random seed. Normal runs use a fixed seed. */
-const PARAMETERS = IS_LONG ? { numRuns: 20_000 } : { numRuns: 500, seed: 1 };
+const PARAMETERS = { numRuns: IS_LONG ? 20_000 : 500 };
 
 const V3 = "projectcalico.org/v3";
 

@@ -10,7 +10,7 @@ import fc from "fast-check";
 import { validateManifests } from "./validation.ts";
 
 /** Long test runs use a random seed; short runs use a fixed seed. */
-const PARAMETERS = IS_LONG ? { numRuns: 1500 } : { numRuns: 60, seed: 1 };
+const PARAMETERS = { numRuns: IS_LONG ? 1500 : 60 };
 
 /** A fixture with one fully populated resource of each kind. */
 const FILE = join(import.meta.dirname, "..", "..", "..", "datastore", "testdata", "every-field.json");

@@ -182,7 +182,7 @@ describe("createDataplane() with fuzzed messages", () => {
       await dataplane.stop();
     };
     // Use a fixed seed unless long tests are enabled.
-    const parameters = IS_LONG ? { numRuns: 2000 } : { numRuns: 60, seed: 1 };
+    const parameters = { numRuns: IS_LONG ? 2000 : 60 };
     await fc.assert(fc.asyncProperty(messages, run), parameters);
   });
 });

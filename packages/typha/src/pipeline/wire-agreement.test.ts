@@ -12,7 +12,7 @@ import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 
-const PARAMETERS = IS_LONG ? { numRuns: 5000 } : { numRuns: 200, seed: 1 };
+const PARAMETERS = { numRuns: IS_LONG ? 5000 : 200 };
 const OBJECTS = JSON.parse(
   readFileSync(new URL("../../../datastore/testdata/every-field.json", import.meta.url), "utf8"),
 ) as readonly Resource[];

@@ -1,0 +1,26 @@
+import { describe, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { restartTestRandom, SEED } from "@bulrush/testkit";
+import fc from "fast-check";
+
+/**
+ * Runs test files one after the other in this process, so that they load their modules only once. Each file becomes a
+ * suite with the file's path as its name, which also confines the file's hooks to its own tests.
+ *
+ * @param files Paths relative to the working directory.
+ */
+export async function runTestFiles(files: readonly string[]): Promise<void> {
+  fc.configureGlobal({ seed: SEED });
+  for (const file of files) {
+    // A seed must replay a file's failure also when the file runs alone.
+    restartTestRandom();
+    await describe(file, async () => {
+      try {
+        await import(pathToFileURL(file).href);
+      } catch (error) {
+        // The totals count only tests, so a failed suite would end the run with "fail 0".
+        void test("loads", () => Promise.reject(error));
+      }
+    });
+  }
+}
