@@ -36,8 +36,10 @@ export type {
 export { isNodeSet, LOCAL_NODE_EXEMPT_PORT, LOCAL_NODE_MEMBER, NODE_SET_PREFIX } from "./dataplane/node-set.ts";
 export type {
   DataplaneRule,
+  DisplayFields,
   IcmpMatch,
   IPVersion,
+  OnEachSide,
   PortRange,
   RuleProtocol,
   ServiceAccountMatch,

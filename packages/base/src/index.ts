@@ -8,6 +8,7 @@ export { type CancelTimer, type Clock, sleep, systemClock } from "./clock.ts";
 export { CodedError, type CodedErrorOptions, hasCode, ignoreMissing, messageOf } from "./coded-error.ts";
 export { compareStrings } from "./compare.ts";
 export { parseDurationNs } from "./duration.ts";
+export type { Exhaustive } from "./exhaustive.ts";
 export { formatList } from "./format-list.ts";
 export { joinHostPort } from "./join-host-port.ts";
 export { nearestName } from "./nearest-name.ts";

@@ -159,13 +159,13 @@ export {
 export type { NodeAddressSpec, NodeBgpSpec, NodeResource, NodeSpec } from "./v3/node.ts";
 export { BUILT_IN_TIERS, calicoPolicyTypes, kubernetesPolicyTypes } from "./v3/policy-defaults.ts";
 export type {
+  CalicoPolicySpec,
   GlobalNetworkPolicyResource,
   GlobalNetworkPolicySpec,
   NetworkPolicyResource,
   NetworkSetSpec,
   ProfileResource,
   ProfileSpec,
-  StagedFields,
   TierSpec,
 } from "./v3/policy.ts";
 export type { Resource, ResourceMetadata, ResourceOf, StringMap } from "./v3/resource.ts";

@@ -77,6 +77,12 @@ export interface DataplaneRule {
   readonly rule_id: string;
 }
 
+/** For `Exhaustive`: the fields of a rule that no packet is matched against. */
+export type DisplayFields = `original_*, ${"src" | "dst"}_service_account_match.*, http_match.*, metadata.*, rule_id`;
+
+/** For `Exhaustive`: the positive and the negated form of a condition, for the source and for the destination. */
+export type OnEachSide<Field extends string> = `${"" | "not_"}${"src" | "dst"}_${Field}`;
+
 /** A rule's ServiceAccount match as the user wrote it, for display only. IP sets implement the match. */
 export interface ServiceAccountMatch {
   readonly selector: string;

@@ -1,6 +1,7 @@
+import type { Exhaustive } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { type Address, type Cidr, containsAddress, parseCidr } from "@bulrush/ip";
-import type { DataplaneRule, PortRange, RuleProtocol } from "@bulrush/proto";
+import type { DataplaneRule, DisplayFields, OnEachSide, PortRange, RuleProtocol } from "@bulrush/proto";
 import { protocolNumber } from "@bulrush/verdict";
 import { ALL_VALUES, splitRanges, type Traffic } from "./traffic-set.ts";
 
@@ -13,6 +14,18 @@ const SET_FIELDS = {
   destination: ["dst_named_port_ip_set_ids", "not_dst_named_port_ip_set_ids", "dst_ip_port_set_ids"],
   source: ["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"],
 } as const;
+
+/** A condition that divides neither traffic nor endpoints into classes would hide a change from `diff`. */
+type ClassifiedRule = Exhaustive<
+  DataplaneRule,
+  | `${"" | "not_"}${"protocol.name" | "protocol.number" | "icmp.type" | "icmp.code"}`
+  | "dst_ip_port_set_ids"
+  | OnEachSide<"ports.first" | "ports.last" | "named_port_ip_set_ids">
+  // These depend on the ends of a flow, not on its traffic. See `AddressTraits` and `Distinctions`.
+  | OnEachSide<"net" | "ip_set_ids">
+  | "action, ip_version, dst_domains"
+  | DisplayFields
+>;
 
 /** A member of an IP set of addresses and ports. */
 interface PortMember {
@@ -39,7 +52,7 @@ export class TrafficClassifier {
    *
    * @param destinations If set, the classes hold only for traffic to these addresses, whose named ports are used.
    */
-  classify(rules: readonly DataplaneRule[], destinations?: readonly Address[]): readonly Traffic[] {
+  classify(rules: readonly ClassifiedRule[], destinations?: readonly Address[]): readonly Traffic[] {
     return [
       ...PORT_PROTOCOLS.flatMap((protocol) => this.#portClasses(rules, protocol, destinations)),
       ...icmpClasses(rules),

@@ -1,8 +1,17 @@
-import type { DataplaneRule } from "@bulrush/proto";
+import type { Exhaustive } from "@bulrush/base";
+import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
 import type { Trait } from "../classes/address-traits.ts";
 
 /** The source or the destination, as rule fields name them. */
 export type Role = "src" | "dst";
+
+/** A new condition on addresses must also be in `netsOf` or `ipSetsOfRule`. */
+type Rule = Exhaustive<
+  DataplaneRule,
+  | "action, ip_version, protocol.*, not_protocol.*, icmp.*, not_icmp.*, dst_domains, dst_ip_port_set_ids"
+  | OnEachSide<"net" | "ports.*" | "ip_set_ids" | "named_port_ip_set_ids">
+  | DisplayFields
+>;
 
 /** The IP sets and networks by which rules distinguish source or destination addresses. */
 export class Distinctions {
@@ -12,7 +21,7 @@ export class Distinctions {
   /** For each CIDR, the lists of networks that contain it. A rule cannot tell the CIDRs of one list apart. */
   readonly #lists = new Map<string, number[]>();
 
-  constructor(rules: readonly DataplaneRule[], role: Role) {
+  constructor(rules: readonly Rule[], role: Role) {
     const sets = rules.flatMap((rule) => [
       ...(rule[`${role}_ip_set_ids`] ?? []),
       ...(rule[`not_${role}_ip_set_ids`] ?? []),

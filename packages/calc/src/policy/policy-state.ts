@@ -1,3 +1,4 @@
+import type { Exhaustive } from "@bulrush/base";
 import {
   type HostEndpoint,
   type Key,
@@ -124,6 +125,13 @@ export class PolicyState {
 
 const NO_SETS: readonly IpSetSpec[] = [];
 
+/** A field that the graph reads must be compared by `samePlacement` or `sameContent`, or a change to it is not sent. */
+type ComparedPolicy = Exhaustive<
+  Policy,
+  | "tier, order, types, untracked, pre_dnat, apply_on_forward, namespace, performance_hints, annotations"
+  | "inbound_rules.*, outbound_rules.*, selector, staged_action, rollback.*"
+>;
+
 /** Returns true if two versions of a policy have the same position in an endpoint's policy lists. */
 export function samePlacement(a: Policy, b: Policy): boolean {
   return (
@@ -137,7 +145,7 @@ export function samePlacement(a: Policy, b: Policy): boolean {
 }
 
 /** Returns true if two versions of a policy produce the same dataplane message, ignoring the selector. */
-export function sameContent(a: Policy, b: Policy): boolean {
+export function sameContent(a: ComparedPolicy, b: ComparedPolicy): boolean {
   return (
     a === b ||
     (a.tier === b.tier &&

@@ -1,5 +1,12 @@
-import { compareStrings } from "@bulrush/base";
-import type { DataplaneRule, IcmpMatch, PortRange, RuleProtocol, ServiceAccountMatch } from "@bulrush/proto";
+import { compareStrings, type Exhaustive } from "@bulrush/base";
+import type {
+  DataplaneRule,
+  IcmpMatch,
+  OnEachSide,
+  PortRange,
+  RuleProtocol,
+  ServiceAccountMatch,
+} from "@bulrush/proto";
 // Use the minimal protobufjs build. The full build generates code at run time, which the web console's
 // Content-Security-Policy forbids.
 import protobuf from "protobufjs/minimal.js";
@@ -10,14 +17,21 @@ interface Message {
 }
 type Value = number | string | Message | undefined;
 
+type EncodedRule = Exhaustive<
+  Omit<DataplaneRule, "rule_id">,
+  | "action, ip_version, dst_domains, dst_ip_port_set_ids"
+  | `${"" | "not_"}${"protocol.name" | "protocol.number" | "icmp.type" | "icmp.code"}`
+  | OnEachSide<"net" | "ports.first" | "ports.last" | "ip_set_ids" | "named_port_ip_set_ids">
+  | `original_${"src" | "dst"}_${"selector" | "namespace_selector" | "service" | "service_namespace"}`
+  | `${"src" | "dst"}_service_account_match.${"selector" | "names"}`
+  | "original_not_src_selector, original_not_dst_selector, http_match.methods, http_match.paths.*, metadata.annotations"
+>;
+
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
 /** Appends a rule as Felix's `Rule` message (felixbackend.proto) and returns a view of the writer's bytes. */
-export function encodeRule(
-  rule: Omit<DataplaneRule, "rule_id">,
-  writer: protobuf.Writer = protobuf.Writer.create(),
-): Uint8Array {
+export function encodeRule(rule: EncodedRule, writer: protobuf.Writer = protobuf.Writer.create()): Uint8Array {
   const { http_match: http, metadata } = rule;
   const paths = http?.paths.map((path): Message => ("exact" in path ? { 1: path.exact } : { 2: path.prefix }));
   writeField(writer, 1, rule.action);

@@ -1,3 +1,4 @@
+import type { Exhaustive } from "@bulrush/base";
 import type { Port, Protocol, Rule } from "@bulrush/model";
 import type { DataplaneRule, IcmpMatch, IPVersion, PortRange, RuleProtocol } from "@bulrush/proto";
 import {
@@ -15,6 +16,16 @@ import type { SpecCache } from "./spec-cache.ts";
  * longer list uses one combined IP set.
  */
 const MAX_SEPARATE_NAMES = 4;
+
+/** The dataplane has one log prefix, which is a setting, so `log_prefix` is dropped. */
+type InputRule = Exhaustive<
+  Rule,
+  | `${"" | "!"}${"protocol" | "icmp_type" | "icmp_code"}`
+  | `${"" | "!"}${"src" | "dst"}_${"net" | "nets" | "selector" | "ports"}`
+  | "action, ip_version, src_service, src_service_ns, dst_service, dst_service_ns, dst_domains, dst_node_selector"
+  | `orig_${"src" | "dst"}_${"selector" | "namespace_selector" | "service_acct_names" | "service_acct_selector"}`
+  | "orig_not_src_selector, orig_not_dst_selector, http.methods, http.paths.*, metadata.annotations, log_prefix"
+>;
 
 /** A mutable dataplane rule under construction. */
 type Draft = { -readonly [K in keyof Omit<DataplaneRule, "rule_id">]: DataplaneRule[K] };
@@ -35,7 +46,7 @@ export interface ScannedRule {
  * @param localSide The side that is this host's endpoint, if any. Its positive sets in an allow rule leave out the
  * workloads of other hosts. Other sets stay complete, so that nothing opens if a pod routes such a workload's traffic.
  */
-export function scanRule(rule: Rule, cache: SpecCache, localSide?: "src" | "dst"): ScannedRule {
+export function scanRule(rule: InputRule, cache: SpecCache, localSide?: "src" | "dst"): ScannedRule {
   const sets: IpSetSpec[] = [];
   const draft: Draft = { action: actionOf(rule), ip_version: ipVersionOf(rule) };
   if (rule.protocol !== undefined) draft.protocol = ruleProtocol(rule.protocol);

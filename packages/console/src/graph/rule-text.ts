@@ -1,5 +1,14 @@
+import type { Exhaustive } from "@bulrush/base";
 import { NAMESPACE_LABEL_PREFIX, type Port, type Rule, SERVICE_ACCOUNT_LABEL_PREFIX } from "@bulrush/model";
 import { podsText } from "@bulrush/verdict";
+
+type FormattedRule = Exhaustive<
+  Rule,
+  | `${"" | "!"}${"protocol" | "icmp_type" | "icmp_code"}`
+  | `${"" | "!"}${"src" | "dst"}_${"net" | "nets" | "selector" | "ports"}`
+  | "action, ip_version, src_service, src_service_ns, dst_service, dst_service_ns, dst_domains, dst_node_selector"
+  | "http.methods, http.paths.exact, http.paths.prefix, orig_*, metadata.*, log_prefix"
+>;
 
 /** A quoted value, a label or a keyword. */
 const SELECTOR_WORD = /"[^"]*"|'[^']*'|[\w./-]+/g;
@@ -18,7 +27,7 @@ export function formatSelector(selector = "", isKubernetes = false): string {
 }
 
 /** Formats a policy rule as one line, such as `allow tcp from app == 'web' to ports 80, 443`. */
-export function formatRule(rule: Rule, isKubernetes = false): string {
+export function formatRule(rule: FormattedRule, isKubernetes = false): string {
   const action = rule.action === undefined || rule.action === "" ? "allow" : rule.action;
   const parts: string[] = [action === "next-tier" ? "pass" : action];
   if (rule.ip_version !== undefined) parts.push(`IPv${rule.ip_version}`);

@@ -1,5 +1,6 @@
 /** The budget of a namespace, and how its policies and NetworkSets are counted. See docs/reference/budgets.md. */
 import { hash } from "node:crypto";
+import type { Exhaustive } from "@bulrush/base";
 import {
   type DatastoreKind,
   type EntityRule,
@@ -34,6 +35,12 @@ export type Charge = Readonly<Record<Exclude<Count, "sets">, number>> & {
   /** The number of rules that change if the domain names of a NetworkSet do, at most. It has no limit. */
   readonly setSelectors: number;
 };
+
+/** The conditions that can need kernel sets or more than one kernel rule. */
+type ChargedSide = Exhaustive<
+  EntityRule,
+  "selector, notSelector, namespaceSelector, serviceAccounts.*, services.*, nets, notNets, ports, notPorts, domains"
+>;
 
 const WARNING_SHARE = 0.8;
 const CONDITIONS_PER_SET = 8;
@@ -109,7 +116,7 @@ export function chargeOf(kind: DatastoreKind, resource: Resource): Charge {
       addSet(destination.domains);
     }
     for (const side of [source ?? {}, destination ?? {}]) {
-      const { selector, notSelector, namespaceSelector, serviceAccounts, services } = side;
+      const { selector, notSelector, namespaceSelector, serviceAccounts, services }: ChargedSide = side;
       const selectors = [selector, notSelector, namespaceSelector, serviceAccounts?.selector];
       const peer = [...selectors, serviceAccounts?.names, services];
       const id = peer.some(Boolean) && addSet(peer, Math.ceil(countConditions(selectors) / CONDITIONS_PER_SET) || 1);

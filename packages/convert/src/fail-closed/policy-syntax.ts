@@ -1,14 +1,25 @@
+import type { Exhaustive } from "@bulrush/base";
 import {
+  type AdminNetworkPolicySpec,
+  type CalicoPolicySpec,
   calicoPolicyTypes,
+  type ClusterNetworkPolicySpec,
+  type EntityRule,
   type FieldPath,
   type JsonObject,
+  type KubernetesNetworkPolicySpec,
   kubernetesPolicyTypes,
   LAST_TIER,
+  type Policy,
+  type ProfileSpec,
   UNKNOWN_TIER,
 } from "@bulrush/model";
 
-/** Describes the field names of a policy format, so that one fail-closed algorithm can handle every format. */
-export interface PolicySyntax {
+/**
+ * Describes the field names of a policy format, so that one fail-closed algorithm can handle every format. `_Spec` only
+ * makes a new field of the format fail the type check until it has a role here.
+ */
+export interface PolicySyntax<_Spec = unknown> {
   readonly rules: readonly [ingress: string, egress: string];
   /** Dotted paths of the fields that select endpoints, most specific first. `*` stands for any field. */
   readonly selectors: readonly string[];
@@ -34,7 +45,12 @@ export interface PolicySyntax {
 }
 
 const FALLBACK_TIERS = { first: UNKNOWN_TIER, last: LAST_TIER, mayDeny: true };
-const POD_CONDITIONS = ["selector", "notSelector", "serviceAccounts"];
+type Peer = Exhaustive<
+  EntityRule,
+  "selector, notSelector, namespaceSelector, serviceAccounts.*, nets, notNets, ports, notPorts, services.*, domains"
+>;
+/** The conditions whose meaning depends on the `namespaceSelector` beside them. */
+const POD_CONDITIONS: readonly (keyof Peer)[] = ["selector", "notSelector", "serviceAccounts"];
 const PEER_CONDITIONS = new Set<unknown>([
   ...POD_CONDITIONS,
   "nets",
@@ -45,8 +61,14 @@ const PEER_CONDITIONS = new Set<unknown>([
   "domains",
 ]);
 
+type CalicoSpec = Exhaustive<
+  CalicoPolicySpec,
+  | "ingress.*, egress.*, selector, namespaceSelector, serviceAccountSelector, tier, order, types"
+  | "applyOnForward, doNotTrack, preDNAT, performanceHints, stagedAction"
+>;
+
 /** The spec of a Calico v3 policy: namespaced or global, staged or enforced. */
-export const CALICO_SYNTAX: PolicySyntax = {
+export const CALICO_SYNTAX: PolicySyntax<CalicoSpec> = {
   rules: ["ingress", "egress"],
   selectors: ["selector", "namespaceSelector", "serviceAccountSelector"],
   selectNothing: { selector: "!all()" },
@@ -69,8 +91,15 @@ export const CALICO_SYNTAX: PolicySyntax = {
   },
 };
 
+type KubernetesSpec = Exhaustive<
+  KubernetesNetworkPolicySpec,
+  "ingress.*, egress.*, podSelector.*, policyTypes, stagedAction"
+>;
+type ClusterSpec = Exhaustive<ClusterNetworkPolicySpec, "ingress.*, egress.*, subject.*, tier, priority">;
+type AdminSpec = Exhaustive<AdminNetworkPolicySpec, "ingress.*, egress.*, subject.*, priority">;
+
 /** The spec of a Kubernetes NetworkPolicy or a StagedKubernetesNetworkPolicy. */
-export const KUBERNETES_SYNTAX: PolicySyntax = {
+export const KUBERNETES_SYNTAX: PolicySyntax<KubernetesSpec> = {
   rules: ["ingress", "egress"],
   selectors: ["podSelector"],
   tiers: FALLBACK_TIERS,
@@ -80,7 +109,7 @@ export const KUBERNETES_SYNTAX: PolicySyntax = {
 };
 
 /** The spec of a Kubernetes ClusterNetworkPolicy. */
-export const CLUSTER_SYNTAX: PolicySyntax = {
+export const CLUSTER_SYNTAX: PolicySyntax<ClusterSpec> = {
   rules: ["ingress", "egress"],
   selectors: ["subject.pods.*", "subject.*", "subject"],
   tiers: { first: "Admin", last: "Baseline", mayDeny: false },
@@ -101,10 +130,10 @@ export const BASELINE_SYNTAX: PolicySyntax = {
 };
 
 /** The spec of a Kubernetes AdminNetworkPolicy. */
-export const ADMIN_SYNTAX: PolicySyntax = { ...BASELINE_SYNTAX, order: "priority" };
+export const ADMIN_SYNTAX: PolicySyntax<AdminSpec> = { ...BASELINE_SYNTAX, order: "priority" };
 
 /** The spec of a Calico Profile. Its labels decide which policies select its endpoints. */
-export const PROFILE_SYNTAX: PolicySyntax = {
+export const PROFILE_SYNTAX: PolicySyntax<Exhaustive<ProfileSpec, "ingress.*, egress.*, labelsToApply">> = {
   rules: CALICO_SYNTAX.rules,
   selectors: ["labelsToApply.*", "labelsToApply"],
   hints: [],
@@ -112,8 +141,14 @@ export const PROFILE_SYNTAX: PolicySyntax = {
   conditionsOf: CALICO_SYNTAX.conditionsOf,
 };
 
+type V1Policy = Exhaustive<
+  Policy,
+  | "inbound_rules.*, outbound_rules.*, selector, tier, order, types, apply_on_forward, untracked, pre_dnat"
+  | "namespace, performance_hints, staged_action, annotations, rollback.*"
+>;
+
 /** A v1 policy value. */
-export const V1_SYNTAX: PolicySyntax = {
+export const V1_SYNTAX: PolicySyntax<V1Policy> = {
   rules: ["inbound_rules", "outbound_rules"],
   selectors: ["selector"],
   selectNothing: { selector: "!all()" },

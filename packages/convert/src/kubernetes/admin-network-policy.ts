@@ -1,3 +1,4 @@
+import type { Exhaustive } from "@bulrush/base";
 import {
   type AdminNetworkPolicySpec,
   type AdminPolicyPort,
@@ -7,16 +8,26 @@ import {
   UNKNOWN_ORDER,
 } from "@bulrush/model";
 import { convertClusterNetworkPolicy } from "./cluster-network-policy.ts";
+import type { Direction } from "./expand-rule.ts";
 
 /** A BaselineAdminNetworkPolicy has no priority. It follows all ClusterNetworkPolicies, whose maximum is 1000. */
 const BASELINE_PRIORITY = 1001;
+
+type Spec = Exhaustive<
+  AdminNetworkPolicySpec,
+  "priority, subject.*, ingress.from.*, egress.to.*" | `${Direction}.${"name" | "action" | "ports.*"}`
+>;
+type Port = Exhaustive<
+  AdminPolicyPort,
+  "portNumber.protocol, portNumber.port, portRange.protocol, portRange.start, portRange.end, namedPort"
+>;
 
 /**
  * Converts a validated AdminNetworkPolicy or BaselineAdminNetworkPolicy, or its fail-closed fallback, to a v3
  * GlobalNetworkPolicy by way of the equivalent ClusterNetworkPolicy.
  */
 export function convertAdminNetworkPolicy(policy: Resource): GlobalNetworkPolicyResource {
-  const { priority, subject, ingress, egress } = policy.spec as Partial<AdminNetworkPolicySpec>;
+  const { priority, subject, ingress, egress } = policy.spec as Partial<Spec>;
   const position = policy.kind.endsWith("BaselineAdminNetworkPolicy")
     ? { tier: "Baseline", priority: BASELINE_PRIORITY }
     : { tier: "Admin", priority: priority ?? UNKNOWN_ORDER };
@@ -28,7 +39,7 @@ function clusterRule({ action, ports, ...rule }: { action: string; ports?: reado
   return { ...rule, action: action === "Allow" ? "Accept" : action, protocols: ports?.map(clusterProtocol) };
 }
 
-function clusterProtocol({ portNumber, portRange, namedPort }: AdminPolicyPort): ClusterPolicyProtocol {
+function clusterProtocol({ portNumber, portRange, namedPort }: Port): ClusterPolicyProtocol {
   if (namedPort) return { destinationNamedPort: namedPort };
   const protocol = (portNumber ?? portRange)?.protocol ?? "TCP";
   const destinationPort = portNumber ? { number: portNumber.port } : { range: portRange };

@@ -1,3 +1,4 @@
+import type { Exhaustive } from "@bulrush/base";
 import {
   CALICO_V3,
   type ClusterNetworkPolicySpec,
@@ -18,12 +19,15 @@ import type { Peer } from "./merge-peers.ts";
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
 const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
 
+type WorkloadFields = "namespaces.*, pods.namespaceSelector.*, pods.podSelector.*";
+type ProtocolFields = `${"tcp" | "udp" | "sctp"}.destinationPort.${"number" | "range.start" | "range.end"}`;
+
 /**
  * Converts a validated ClusterNetworkPolicy to a v3 GlobalNetworkPolicy. In a fail-closed fallback, a missing subject
  * selects all pods, and a rule without peers matches all peers.
  */
 export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPolicyResource {
-  const spec = policy.spec as ClusterNetworkPolicySpec;
+  const spec = policy.spec as Exhaustive<ClusterNetworkPolicySpec, `tier, priority, subject.*, ${Direction}.*`>;
   const ingress = (spec.ingress ?? []).map((rule) => convertRule("ingress", rule, rule.from ?? []));
   const egress = (spec.egress ?? []).map((rule) => convertRule("egress", rule, rule.to ?? []));
   return {
@@ -43,7 +47,7 @@ export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPoli
 /**
  * Converts a subject or peer to selectors. The pod selector is always set, to exclude network sets in the namespaces.
  */
-function podSelectors({ namespaces, pods }: ClusterPolicySubject): { namespaceSelector: string; selector: string } {
+function podSelectors({ namespaces, pods }: Exhaustive<ClusterPolicySubject, WorkloadFields>): Peer {
   return {
     namespaceSelector: namespaceSelectorText((pods ? pods.namespaceSelector : namespaces) ?? {}),
     selector: podSelectorText(pods?.podSelector),
@@ -52,7 +56,7 @@ function podSelectors({ namespaces, pods }: ClusterPolicySubject): { namespaceSe
 
 function convertRule(
   direction: Direction,
-  { action, name, protocols }: ClusterPolicyRule,
+  { action, name, protocols }: Exhaustive<ClusterPolicyRule, "action, name, protocols.*, from.*, to.*">,
   peers: readonly ClusterPolicyPeer[],
 ): RuleSpec[] {
   return expandRule(
@@ -65,13 +69,13 @@ function convertRule(
   );
 }
 
-function convertPeer(peer: ClusterPolicyPeer): Peer {
+function convertPeer(peer: Exhaustive<ClusterPolicyPeer, WorkloadFields | "nodes.*, networks, domainNames">): Peer {
   if (peer.domainNames) return { domains: peer.domainNames };
   if (peer.nodes) return { nodeSelector: namespaceSelectorText(peer.nodes) };
   return peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer);
 }
 
-function convertProtocol(entry: ClusterPolicyProtocol): PortMatch {
+function convertProtocol(entry: Exhaustive<ClusterPolicyProtocol, ProtocolFields | "destinationNamedPort">): PortMatch {
   const name = (["tcp", "udp", "sctp"] as const).find((candidate) => entry[candidate]);
   if (name === undefined) return { protocol: "", port: entry.destinationNamedPort };
   const protocol = name.toUpperCase();

@@ -1,7 +1,10 @@
+import type { Exhaustive } from "@bulrush/base";
 import { type LabelSelector, ORCHESTRATOR_LABEL } from "@bulrush/model";
 
+type Selector = Exhaustive<LabelSelector, "matchLabels" | `matchExpressions.${"key" | "operator" | "values"}`>;
+
 /** Converts a validated Kubernetes label selector to terms in Calico's syntax, all of which must hold. */
-function termsOf(selector: LabelSelector | undefined | null): string[] {
+function termsOf(selector: Selector | undefined | null): string[] {
   const labels = selector?.matchLabels ?? {};
   const names = Object.keys(labels).sort();
   const expressions = (selector?.matchExpressions ?? []).map(({ key, operator, values }) => {

@@ -1,9 +1,13 @@
+import type { Exhaustive } from "@bulrush/base";
 import { type Cidr, compareCidrs, containsCidr, formatCidr, outermostCidrs, parseCidr } from "@bulrush/ip";
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
 /** The peer of a converted rule. Only conversion sets `nodeSelector`: the schemas of Calico policies reject it. */
-export type Peer = EntityRule & { readonly nodeSelector?: string };
+export type Peer = Pick<EntityRule, "selector" | "namespaceSelector" | "nets" | "notNets" | "domains"> & {
+  readonly nodeSelector?: string;
+};
+type MergedPeer = Exhaustive<Peer, "selector, namespaceSelector, nets, notNets, domains, nodeSelector">;
 
 /**
  * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
@@ -16,7 +20,7 @@ const MAX_UNION_LENGTH = 524_288;
  * and selector terms is linear in the input.
  * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
-export function mergePeers(peers: readonly Peer[], namespace: string): Peer[] {
+export function mergePeers(peers: readonly MergedPeer[], namespace: string): Peer[] {
   const { blocks = [], names = [], nodes = [], pods = [] } = Object.groupBy(peers, kindOf);
   return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes), ...mergeNames(names)];
 }

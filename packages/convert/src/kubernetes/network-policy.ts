@@ -1,7 +1,7 @@
+import type { Exhaustive } from "@bulrush/base";
 import { areWithin } from "@bulrush/ip";
 import {
   CALICO_V3,
-  type EntityRule,
   type KubernetesNetworkPolicySpec,
   type KubernetesPolicyPeer,
   type KubernetesPolicyPort,
@@ -9,16 +9,22 @@ import {
   type NetworkPolicyResource,
   type Resource,
   type RuleSpec,
-  type StagedFields,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
 import { type Direction, expandRule, joinRules, type PortMatch } from "./expand-rule.ts";
+import type { Peer } from "./merge-peers.ts";
+
+type Spec = Exhaustive<
+  KubernetesNetworkPolicySpec,
+  "podSelector.*, policyTypes, stagedAction, ingress.from.*, ingress.ports.*, egress.to.*, egress.ports.*"
+>;
+type PolicyPeer = Exhaustive<KubernetesPolicyPeer, "podSelector.*, namespaceSelector.*, ipBlock.cidr, ipBlock.except">;
 
 /** Converts a validated Kubernetes NetworkPolicy, staged or not, to a v3 policy with order 1000 in the default tier. */
 export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource {
-  const spec = (policy.spec ?? {}) as KubernetesNetworkPolicySpec & StagedFields & { readonly tier?: string };
+  const spec = (policy.spec ?? {}) as Spec & { readonly tier?: string };
   const types = kubernetesPolicyTypes({ ...spec }).policyTypes ?? spec.policyTypes ?? [];
   const { name, namespace = "" } = policy.metadata;
   return {
@@ -59,14 +65,18 @@ function convertRule(
   );
 }
 
-function convertPort({ protocol, port, endPort }: KubernetesPolicyPort): PortMatch {
+function convertPort({
+  protocol,
+  port,
+  endPort,
+}: Exhaustive<KubernetesPolicyPort, "protocol, port, endPort">): PortMatch {
   return {
     protocol: protocol || "TCP",
     port: typeof port === "number" ? [port, endPort ?? port] : (port ?? undefined),
   };
 }
 
-function convertPeer(peer: KubernetesPolicyPeer): EntityRule {
+function convertPeer(peer: PolicyPeer): Peer {
   if (peer.ipBlock) {
     const nets = [normalizeCidr(peer.ipBlock.cidr)];
     const except = peer.ipBlock.except ?? [];

@@ -1,11 +1,12 @@
+import type { Exhaustive } from "@bulrush/base";
 import {
+  type CalicoPolicySpec,
   calicoPolicyTypes,
-  type GlobalNetworkPolicySpec,
   type Policy,
   type PolicyKind,
   type ProfileResource,
+  type ProfileSpec,
   type ResourceOf,
-  type StagedFields,
   type Tier,
   type TierSpec,
 } from "@bulrush/model";
@@ -29,7 +30,11 @@ export const convertPolicy: Converter = (resource, { kind, namespace, name }) =>
   return [{ key: { type: "Policy", kind: kind as PolicyKind, namespace, name }, value }];
 };
 
-type PolicySpec = GlobalNetworkPolicySpec & StagedFields & Pick<ExpandedRules, "annotations">;
+type PolicySpec = Exhaustive<
+  CalicoPolicySpec & Pick<ExpandedRules, "annotations">,
+  | "tier, order, selector, namespaceSelector, serviceAccountSelector, types, ingress.*, egress.*"
+  | "doNotTrack, preDNAT, applyOnForward, performanceHints, stagedAction, annotations"
+>;
 
 function convertSpec(spec: PolicySpec, namespace: string): Policy {
   const types = calicoPolicyTypes({ ...spec }).types ?? spec.types ?? [];
@@ -50,7 +55,10 @@ function convertSpec(spec: PolicySpec, namespace: string): Policy {
   };
 }
 
-export const convertTier: Converter<ResourceOf<TierSpec>> = ({ spec }, { name }) => {
+export const convertTier: Converter<ResourceOf<Exhaustive<TierSpec, "order, defaultAction">>> = (
+  { spec },
+  { name },
+) => {
   const value: Tier = {
     ...(typeof spec?.order === "number" && { order: spec.order }),
     defaultAction: spec?.defaultAction === "Pass" ? "Pass" : "Deny",
@@ -61,8 +69,9 @@ export const convertTier: Converter<ResourceOf<TierSpec>> = ({ spec }, { name })
 /** Converts a profile to its rules, its labels if it has any, and the resource itself. */
 export const convertProfile: Converter<ProfileResource> = (profile, item) => {
   const { name } = item;
-  const pairs: KeyValue[] = [{ key: { type: "ProfileRules", name }, value: convertRules(profile.spec ?? {}, "") }];
-  const labels = sortedMap(profile.spec?.labelsToApply ?? {});
+  const spec: Exhaustive<ProfileSpec, "ingress.*, egress.*, labelsToApply"> = profile.spec ?? {};
+  const pairs: KeyValue[] = [{ key: { type: "ProfileRules", name }, value: convertRules(spec, "") }];
+  const labels = sortedMap(spec.labelsToApply ?? {});
   if (labels.size > 0) pairs.push({ key: { type: "ProfileLabels", name }, value: labels });
   return [...pairs, ...passThrough(profile, item)];
 };

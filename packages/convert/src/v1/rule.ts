@@ -1,4 +1,4 @@
-import { isNonEmpty, type Writable } from "@bulrush/base";
+import { type Exhaustive, isNonEmpty, type Writable } from "@bulrush/base";
 import {
   canonicalDomain,
   type EntityRule,
@@ -17,6 +17,17 @@ import { sortedMap } from "./sorted-map.ts";
 import { entitySelector } from "../item/selector.ts";
 
 const ACTIONS = { allow: "allow", deny: "deny", log: "log", pass: "next-tier" } as const;
+
+type ConvertedRule = Exhaustive<
+  RuleSpec,
+  | "action, ipVersion, protocol, notProtocol, icmp.type, icmp.code, notICMP.type, notICMP.code"
+  | "source.*, destination.*, http.methods, http.paths.exact, http.paths.prefix, metadata.annotations"
+>;
+type ConvertedSide = Exhaustive<
+  EntityRule,
+  | "selector, notSelector, namespaceSelector, serviceAccounts.names, serviceAccounts.selector"
+  | "nets, notNets, ports, notPorts, services.name, services.namespace, domains"
+>;
 
 function parsePorts(ports: readonly unknown[]): Port[] {
   return ports.map(parsePort).filter((port) => port !== undefined);
@@ -51,7 +62,7 @@ type SideFields = ReturnType<typeof fieldsOf<Side>>;
 const SOURCE: SideFields = fieldsOf("src");
 const DESTINATION: SideFields = fieldsOf("dst");
 
-function convertSide(out: Writable<Rule>, fields: SideFields, side: EntityRule, namespace: string): void {
+function convertSide(out: Writable<Rule>, fields: SideFields, side: ConvertedSide, namespace: string): void {
   const selector = entitySelector(side, namespace);
   if (selector !== "") out[fields.selector] = selector;
   if (isNonEmpty(side.nets)) out[fields.nets] = side.nets.map(normalizeCidr);
@@ -94,7 +105,7 @@ export function convertRules(
   };
 }
 
-function convertRule(rule: RuleSpec, namespace: string): Rule {
+function convertRule(rule: ConvertedRule, namespace: string): Rule {
   // Clients that bypass Calico's API server can store actions with any capitalization.
   const out: Writable<Rule> = { action: ACTIONS[rule.action.toLowerCase() as keyof typeof ACTIONS] };
   if (rule.ipVersion) out.ip_version = rule.ipVersion;

@@ -119,12 +119,14 @@ const policyFields = {
 };
 
 export const kubernetesNetworkPolicySpec = strictObject(policyFields);
-export type KubernetesNetworkPolicySpec = Infer<typeof kubernetesNetworkPolicySpec>;
 
 export const stagedKubernetesNetworkPolicySpec = strictObject(
   { ...policyFields, policyTypes: refine(policyFields.policyTypes, enforceable(unique)), stagedAction },
   emptyOnDelete(policyFields),
 );
+/** The fields that either kind has. */
+export type KubernetesNetworkPolicySpec = Infer<typeof kubernetesNetworkPolicySpec> &
+  Infer<typeof stagedKubernetesNetworkPolicySpec>;
 
 const rangeFields = { start: required(portNumber), end: required(portNumber) };
 const ascending = constraint<{ readonly start: number; readonly end: number }>({
@@ -176,13 +178,14 @@ function clusterPeer<F extends Fields>(kinds: F) {
   return object(kinds, supported, exactlyOne("Must specify exactly one peer type"));
 }
 
+const ingressPeer = clusterPeer(workloads);
 const egressPeer = clusterPeer({
   ...workloads,
   nodes: labelSelector,
   networks: list(string(net, enforceable(cidr)), hasEntries, maxItems(100)),
   domainNames: list(string(kubernetesDomainPattern), hasEntries, maxItems(25)),
 });
-export type ClusterPolicyPeer = Infer<typeof egressPeer>;
+export type ClusterPolicyPeer = Infer<typeof egressPeer> & Infer<typeof ingressPeer>;
 
 /**
  * Rejects domain names in a rule with another action. Nothing obliges a pod to look a name up, so a name cannot deny.
@@ -200,7 +203,7 @@ const clusterRuleFields = {
   action: required(oneOf("Accept", "Deny", "Pass")),
   protocols: list(clusterProtocol, maxItems(100)),
 };
-const ingressPeers = required(list(clusterPeer(workloads), hasEntries, maxItems(100)));
+const ingressPeers = required(list(ingressPeer, hasEntries, maxItems(100)));
 const egressPeers = required(list(egressPeer, hasEntries, maxItems(100)));
 const ingressRule = strictObject({ ...clusterRuleFields, from: ingressPeers });
 const egressRule = strictObject({ ...clusterRuleFields, to: egressPeers }, domainNamesOnlyIn("Accept"));
@@ -246,8 +249,10 @@ export const adminNetworkPolicySpec = strictObject({
   priority: required(integer(0, 1000)),
   ...adminPolicyFields("Allow", "Deny", "Pass"),
 });
-export type AdminNetworkPolicySpec = Infer<typeof adminNetworkPolicySpec>;
 
 export const baselineAdminNetworkPolicySpec = strictObject(adminPolicyFields("Allow", "Deny"));
+/** The fields that either kind has. */
+export type AdminNetworkPolicySpec = Infer<typeof adminNetworkPolicySpec> &
+  Infer<typeof baselineAdminNetworkPolicySpec>;
 
 export const baselinePolicyName = enforceable(expect<string>('the name "default"', (name) => name === "default"));

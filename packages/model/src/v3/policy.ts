@@ -128,8 +128,6 @@ const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
 
 /** The effect of enforcing a staged policy. Default: Set. */
 export const stagedAction = oneOf("Set", "Delete", "Learn", "Ignore", "");
-type StagedAction = Infer<typeof stagedAction>;
-export type StagedFields = { readonly stagedAction?: StagedAction };
 
 /** Policy fields that are set by defaulting, and are therefore allowed with `stagedAction: Delete`. */
 const ALLOWED_WITH_DELETE = new Set(["tier", "types", "policyTypes"]);
@@ -172,6 +170,11 @@ export const stagedGlobalNetworkPolicySpec = strictObject(
   emptyOnDelete(globalFields),
 );
 export type NetworkPolicySpec = Infer<typeof networkPolicySpec>;
+/** The fields that any of the four kinds has. */
+export type CalicoPolicySpec = NetworkPolicySpec &
+  GlobalNetworkPolicySpec &
+  Infer<typeof stagedNetworkPolicySpec> &
+  Infer<typeof stagedGlobalNetworkPolicySpec>;
 export type NetworkPolicyResource = ResourceOf<NetworkPolicySpec>;
 export type GlobalNetworkPolicyResource = ResourceOf<GlobalNetworkPolicySpec>;
 

@@ -1,4 +1,4 @@
-import { formatList, isNonEmpty } from "@bulrush/base";
+import { type Exhaustive, formatList, isNonEmpty } from "@bulrush/base";
 import type { CalcGraph, IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, formatAddress } from "@bulrush/ip";
 import { hasPorts, matchesDomain } from "@bulrush/model";
@@ -6,8 +6,10 @@ import {
   type DataplanePolicy,
   type DataplaneProfile,
   type DataplaneRule,
+  type DisplayFields,
   type IcmpMatch,
   isNodeSet,
+  type OnEachSide,
   type PortRange,
   type RuleProtocol,
 } from "@bulrush/proto";
@@ -58,11 +60,19 @@ export interface RuleContext {
   readonly isHostPolicy?: boolean;
 }
 
+type MatchedRule = Exhaustive<
+  DataplaneRule,
+  | "action, ip_version, dst_domains, dst_ip_port_set_ids"
+  | `${"" | "not_"}${"protocol.name" | "protocol.number" | "icmp.type" | "icmp.code"}`
+  | OnEachSide<"net" | "ports.first" | "ports.last" | "ip_set_ids" | "named_port_ip_set_ids">
+  | DisplayFields
+>;
+
 const MATCHED: RuleResult = { outcome: "matched" };
 const MAX_LISTED_DOMAINS = 10;
 
 /** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */
-export function matchRule(rule: DataplaneRule, context: RuleContext): RuleResult {
+export function matchRule(rule: MatchedRule, context: RuleContext): RuleResult {
   const omitted = omissionReason(rule, context.packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const why =

@@ -1,3 +1,4 @@
+import { ipSetsOfRules } from "@bulrush/calc";
 import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -86,7 +87,7 @@ export class PolicyManager implements Manager {
 
   #put(key: string, chains: readonly PolicyChain[], rules: RuleLists, update?: PolicyUpdate): void {
     this.#remove(key, new Set(chains.map(({ layer, name }) => layered(layer, name))));
-    const owner: Owner = { chains, setIds: referencedSetIds([rules.inbound_rules, rules.outbound_rules]), update };
+    const owner: Owner = { chains, setIds: ipSetsOfRules(rules), update };
     this.#owners.set(key, owner);
     for (const id of owner.setIds) {
       const ownerKeys = this.#ownersBySet.get(id) ?? new Set();
@@ -128,24 +129,4 @@ export class PolicyManager implements Manager {
 
 function ownerKey(id: PolicyID): string {
   return `policy ${shortPolicyId(id)}`;
-}
-
-function referencedSetIds(lists: readonly (readonly DataplaneRule[])[]): Set<string> {
-  const ids = new Set<string>();
-  const addAll = (field: readonly string[] | undefined): void => {
-    if (field !== undefined) for (const id of field) ids.add(id);
-  };
-  for (const rules of lists)
-    for (const rule of rules) {
-      addAll(rule.src_ip_set_ids);
-      addAll(rule.dst_ip_set_ids);
-      addAll(rule.src_named_port_ip_set_ids);
-      addAll(rule.dst_named_port_ip_set_ids);
-      addAll(rule.dst_ip_port_set_ids);
-      addAll(rule.not_src_ip_set_ids);
-      addAll(rule.not_dst_ip_set_ids);
-      addAll(rule.not_src_named_port_ip_set_ids);
-      addAll(rule.not_dst_named_port_ip_set_ids);
-    }
-  return ids;
 }

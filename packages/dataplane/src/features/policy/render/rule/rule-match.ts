@@ -1,7 +1,7 @@
-import { isNonEmpty } from "@bulrush/base";
+import { type Exhaustive, isNonEmpty } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
-import type { DataplaneRule } from "@bulrush/proto";
+import type { DataplaneRule, DisplayFields, OnEachSide } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
 import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
 import { matchDomainNames, matchOwnPort, withOriginalPort } from "./domain-match.ts";
@@ -20,6 +20,14 @@ export interface RuleMatch {
   readonly groups: readonly (readonly (readonly Statement[])[])[];
 }
 
+type RenderedRule = Exhaustive<
+  DataplaneRule,
+  | "action, ip_version, dst_domains, dst_ip_port_set_ids"
+  | `${"" | "not_"}${"protocol.name" | "protocol.number" | "icmp.type" | "icmp.code"}`
+  | OnEachSide<"net" | "ports.first" | "ports.last" | "ip_set_ids" | "named_port_ip_set_ids">
+  | DisplayFields
+>;
+
 /** A mutable `RuleMatch` under construction. */
 interface Draft extends RuleMatch {
   readonly statements: Statement[];
@@ -36,7 +44,7 @@ const MAX_STATEMENTS = 24;
  * Converts a policy rule's criteria to nftables matches. Returns `undefined` if no packet of the IP family can match.
  * A rule with both domain names and destination IP sets must first be split with `splitByDestination`.
  */
-export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup): RuleMatch | undefined {
+export function ruleMatch(rule: RenderedRule, family: Family, sets: SetLookup): RuleMatch | undefined {
   if (rule.ip_version !== "ANY" && rule.ip_version !== family) return undefined;
   const draft: Draft = { statements: [], groups: [] };
   addProtocol(rule, family, draft.statements);
