@@ -4,12 +4,11 @@ import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { before, test, type TestContext } from "node:test";
 import { createServer as createTLSServer } from "node:tls";
-import { must, systemClock } from "@bulrush/base";
+import { must } from "@bulrush/base";
 import { CertificateAuthority, gobStructDefinition, type Identity, waitFor } from "@bulrush/testkit";
 import type { ServerAddress } from "./server-address.ts";
 import { startClient } from "./testing/fixture.ts";
 import type { TLSMaterial } from "./tls.ts";
-import { inspectServer } from "./tls/inspect-server.ts";
 
 let tls: TLSMaterial;
 let untrusted: TLSMaterial;
@@ -64,18 +63,12 @@ for (const [title, clientTLS, serverTLS] of [
   ["with TLS", true, true],
   ["that does not use the client's TLS", true, false],
 ] as const) {
-  test(`the client and inspectServer() identify Calico's Typha ${title}`, async (t) => {
+  test(`the client identifies Calico's Typha ${title}`, async (t) => {
     const address = await listen(t, serverTLS, CALICO);
     const { code, message } = await dial(t, address, clientTLS ? tls : undefined).error();
     assert.equal(code, "SYNC_CLIENT_CALICO_TYPHA");
     assert.match(message, /127\.0\.0\.1:\d+ is Calico's Typha.*bulrush-typha/);
     assert.doesNotMatch(message, /certificate/);
-    if (!clientTLS) return;
-    const failures = (await inspectServer({ address, tls, clock: systemClock() })).filter(({ ok }) => !ok);
-    assert.deepEqual(
-      failures.map(({ side, rule }) => `${side}: ${rule}`),
-      ["server: server speaks Bulrush's sync protocol"],
-    );
   });
 }
 

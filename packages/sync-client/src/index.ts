@@ -10,7 +10,5 @@ export { addressServers } from "./discovery/address-servers.ts";
 export { sliceFeed } from "./discovery/slice-feed.ts";
 export { serviceServers } from "./discovery/service-servers.ts";
 export type { ServerSource } from "./server-source.ts";
-export { inspectFiles, type TLSFinding } from "./tls/inspect-files.ts";
-export { inspectServer } from "./tls/inspect-server.ts";
 export { tlsOptions } from "./tls-check.ts";
 export { observeServers, typhaDiscovery, typhaTls } from "./typha-settings.ts";

@@ -5,11 +5,6 @@ import { checkIdentity, identityOf, type IdentityRule } from "@bulrush/proto";
 import { SyncClientError } from "./errors.ts";
 import type { TLSMaterial } from "./tls.ts";
 
-/** Returns the identity that the server's certificate must have. */
-export function serverRule({ serverCN: commonName, serverURISAN: uri }: TLSMaterial): IdentityRule {
-  return { ...(commonName !== undefined && { commonName }), ...(uri !== undefined && { uri }) };
-}
-
 /**
  * Returns `tls.connect` options for mutual TLS. They verify the chain against the configured CA, and then the server's
  * common name or URI SAN instead of its host name.
@@ -17,9 +12,9 @@ export function serverRule({ serverCN: commonName, serverURISAN: uri }: TLSMater
  * @throws SyncClientError SYNC_CLIENT_TLS_INCOMPLETE if no server identity is configured.
  */
 export function tlsOptions(material: TLSMaterial): ConnectionOptions {
-  const { ca, cert, key } = material;
-  const rule = serverRule(material);
-  if (rule.commonName === undefined && rule.uri === undefined)
+  const { ca, cert, key, serverCN: commonName, serverURISAN: uri } = material;
+  const rule: IdentityRule = { ...(commonName !== undefined && { commonName }), ...(uri !== undefined && { uri }) };
+  if (commonName === undefined && uri === undefined)
     throw new SyncClientError(
       "SYNC_CLIENT_TLS_INCOMPLETE",
       "TLS requires the server's expected common name or URI SAN",

@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: Typha {{ $labels.instance }} is rejecting client certificates.
           description: >-
-            Typha's log names the client and the failed check. Run "bulrushctl debug tls-check" in that agent's pod.
+            Typha's log names the client and the failed check.
           runbook_url: docs/reference/runbooks.md#typhaclientauthenticationfailed
       - alert: TyphaDiscoveryFailed
         expr: bulrush_typha_ready_servers < 0 or bulrush_typha_nodes < 0

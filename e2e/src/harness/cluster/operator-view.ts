@@ -1,6 +1,5 @@
 import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import type { FaultProxy } from "@bulrush/testkit";
-import type { TlsFiles } from "../tls.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
 interface ClientsResponse {
@@ -44,28 +43,7 @@ export class OperatorView {
     );
   }
 
-  /** Runs `bulrushctl tls-check` against each Typha and returns the output of the first failure, if any. */
-  async tlsProblem(files: TlsFiles): Promise<string | undefined> {
-    for (const { host, port } of this.#fixture.servers()) {
-      const { code, out, err } = await tlsCheck(host, port, files);
-      if (code !== 0) return `${host}: ${out}${err}`;
-    }
-    return undefined;
-  }
-
-  /** Returns the address of a Typha that accepts this client certificate, or undefined if all Typhas reject it. */
-  async findTyphaAccepting(files: TlsFiles): Promise<string | undefined> {
-    for (const { host, port } of this.#fixture.servers())
-      if ((await tlsCheck(host, port, files)).code === 0) return host;
-    return undefined;
-  }
-
   #queryAll<T>(path: string): Promise<T[]> {
     return Promise.all(this.#fixture.typhas.map((typha) => this.#fixture.queryTypha(typha, path) as Promise<T>));
   }
-}
-
-function tlsCheck(host: string, port: number, { caFile, certFile, keyFile }: TlsFiles): Promise<CliResult> {
-  const files = ["--ca-file", caFile, "--cert-file", certFile, "--key-file", keyFile, "--cn", "typha-server"];
-  return runCli(["tls-check", "--addr", `${host}:${port}`, ...files]);
 }

@@ -1,13 +1,14 @@
 import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
+import { get } from "node:https";
 import { join } from "node:path";
-import { connect } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import type { TlsFiles } from "../tls.ts";
 import { issueClusterTls, replaceTlsFiles } from "./cluster-tls.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 import type { OperatorView } from "./operator-view.ts";
 
-const HANDSHAKE_TIMEOUT_MS = 30_000;
+const PROBE_TIMEOUT_MS = 30_000;
 
 /**
  * Rotates the CA and the server and client certificates by the documented procedure: trust both CAs, replace the key
@@ -30,43 +31,49 @@ export async function rotateCertificates(
   };
   for (const file of ["certFile", "keyFile"] as const) copyFileSync(live.client[file], oldClient[file]);
   const before = await view.connections();
+  /** Waits until `isDone` accepts every Typha's answer to a client with these files. */
+  const untilEveryTypha = (what: string, files: TlsFiles, isDone: (answer: Answer) => boolean) =>
+    fixture.until(`every Typha ${what}`, async () => {
+      for (const { host, port } of fixture.servers()) {
+        const answer = await probe(host, port, files);
+        if (!isDone(answer)) return `${host} answers ${JSON.stringify(answer)}`;
+      }
+      return undefined;
+    });
 
   replaceTlsFiles(live, { [live.client.caFile]: [live.client.caFile, next.client.caFile] });
-  await fixture.until("every Typha trusts the new CA", () =>
-    view.tlsProblem({ ...next.client, caFile: live.client.caFile }),
-  );
+  await untilEveryTypha("trusts the new CA", { ...next.client, caFile: live.client.caFile }, (a) => a.isAccepted);
 
   for (const side of ["server", "client"] as const)
     replaceTlsFiles(live, { [live[side].certFile]: [next[side].certFile], [live[side].keyFile]: [next[side].keyFile] });
   const expected = new X509Certificate(readFileSync(next.server.certFile)).fingerprint256;
-  await fixture.until("every Typha presents its new certificate", async () => {
-    for (const { host, port } of fixture.servers())
-      if ((await fetchFingerprint(host, port, live.client)) !== expected)
-        return `${host} still presents another certificate`;
-    return undefined;
-  });
+  await untilEveryTypha("presents its new certificate", live.client, (a) => a.fingerprint === expected);
 
   replaceTlsFiles(live, { [live.client.caFile]: [next.client.caFile] });
-  await fixture.until("every Typha rejects the old certificate", async () => {
-    const host = await view.findTyphaAccepting(oldClient);
-    return host === undefined ? view.tlsProblem(next.client) : `${host} still accepts the old certificate`;
-  });
+  await untilEveryTypha("rejects the old certificate", oldClient, (a) => !a.isAccepted);
+  await untilEveryTypha("accepts the new certificate", next.client, (a) => a.isAccepted);
   const after = await view.connections();
   const closed = [...before].filter(([id]) => !after.has(id)).map(([, hostname]) => hostname);
   if (closed.length > 0) throw new Error(`Connections closed during certificate rotation: ${closed.join(", ")}`);
   return before.size;
 }
 
-/** Returns the SHA-256 fingerprint of the certificate that a server presents. */
-function fetchFingerprint(host: string, port: number, files: TlsFiles): Promise<string> {
+interface Answer {
+  /** The SHA-256 fingerprint of the server's certificate. */
+  readonly fingerprint: string | undefined;
+  /** Whether the server accepts the client's certificate. */
+  readonly isAccepted: boolean;
+}
+
+/** Requests `/v1/load`, which checks the certificate like a sync connection, but adds no stream to rebalance. */
+function probe(host: string, port: number, files: TlsFiles): Promise<Answer> {
   const [ca, cert, key] = [files.caFile, files.certFile, files.keyFile].map((file) => readFileSync(file, "utf8"));
+  const tls = { ca, cert, key, checkServerIdentity: () => undefined };
   return new Promise((resolve, reject) => {
-    const options = { host, port, ca, cert, key, checkServerIdentity: () => undefined, timeout: HANDSHAKE_TIMEOUT_MS };
-    const socket = connect(options, () => {
-      resolve(socket.getPeerX509Certificate()?.fingerprint256 ?? "none");
-      socket.destroy();
-    });
-    socket.on("error", reject);
-    socket.on("timeout", () => socket.destroy(new Error("TLS handshake timed out")));
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+    get({ host, port, path: "/v1/load", agent: false, signal, ...tls }, (response) => {
+      const fingerprint = (response.socket as TLSSocket).getPeerX509Certificate()?.fingerprint256;
+      resolve({ fingerprint, isAccepted: response.resume().statusCode !== 403 });
+    }).on("error", reject);
   });
 }

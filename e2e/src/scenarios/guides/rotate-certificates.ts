@@ -28,14 +28,12 @@ const ISSUE_CERTIFICATES = `
   issue typha typha-server serverAuth,clientAuth
   issue node typha-client clientAuth`;
 
-/** Waits until the pods have the current files and the guide's check passes. Returns the check's output. */
-async function settle(reader: Reader): Promise<string> {
+/** Waits until the pods have the current files and the guide's check passes. */
+async function settle(reader: Reader): Promise<void> {
   await waitFor("the pods' files", async () => assert.equal(await reader.shell(OUTDATED_FILES), ""), CLUSTER_WAIT);
   // Typha rereads its files every 10 seconds.
   const check = (): Promise<string> => reader.followGuide("check-certificates", { node: "node-1" });
-  const output = await waitFor("the certificate check", check, CLUSTER_WAIT);
-  for (const line of output.split("\n")) assert.match(line, /^ok/);
-  return output;
+  await waitFor("the certificate check", check, CLUSTER_WAIT);
 }
 
 /** The `operations` scenario checks that the order of the steps interrupts no connection. */
@@ -51,12 +49,17 @@ export async function rotateCertificates(reader: Reader): Promise<void> {
   await reader.followGuide("replace-certificates");
   await settle(reader);
   await reader.followGuide("remove-old-ca");
-  const own = await settle(reader);
-  assert.ok(
-    own.includes(await reader.shell('date -u +%F -d "$(openssl x509 -in typha.crt -noout -enddate | cut -d= -f2)"')),
-    own,
+  await settle(reader);
+  // The CA was issued first, so it expires first.
+  const expiry = await reader.shell('date -u +%F -d "$(openssl x509 -in new-ca.crt -noout -enddate | cut -d= -f2)"');
+  await waitFor(
+    "the new expiry date",
+    async () => assert.match(await reader.followGuide("show-certificate-expiry"), new RegExp(`expiry ${expiry}`)),
+    CLUSTER_WAIT,
   );
 
+  const own = await reader.shell(SAVE_CA);
   await reader.followGuide("replace-all-certificates");
-  assert.notEqual(await settle(reader), own);
+  assert.notEqual(await reader.shell(SAVE_CA), own);
+  await settle(reader);
 }

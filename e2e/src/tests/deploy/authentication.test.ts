@@ -183,14 +183,13 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     await kube.stop();
   });
 
-  test("bulrushctl tls-check presents the agent's token", async () => {
+  test("bulrushctl debug watch presents the agent's token", async () => {
     const tokenFile = join(tempDirectory(), "token");
     writeFileSync(tokenFile, await token("bulrush-agent", "bulrush-typha"));
-    const args = ["tls-check", "--addr", `127.0.0.1:${first.port}`];
+    const args = ["watch", "--syncer=felix", "--once", "--hostname=elm/bulrushctl", `--addr=127.0.0.1:${first.port}`];
     const env = agentTlsEnv(certificates.client);
-    assert.match((await runCli(args, "", env)).out, /^FAIL .*set TyphaTokenFile/m);
-    const { code, out } = await runCli(args, "", { ...env, FELIX_TYPHATOKENFILE: tokenFile });
-    assert.equal(code, 0, out);
+    const { code, err } = await runCli(args, "", { ...env, FELIX_TYPHATOKENFILE: tokenFile });
+    assert.equal(code, 0, err);
   });
 
   test("only the agent pod of an older release may use protocol version 1", async () => {

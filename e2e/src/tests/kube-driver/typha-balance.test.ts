@@ -121,11 +121,6 @@ function defineTests(): void {
       );
       const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${firstPorts.admin}`, "-o", "json"]);
       assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 4, limits.err);
-      const check = await runCli(["tls-check", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`], "", {
-        ...felix,
-        ...typha,
-      });
-      assert.equal(check.code, 0, `${check.out}${check.err}`);
       const watched = await runCli(
         ["watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`],
         "",

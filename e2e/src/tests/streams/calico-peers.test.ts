@@ -78,7 +78,6 @@ labTests(import.meta.filename, () => {
       const env = clientEnv(bulrushTls);
       await logs(start("bulrush-agent", { ...env, FELIX_TYPHAADDR: CALICO, FELIX_STATEDIR: "none" }), diagnosis);
       assert.match(await ctl(env, "watch", "--syncer=felix", "--addr", CALICO, "--once", "--timeout", "5"), diagnosis);
-      if (bulrushTls) assert.match(await ctl(env, "tls-check", "--addr", CALICO), diagnosis);
       calico.assertRunning();
 
       const typha = start("bulrush-typha", {

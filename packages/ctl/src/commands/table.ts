@@ -140,11 +140,6 @@ const DEBUG: Groups = {
       summary: "Show connections on this node that an agent in shadow mode would deny",
       load: async () => (await import("../agent/shadow.ts")).shadow,
     },
-    {
-      name: "tls-check",
-      summary: "Check the TLS certificates of agents and Typha",
-      load: async () => (await import("../tls/tls-check.ts")).tlsCheck,
-    },
   ],
   "Policy internals": [
     {

@@ -13,7 +13,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { findInstallation, type Installation, listPods, TYPHA_PODS } from "../cluster/installation.ts";
 import { isReady, isRunning, podName, unreadyReason } from "../cluster/pods.ts";
 import { inputError, usageError } from "../errors.ts";
-import { settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
 import { type AdminClient, adminClient } from "./admin-http.ts";
 import { adminToken, readToken, tokenFileOf } from "./admin-token.ts";
 import { ForwardingAgent } from "./forwarding-agent.ts";

@@ -4,7 +4,7 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, openKube, request } from "../cluster/connection.ts";
 import type { Installation } from "../cluster/installation.ts";
-import { settingOf } from "../tls/tls-options.ts";
+import { settingOf } from "../cli/tls-options.ts";
 
 /** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
 const TOKEN_SECS = 600;

@@ -14,7 +14,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { kubernetesSettings, openKube } from "../cluster/connection.ts";
 import { readToken, tokenFileOf } from "../fleet/admin-token.ts";
-import { TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
 import { whileElected } from "./lease.ts";
 import { type PolicySource, watchPolicies } from "./policy-objects.ts";
 import { StatusWriter, TICK_MS } from "./status-writer.ts";

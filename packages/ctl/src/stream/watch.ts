@@ -9,7 +9,7 @@ import { reportWarnings } from "../cli/report.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
 import { withOutputFormat } from "../output/format.ts";
-import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../cli/tls-options.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 60;
 

@@ -1,6 +1,6 @@
 import type { TLSParameters } from "@bulrush/sync-client";
-import type { Arguments, OptionSpec } from "../cli/command.ts";
-import type { CommandIo } from "../cli/io.ts";
+import type { Arguments, OptionSpec } from "./command.ts";
+import type { CommandIo } from "./io.ts";
 
 /** Command-line options for connecting to Typha over mutual TLS. */
 export const TLS_OPTIONS: readonly OptionSpec[] = [
