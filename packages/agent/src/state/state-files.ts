@@ -19,10 +19,9 @@ import { encodeRecord, readRecords } from "./record.ts";
  * are numbered consecutively across journals, so that a gap is detected. If a batch of updates needs several records,
  * only the last one advances the sequence number, and the batch is restored only if that record is complete.
  *
- * Version 2 has the same layout as version 1, but may hold a scoped stream. An agent that knows only version 1 must
- * not restore that: it would skip the peer groups, and enforce deny rules without their members.
+ * An agent restores only its own version: one that skipped what it does not know could enforce a wider policy.
  */
-export const STATE_VERSION = 2;
+const STATE_VERSION = 2;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
 export const TEMPORARY_FILE = "base.tmp";
@@ -54,8 +53,6 @@ export interface StatePosition {
   /** Sequence number of the last saved delta. */
   readonly sequence: number;
   readonly baseBytes: number;
-  /** Format version of the base snapshot. */
-  readonly version: number;
 }
 
 interface JournalsEnd extends StateHeader {
@@ -64,7 +61,6 @@ interface JournalsEnd extends StateHeader {
 }
 
 interface StateHeader {
-  readonly version: number;
   readonly hostname: string;
   /** Generation number of the base or journal file that has this header. */
   readonly generation: number;
@@ -81,7 +77,7 @@ export function journalName(generation: number): string {
   return `journal.${generation}`;
 }
 
-export function headerRecord(header: Omit<StateHeader, "version">): Buffer {
+export function headerRecord(header: StateHeader): Buffer {
   return encodeRecord(Buffer.from(JSON.stringify({ magic: MAGIC, version: STATE_VERSION, ...header }), "utf8"));
 }
 
@@ -237,7 +233,8 @@ export async function readJournals(
 function baseHeader(body: Buffer, hostname: string): StateHeader {
   const header = parseHeader(body);
   if (header?.hostname === hostname) return header;
-  const origin = header === undefined ? "another version" : `host ${header.hostname}`;
+  const origin =
+    header === undefined ? `another version, in a format other than ${STATE_VERSION}` : `host ${header.hostname}`;
   throw new AgentError("AGENT_STATE_INCOMPATIBLE", `The agent's state on disk was saved by ${origin}`);
 }
 
@@ -251,10 +248,9 @@ function parseHeader(body: Buffer): StateHeader | undefined {
       string,
       unknown
     >;
-    if (magic !== MAGIC || (version !== 1 && version !== STATE_VERSION) || typeof hostname !== "string")
-      return undefined;
+    if (magic !== MAGIC || version !== STATE_VERSION || typeof hostname !== "string") return undefined;
     if (typeof generation !== "number" || typeof sequence !== "number" || typeof atMs !== "number") return undefined;
-    return { version, hostname, generation, sequence, atMs };
+    return { hostname, generation, sequence, atMs };
   } catch {
     return undefined;
   }

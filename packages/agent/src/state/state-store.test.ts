@@ -261,21 +261,21 @@ test("restores the newest value of each key after any sequence of appends, snaps
   );
 });
 
-test("restores format 1, and leaves no file of that format for an older agent after the first change", async () => {
-  const directory = newDirectory();
-  const header = { magic: "bulrush agent state", version: 1, hostname: "h", generation: 1, sequence: 0, atMs: 7 };
-  const records = [
-    encodeRecord(Buffer.from(JSON.stringify(header))),
-    snapshotRecord([setting("A", "1")]),
-    endRecord(1),
-  ];
-  mkdirSync(directory);
-  writeFileSync(join(directory, "base"), Buffer.concat(records));
-  const { store } = rig(directory);
-  assert.deepEqual(await store.restore(() => {}), { atMs: 7 });
-  store.append([setting("B", "1")]);
-  await store.close();
-  assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
-  for (const name of readdirSync(directory))
-    assert.match(readFileSync(join(directory, name), "latin1"), /"version":2,/);
-});
+for (const version of [1, 3, "2", undefined])
+  test(`ignores a saved state of format ${inspect(version)}, logs the reason, and replaces it`, async () => {
+    const directory = newDirectory();
+    const header = { magic: "bulrush agent state", version, hostname: "h", generation: 1, sequence: 0, atMs: 7 };
+    const records = [
+      encodeRecord(Buffer.from(JSON.stringify(header))),
+      snapshotRecord([setting("A", "1")]),
+      endRecord(1),
+    ];
+    mkdirSync(directory);
+    writeFileSync(join(directory, "base"), Buffer.concat(records));
+    const { store, logger } = rig(directory);
+    assert.equal(await store.restore(() => assert.fail("restored an update")), undefined);
+    assert.match(inspect(logger.records[0]?.fields["error"]), /another version, in a format other than 2/);
+    await save(store, [setting("B", "1")]);
+    await store.close();
+    assert.deepEqual(await readSaved(directory), { B: "1" });
+  });

@@ -15,7 +15,6 @@ import {
   readState,
   setStateAside,
   STARTING_FILE,
-  STATE_VERSION,
   type StatePosition,
   TEMPORARY_FILE,
   type UpdateHandler,
@@ -185,8 +184,7 @@ export class StateStore {
    */
   begin(): { write(updates: readonly Update[]): Promise<void>; done(): Promise<void> } {
     const { directory, logger } = this.#options;
-    if (this.#state.phase !== "saving")
-      this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0, version: STATE_VERSION });
+    if (this.#state.phase !== "saving") this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0 });
     void this.#run((writer) => writer.startBase());
     return {
       write: (updates) => this.#run((writer) => writer.writeBase(updates)),

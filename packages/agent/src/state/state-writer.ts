@@ -16,7 +16,6 @@ import {
   readJournals,
   recordsOf,
   snapshotRecord,
-  STATE_VERSION,
   type StatePosition,
   TEMPORARY_FILE,
   type UpdateHandler,
@@ -98,7 +97,7 @@ export class StateWriter {
       throw new AgentError("AGENT_STATE_WRITE", `The agent's state is too large to save: ${size} bytes`);
     await this.close();
     await rename(join(directory, TEMPORARY_FILE), join(directory, BASE_FILE));
-    this.#position = { ...this.#position, baseBytes: size, version: STATE_VERSION };
+    this.#position = { ...this.#position, baseBytes: size };
     for (const generation of await listJournals(directory))
       if (generation < this.#position.generation) await unlink(join(directory, journalName(generation)));
     await this.startJournal();
@@ -123,9 +122,7 @@ export class StateWriter {
     file.bytes += bytesOf(records);
     this.#position = { ...this.#position, sequence: this.#position.sequence + deltas.length };
     const { minJournalBytes = DEFAULT_MIN_JOURNAL_BYTES } = this.#options;
-    const { baseBytes, version } = this.#position;
-    // After a rollback, an agent would restore a base of its own version without the newer journals, however old it is.
-    if (version !== STATE_VERSION || file.bytes > Math.max(minJournalBytes, baseBytes / 2)) await this.#compact();
+    if (file.bytes > Math.max(minJournalBytes, this.#position.baseBytes / 2)) await this.#compact();
   }
 
   /**
