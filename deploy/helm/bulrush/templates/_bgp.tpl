@@ -1,9 +1,6 @@
 {{/* Non-empty if BIRD routes the pod network. */}}
 {{- define "bulrush.bgp" -}}
-{{ if eq (toString .Values.networking.mode) "bgp" }}
-  {{- $_ := required "networking.bgp is missing; upgrade with --reset-then-reuse-values in place of --reuse-values" (.Values.networking.bgp).maxUnavailable -}}
-  true
-{{- end }}
+{{ if eq (toString .Values.networking.mode) "bgp" }}true{{ end }}
 {{- end }}
 
 {{- define "bulrush.bgp.env" -}}

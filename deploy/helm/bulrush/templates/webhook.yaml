@@ -10,8 +10,6 @@ its CA may be rotated without Helm.
 {{- $isInjected := and (not $caBundle) (eq .Values.certs.from "cert-manager") }}
 {{- if not $caBundle }}
 {{- /* The register hook adds a generated CA and token to the registration. */}}
-{{- $retained := (include "bulrush.secrets" . | fromYaml).retained }}
-{{- $token = $token | default (dig "Secret/typha-webhook-token" "token" "" $retained | b64dec) }}
 {{- if $isInjected }}
 ---
 apiVersion: cert-manager.io/v1
@@ -31,17 +29,6 @@ spec:
   issuerRef:
     kind: Issuer
     name: bulrush-ca
-{{- end }}
-{{- with get $retained "Secret/typha-webhook-certs" }}
-{{- $caBundle = get . "ca.crt" }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  {{- include "bulrush.metadata" (list $ "typha-webhook-certs" "calico-typha") | nindent 2 }}
-type: kubernetes.io/tls
-data:
-  {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with $token }}
 ---

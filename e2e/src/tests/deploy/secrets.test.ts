@@ -3,18 +3,17 @@
  * tests run the command of each hook's Job themselves, with its RBAC, and then mark the Job as complete.
  */
 import assert from "node:assert/strict";
-import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
-import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
 import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
-import { assertUsableCertificates, assertUsableWebhook, webhookOf } from "./certificates.ts";
+import { assertUsableCertificates, assertUsableWebhook, keyPairOf } from "./certificates.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, parseObjects } from "./chart.ts";
 import { runHook } from "./run-hook.ts";
 
@@ -106,13 +105,11 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
         await usable();
       });
 
-    test(`${version} keeps the certificates that an earlier revision rendered, and can roll back to it`, async (t) => {
+    test(`${version} keeps the certificates of the values after a switch to generated ones, and rotates them`, async (t) => {
       t.after(uninstall);
-      const earlier = await chartWithSecrets();
-      await helm("install", RELEASE, earlier, QUICK, "--set=certs.from=existing,webhook.enabled=false", "--no-hooks");
-      const first = (await usable()).files;
-      assert.deepEqual(await upgrade(), first);
-      await helm("rollback", RELEASE, "1", "--no-hooks");
+      const first = await upgrade(...(await certificateValues()));
+      assert.deepEqual(await upgrade("--reset-values"), first);
+      await helm("rollback", RELEASE, "1");
       assert.deepEqual((await usable()).files, first);
 
       await kubectl("delete", "secret/typha-certs", "secret/typha-webhook-certs", "secret/typha-webhook-token");
@@ -132,25 +129,10 @@ describe("generated certificates", { skip: skipWithoutKube() }, () => {
   });
 });
 
-/** Returns a copy of the chart that has the certificates, the token and the complete registration in its manifest. */
-async function chartWithSecrets(): Promise<string> {
-  const directory = tempDirectory();
-  cpSync(CHART, join(directory, "chart"), { recursive: true });
-  cpSync(join(DEPLOY, "certificates"), join(directory, "certificates"), { recursive: true });
-  cpSync(join(DEPLOY, "manifests"), join(directory, "manifests"), { recursive: true });
-  const script = `sh make-secrets.sh; echo ---; sed -i s/kube-system/${NAMESPACE}/ make-webhook.sh; sh make-webhook.sh`;
-  const objects = parseObjects((await execa({ cwd: join(directory, "certificates") })`sh -ec ${script}`).stdout);
-  Object.assign(webhookOf(objects).clientConfig.service ?? {}, { namespace: NAMESPACE });
-  const webhookFiles = dataOf(find(objects, "Secret", "typha-webhook-certs"));
-  Object.assign(webhookFiles, { "ca.crt": webhookFiles["tls.crt"] });
-  const commonNames: Record<string, string> = { "typha-certs": "typha-server", "node-certs": "typha-client" };
-  const manifests = objects.map(({ metadata: { name = "" }, ...object }) => {
-    const annotations = name in commonNames ? { "bulrush.io/common-name": commonNames[name] } : {};
-    return { ...object, metadata: { name, annotations, labels: { "app.kubernetes.io/name": "bulrush" } } };
-  });
-  writeFileSync(
-    join(directory, "chart/templates/own.yaml"),
-    manifests.map((each) => JSON.stringify(each)).join("\n---\n"),
-  );
-  return join(directory, "chart");
+/** Returns the Helm arguments for `certs.from=values`, with new certificates. */
+async function certificateValues(): Promise<string[]> {
+  const objects = parseObjects((await execa("sh", [join(DEPLOY, "certificates/make-secrets.sh")])).stdout);
+  const caBundle = dataOf(find(objects, "ConfigMap", "typha-ca"))["caBundle"];
+  const typha = { ...keyPairOf(objects, "typha-certs"), caBundle };
+  return [`--set-json=certs=${JSON.stringify({ from: "values", typha, node: keyPairOf(objects, "node-certs") })}`];
 }

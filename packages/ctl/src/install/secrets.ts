@@ -172,7 +172,7 @@ class Store {
   /** Uses server-side apply, because RBAC can restrict its creations by name, unlike those of a POST. */
   write(name: string, files: Files): Promise<void> {
     // Argo CD would prune an object with the release's instance label. The annotation keeps Helm from deleting an
-    // object that the previous revision rendered.
+    // object that the previous revision rendered from its values.
     const metadata = { name, labels: { [NAME_LABEL]: "bulrush" }, annotations: { "helm.sh/resource-policy": "keep" } };
     const object =
       name === CA
