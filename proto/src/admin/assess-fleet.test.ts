@@ -43,6 +43,11 @@ function replica(state: Partial<PeerState>, report: Partial<ReplicaReport> = {},
     health: "",
     connections: { open: 0, streaming: 0, limit: 100 },
     balance: null,
+    limits: {
+      settings: { lower: 400, upper: 10_000, connectionsPerNode: 0, dropIntervalSeconds: 1 },
+      tuned: [],
+      problems: [],
+    },
     problems: [],
   } as const;
   const propagation = { samples: 0, p50Ms: null, p90Ms: null, p99Ms: null, maxMs: null };
@@ -50,7 +55,16 @@ function replica(state: Partial<PeerState>, report: Partial<ReplicaReport> = {},
   return {
     name: "t",
     address: "t:1",
-    value: { instance: "i", clients: [], objects: [], staleMs: null, report: { ...base, ...report }, ...state },
+    value: {
+      instance: "i",
+      clients: [],
+      rejected: [],
+      objects: [],
+      unconfirmed: [],
+      staleMs: null,
+      report: { ...base, ...report },
+      ...state,
+    },
   };
 }
 

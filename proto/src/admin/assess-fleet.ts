@@ -113,7 +113,7 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
       ...processes.flatMap(noticeProblems),
       ...objects,
       ...unconfirmedChanges(
-        states.flatMap(({ unconfirmed = [] }) => unconfirmed),
+        states.flatMap(({ unconfirmed }) => unconfirmed),
         nowMs,
       ),
     ].map((problem) => withinScope(problem, scope)),
@@ -246,7 +246,7 @@ function replicaProblems(replica: Replica): FleetProblem[] {
   const { report, staleMs } = replica.value;
   if (report.status.state === "draining") return [terminating];
   const problems = limitProblems(name, report);
-  for (const problem of report.status.limits?.problems ?? [])
+  for (const problem of report.status.limits.problems)
     problems.push(
       warning(
         "LimitsNotApplied",
@@ -295,7 +295,7 @@ function limitProblems(name: string, { streams, limit, status }: ReplicaReport):
 /** Returns the host of each distinct client that a replica has rejected and that no replica serves. */
 function rejectedHosts(states: readonly PeerState[]): string[] {
   const keyOf = ({ hostname, syncer }: Pick<ClientView, "hostname" | "syncer">): string => `${syncer} ${hostname}`;
-  const hosts = new Map(states.flatMap(({ rejected = [] }) => rejected).map((each) => [keyOf(each), each.hostname]));
+  const hosts = new Map(states.flatMap(({ rejected }) => rejected).map((each) => [keyOf(each), each.hostname]));
   if (hosts.size > 0) for (const { clients } of states) for (const client of clients) hosts.delete(keyOf(client));
   return [...hosts.values()];
 }
@@ -506,10 +506,7 @@ function noticeProblems({ hostname, nodeReport }: ClientView): FleetProblem[] {
 }
 
 /** Returns a warning for each change that is pending at `nowMs` (Unix time), and an error for each that has expired. */
-export function unconfirmedChanges(
-  unconfirmed: Readonly<NonNullable<PeerState["unconfirmed"]>>,
-  nowMs: number,
-): FleetProblem[] {
+export function unconfirmedChanges(unconfirmed: PeerState["unconfirmed"], nowMs: number): FleetProblem[] {
   const changes = new Map(unconfirmed.map((each) => [each.policy, each]));
   return [...changes.values()].map(({ policy, deadlineMs, hasPrevious }) => {
     const message = `${policy} ${describeRollback(deadlineMs, hasPrevious, nowMs)}`;

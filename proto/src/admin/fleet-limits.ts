@@ -1,6 +1,5 @@
 import type { FleetView } from "./fleet-schemas.ts";
 import type { ForecastInputs } from "./limit-forecast.ts";
-import { DEFAULT_LIMITS } from "./limit-settings.ts";
 import type { StatusView } from "./schemas.ts";
 
 /** What a running fleet reports about its connection limit. */
@@ -36,7 +35,7 @@ export function fleetLimits(fleet: FleetView): FleetLimits | string {
     typhas,
     nodes,
     syncerTypes: balance?.settings.syncerTypes ?? 1,
-    lower: balance?.settings.lower ?? limits?.settings.lower ?? DEFAULT_LIMITS.lower,
+    lower: balance?.settings.lower ?? limits.settings.lower,
     upper: status.connections.limit,
     rebalancing: balance !== null,
     ...(reports.length === fleet.typhas.length && { connections }),

@@ -88,7 +88,7 @@ export const fleet = v.object({
     missing: count,
     lagging: count,
     unexpected: v.exactOptional(doc(count, "Connected agents whose host is not one of the expected Nodes.")),
-    unknown: v.exactOptional(doc(count, "Nodes whose agent may be connected to a replica that does not respond.")),
+    unknown: doc(count, "Nodes whose agent may be connected to a replica that does not respond."),
   }),
   pods: v.object({ running: count, unprotected: count }),
   bgp: v.exactOptional(
@@ -97,7 +97,7 @@ export const fleet = v.object({
       "Absent unless BGP is in use. A session between two nodes counts on both.",
     ),
   ),
-  usage: v.exactOptional(usage),
+  usage: usage,
   rejectedObjects: count,
   rejectedClients: v.exactOptional(
     doc(count, "Clients that were recently rejected at the upper limit and are not connected."),
@@ -119,18 +119,17 @@ export const peerState = v.object({
   instance,
   report: replicaReport,
   clients: v.array(client),
-  rejected: v.exactOptional(
-    doc(v.array(v.pick(client, ["hostname", "syncer"])), "Clients rejected at the upper limit in the last 90 seconds."),
+  rejected: doc(
+    v.array(v.pick(client, ["hostname", "syncer"])),
+    "Clients rejected at the upper limit in the last 90 seconds.",
   ),
   objects: doc(
     v.array(v.object({ subject: v.string(), message: v.string(), isRejected: v.boolean() })),
     "The first problem of each stored object that has one.",
   ),
-  unconfirmed: v.exactOptional(
-    doc(
-      v.array(v.object({ policy: v.string(), deadlineMs: count, hasPrevious: v.boolean() })),
-      "The 1,000 unconfirmed policy changes with the earliest deadlines, in Unix milliseconds.",
-    ),
+  unconfirmed: doc(
+    v.array(v.object({ policy: v.string(), deadlineMs: count, hasPrevious: v.boolean() })),
+    "The 1,000 unconfirmed policy changes with the earliest deadlines, in Unix milliseconds.",
   ),
   usage: v.exactOptional(v.object({ size: clusterSize, features: v.array(v.string()) })),
   requiresBgp: v.exactOptional(doc(v.boolean(), "The BGPRequired setting.")),

@@ -146,7 +146,7 @@ const balance = v.object({
     lower: count,
     upper: count,
     syncerTypes: doc(count, "The multiplier in effect: the stream types that nodes open, or ConnectionsPerNode."),
-    countedTypes: v.exactOptional(doc(count, "The multiplier that applies if ConnectionsPerNode is 0.")),
+    countedTypes: doc(count, "The multiplier that applies if ConnectionsPerNode is 0."),
     rebalanceBelowLimit: v.boolean(),
   }),
   peers: v.array(replica),
@@ -179,7 +179,7 @@ export const status = v.object({
   health: doc(v.string(), "The table that /readiness returns."),
   connections: v.object({ open: count, streaming: count, limit: doc(count, "Further clients are rejected.") }),
   balance: doc(v.nullable(balance), "Null if rebalancing is disabled."),
-  limits: v.exactOptional(doc(limits, "The settings that change without a restart.")),
+  limits: doc(limits, "The settings that change without a restart."),
   problems: doc(v.array(v.string()), "Current problems with stored resources."),
 });
 export type StatusView = Infer<typeof status>;
@@ -245,10 +245,8 @@ export type CompareResponse = Infer<typeof compareResponse>;
 export const serverLoad = v.object({
   instance: doc(v.string(), "Random per process, so that a replica can recognize its own response."),
   streams: count,
-  types: v.optional(doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Streams by syncer type.")),
-  nodeTypes: v.optional(
-    doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Nodes by syncer type, without tools."),
-  ),
+  types: doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Streams by syncer type."),
+  nodeTypes: doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Nodes by syncer type, without tools."),
   syncerTypes: v.optional(
     doc(v.pipe(count, v.maxValue(16)), "The stream types per node that this replica has counted."),
   ),

@@ -8,7 +8,7 @@ import type { ClientView } from "./schemas.ts";
 const MAX_VERSIONS = 10;
 
 /** Returns the usage report: cluster size, versions and features in use. It is only displayed, and never sent elsewhere. */
-export function usageOf(states: readonly PeerState[], agents: readonly ClientView[]): NonNullable<FleetView["usage"]> {
+export function usageOf(states: readonly PeerState[], agents: readonly ClientView[]): FleetView["usage"] {
   const stored = states.find(({ usage }) => usage !== undefined)?.usage;
   const bgp = states.flatMap(({ clients }) => clients.filter(isBgpProcess));
   const features = [

@@ -137,7 +137,7 @@ export class TunedFleet {
 
   async expectSettings(expected: Partial<LimitSettings>): Promise<void> {
     await this.until(`every Typha has ${JSON.stringify(expected)}`, (reports) => {
-      for (const { status } of reports) assert.partialDeepStrictEqual(status.limits?.settings, expected);
+      for (const { status } of reports) assert.partialDeepStrictEqual(status.limits.settings, expected);
     });
   }
 

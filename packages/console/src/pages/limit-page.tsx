@@ -40,7 +40,7 @@ export function LimitPage({ status }: { readonly status: StatusView | undefined 
   const { connections, balance } = status;
   const live = fleet.value && fleetLimits(fleet.value);
   const rejected = fleet.value?.rejectedClients;
-  const problems = [balance?.problem ?? [], status.limits?.problems ?? []].flat();
+  const problems = [balance?.problem ?? [], status.limits.problems].flat();
   return (
     <>
       <Stats

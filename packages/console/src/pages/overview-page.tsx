@@ -41,7 +41,7 @@ interface Props {
 
 function Summary({ fleet }: Props): JSX.Element {
   const { healthy, typhas, agents, pods, rejectedObjects } = fleet;
-  const { expected, connected, unknown = 0, unexpected = 0 } = agents;
+  const { expected, connected, unknown, unexpected = 0 } = agents;
   const ready = typhas.filter(({ report }) => report?.status.ready === true).length;
   const problems = fleet.problems.length + fleet.omittedProblems;
   const toneOf = (count: number, tone: "warn" | "bad") => (count > 0 ? tone : "good");

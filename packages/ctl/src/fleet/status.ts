@@ -150,7 +150,7 @@ async function printTotals(
     }),
     Objects: `${rejectedObjects} rejected`,
     Certificates: first === undefined ? "none; TLS is disabled" : `earliest expiry ${expiry}`,
-    ...(usage && usageTotals(usage)),
+    ...usageTotals(usage),
   };
   const lines = Object.entries(totals).map(([name, text]) => `${`${name}:`.padEnd(14)}${printable(text)}\n`);
   await out.write(`\n${lines.join("")}\n`);
@@ -171,7 +171,7 @@ async function printTotals(
   await printRows(out, ["TYPHA", "STATE", "CONNECTIONS", "LIMIT", "PROPAGATION P99", "VERSION"], rows);
 }
 
-function usageTotals({ size, versions, features }: NonNullable<FleetView["usage"]>): Record<string, string> {
+function usageTotals({ size, versions, features }: FleetView["usage"]): Record<string, string> {
   const counts = size && [
     pluralize(size.nodes, "node"),
     pluralize(size.pods, "pod"),

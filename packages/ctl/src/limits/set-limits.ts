@@ -71,9 +71,7 @@ export async function setLimits(args: Arguments, io: CommandIo, format: "text" |
   const typhas = await findTyphas(args, io);
   const admin = anyTypha(args, io, typhas);
   const live = await readFleetLimits(admin);
-  const { name, limits } = live.status;
-  if (limits === undefined) throw inputError(`Typha ${name} cannot change its limits while it runs. Upgrade it first`);
-  const { configMapUid: uid, settings: previous } = limits;
+  const { configMapUid: uid, settings: previous } = live.status.limits;
   if (uid === undefined && (!isDryRun || args.has("reset"))) throw inputError(NO_CONFIG_MAP);
   const configMap =
     uid === undefined ? undefined : await readConfigMap(typhas.installation ?? (await findInstallation(args, io)), uid);
@@ -189,7 +187,7 @@ async function awaitReplicas(
         pending = staying.flatMap(({ name, report }) => {
           const limits = report?.status.limits;
           if (isDeepStrictEqual(limits?.settings, settings)) return [];
-          const cause = report === null ? "does not respond" : limits === undefined ? "too old" : limits.problems[0];
+          const cause = limits === undefined ? "does not respond" : limits.problems[0];
           return cause === undefined ? name : `${name} (${cause})`;
         });
         if (staying.length === 0 || subjects("DiscoveryFailed").length > 0) pending = [...pending, "unlisted replicas"];

@@ -23,6 +23,11 @@ const STATUS: StatusView = {
   health: "",
   connections: { open: 0, streaming: 0, limit: 10 },
   balance: null,
+  limits: {
+    settings: { lower: 400, upper: 10_000, connectionsPerNode: 0, dropIntervalSeconds: 1 },
+    tuned: [],
+    problems: [],
+  },
   problems: [],
 };
 

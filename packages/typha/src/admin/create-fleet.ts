@@ -101,7 +101,7 @@ function storedUsage(felix: Pipeline, nodes: number): NonNullable<PeerState["usa
 
 const MAX_UNCONFIRMED = 1000;
 
-function unconfirmedViews(policies: readonly Update[]): NonNullable<PeerState["unconfirmed"]> {
+function unconfirmedViews(policies: readonly Update[]): PeerState["unconfirmed"] {
   return policies
     .map((update) => {
       const { deadlineMs, previous } = must(rollbackOf(update), "a rollback");

@@ -199,7 +199,9 @@ test("Balancer counts itself and the replicas of a static list that respond", as
     isListStatic: true,
     countNodes: () => 10,
     fetchLoad: async (instance) =>
-      running.has(instance) ? { instance, streams: 0, limit: 400, acceptsClients: true } : assert.fail("refused"),
+      running.has(instance)
+        ? { instance, streams: 0, types: {}, nodeTypes: {}, limit: 400, acceptsClients: true }
+        : assert.fail("refused"),
     streams: () => [],
     acceptsClients: () => true,
   });

@@ -12,7 +12,14 @@ import { certificateFile, clientTls } from "../testing/websocket-client.ts";
 import { fetchLoad } from "./fetch-load.ts";
 import type { ServerLoad } from "@bulrush/proto/admin";
 
-const LOAD: ServerLoad = { instance: "i", streams: 7, types: { felix: 7 }, limit: 400, acceptsClients: true };
+const LOAD: ServerLoad = {
+  instance: "i",
+  streams: 7,
+  types: { felix: 7 },
+  nodeTypes: { felix: 7 },
+  limit: 400,
+  acceptsClients: true,
+};
 const listeners: SyncListener[] = [];
 const loggers: RecordingLogger[] = [];
 after(() => {

@@ -4,7 +4,7 @@ import { PeerTable } from "./peer-table.ts";
 import type { ServerLoad } from "@bulrush/proto/admin";
 
 function load(instance: string, streams: number, overrides: Partial<ServerLoad> = {}): ServerLoad {
-  return { instance, streams, limit: 400, acceptsClients: true, ...overrides };
+  return { instance, streams, types: {}, nodeTypes: {}, limit: 400, acceptsClients: true, ...overrides };
 }
 
 const toObject = (types: ReadonlyMap<string, number> | undefined): unknown => types && Object.fromEntries(types);
@@ -41,14 +41,12 @@ test("PeerTable adds redirected clients to a peer's load until its next response
   assert.equal(table.available(5000)[0]?.streams, 10);
 });
 
-test("PeerTable counts redirected clients by type only for peers that report types", () => {
-  const table = tableOf("b", "c");
+test("PeerTable counts redirected clients by type", () => {
+  const table = tableOf("b");
   table.recordLoad("b", "b:1", load("other", 9, { types: { felix: 6, bgp: 3 } }), 0);
-  table.recordLoad("c", "c:1", load("old", 9), 0);
-  for (const type of ["bgp", "node-status", undefined]) for (const to of ["b:1", "c:1"]) table.recordSent(to, type);
-  const [b, c] = table.available(1);
+  for (const type of ["bgp", "node-status", undefined]) table.recordSent("b:1", type);
+  const [b] = table.available(1);
   assert.deepEqual([b?.streams, toObject(b?.types)], [12, { felix: 6, bgp: 4, "node-status": 1 }]);
-  assert.deepEqual([c?.streams, c?.types], [12, undefined]);
   table.recordLoad("b", "b:1", load("other", 10, { types: { felix: 10 } }), 2);
   assert.deepEqual(toObject(table.available(2)[0]?.types), { felix: 10 });
 });

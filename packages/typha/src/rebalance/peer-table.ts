@@ -94,7 +94,7 @@ export class PeerTable {
       const load = freshLoad(entry, nowMs);
       if (load?.acceptsClients !== true) return [];
       const { address, sent, sentTypes } = entry;
-      const types = load.types === undefined ? undefined : addCounts(sentTypes, Object.entries(load.types));
+      const types = addCounts(sentTypes, Object.entries(load.types));
       return [{ address, streams: load.streams + sent, types, limit: load.limit }];
     });
   }

@@ -105,12 +105,6 @@ const typeCases: readonly [
     "node-status of 1 to a",
   ],
   ["tolerates one extra stream of one type", { felix: 3, bgp: 3 }, [typedPeer("a", { felix: 2, bgp: 3 })], undefined],
-  [
-    "sheds any type to a peer that does not report types",
-    { felix: 100 },
-    [{ address: "a", streams: 20, types: undefined, limit: 400 }],
-    "any of 40 to a",
-  ],
 ];
 for (const [title, own, peers, want] of typeCases) {
   test(`planShed() ${title}`, () => {
@@ -154,7 +148,7 @@ test("planShed() sheds only to peers with capacity and at least two streams fewe
         assert.ok(weight > 0);
         const { syncer } = result;
         const hasFewer = (candidate: KnownPeer): boolean => {
-          const ofType = syncer === undefined ? 0 : (ownTypes.get(syncer) ?? 0) - (candidate.types?.get(syncer) ?? 0);
+          const ofType = syncer === undefined ? 0 : (ownTypes.get(syncer) ?? 0) - (candidate.types.get(syncer) ?? 0);
           return own - candidate.streams >= 2 || ofType >= 2;
         };
         assert.ok(

@@ -9,8 +9,8 @@ export interface KnownPeer {
   readonly address: string;
   /** Streams that the replica last reported, plus clients redirected to it since. */
   readonly streams: number;
-  /** Stream counts by syncer type, or undefined if the replica does not report them. */
-  readonly types: TypeCounts | undefined;
+  /** The replica's stream counts by syncer type. */
+  readonly types: TypeCounts;
   /** The replica's connection limit. */
   readonly limit: number;
 }
@@ -39,7 +39,7 @@ export type ShedPlan =
   | {
       readonly type: "shed";
       readonly reason: "limit" | "imbalance";
-      /** Syncer type of the clients to disconnect. Undefined (any type) if a replica does not report counts by type. */
+      /** Syncer type of the clients to disconnect. Undefined (any type) if `ownTypes` is empty. */
       readonly syncer: string | undefined;
       /** Number of client streams to move to other replicas, at least 1. */
       readonly surplus: number;
@@ -76,7 +76,7 @@ export function planShed(inputs: ShedInputs): ShedPlan {
       address: peer.address,
       weight: Math.min(peer.limit - peer.streams, (own - peer.streams) / 2),
     }));
-    return { type: "shed", reason: "limit", syncer: typesBySurplus(inputs)?.[0], surplus: own - limit, targets };
+    return { type: "shed", reason: "limit", syncer: typesBySurplus(inputs)[0], surplus: own - limit, targets };
   }
   if (!rebalanceBelowLimit) return { type: "idle", stuck: false };
   return balanceByType(inputs) ?? balanceTotals(inputs) ?? { type: "idle", stuck: false };
@@ -84,13 +84,12 @@ export function planShed(inputs: ShedInputs): ShedPlan {
 
 /**
  * Plans to move client streams to other replicas, for the syncer type of which this replica has the largest surplus.
- * Returns undefined if every type is balanced, or if a replica does not report its stream counts by type.
+ * Returns undefined if every type is balanced.
  */
 function balanceByType(inputs: ShedInputs): ShedPlan | undefined {
   let plan: (ShedPlan & { readonly type: "shed" }) | undefined;
   for (const [syncer, own] of inputs.ownTypes) {
-    const counts = countsOf(inputs.peers, syncer);
-    const imbalance = counts === undefined ? undefined : findImbalance(own, counts, inputs);
+    const imbalance = findImbalance(own, countsOf(inputs.peers, syncer), inputs);
     if (imbalance !== undefined && imbalance.surplus > (plan?.surplus ?? 0))
       plan = { type: "shed", reason: "imbalance", syncer, ...imbalance };
   }
@@ -108,14 +107,12 @@ function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
     inputs,
   );
   if (imbalance === undefined) return undefined;
-  const syncers = typesBySurplus(inputs);
-  if (syncers === undefined) return { type: "shed", reason: "imbalance", syncer: undefined, ...imbalance };
   // Keep each syncer type balanced: move its connections only to replicas that have fewer connections of that type. A
   // replica with fewer connections in total always has fewer of at least one type.
-  for (const syncer of syncers) {
+  for (const syncer of typesBySurplus(inputs)) {
     const own = inputs.ownTypes.get(syncer) ?? 0;
     const fewer = new Set(
-      inputs.peers.filter(({ types }) => (types?.get(syncer) ?? 0) < own).map(({ address }) => address),
+      inputs.peers.filter(({ types }) => (types.get(syncer) ?? 0) < own).map(({ address }) => address),
     );
     const targets = imbalance.targets.filter(({ address }) => fewer.has(address));
     if (targets.length > 0) return { type: "shed", reason: "imbalance", syncer, surplus: imbalance.surplus, targets };
@@ -148,22 +145,20 @@ function findImbalance(
 
 /**
  * Sorts the syncer types by how far this Typha's connection count exceeds the average of all replicas, largest excess
- * first. Returns undefined if another replica does not report its counts by type.
+ * first.
  */
-function typesBySurplus({ ownTypes, peers }: ShedInputs): readonly string[] | undefined {
+function typesBySurplus({ ownTypes, peers }: ShedInputs): readonly string[] {
   const found: { readonly syncer: string; readonly above: number }[] = [];
   for (const [syncer, own] of ownTypes) {
     const counts = countsOf(peers, syncer);
-    if (counts === undefined) return undefined;
     found.push({ syncer, above: own - counts.reduce((sum, count) => sum + count, own) / (counts.length + 1) });
   }
   return found.toSorted((a, b) => b.above - a.above).map(({ syncer }) => syncer);
 }
 
-/** Returns each peer's stream count for one syncer type, or undefined if a peer does not report counts by type. */
-function countsOf(peers: readonly KnownPeer[], syncer: string): readonly number[] | undefined {
-  if (peers.some(({ types }) => types === undefined)) return undefined;
-  return peers.map(({ types }) => types?.get(syncer) ?? 0);
+/** Returns each peer's stream count for one syncer type. */
+function countsOf(peers: readonly KnownPeer[], syncer: string): readonly number[] {
+  return peers.map(({ types }) => types.get(syncer) ?? 0);
 }
 
 /**

@@ -31,7 +31,7 @@ test("StreamTypes falls only after ten minutes of lower counts", () => {
 
 test("StreamTypes does not fall while a replica is unresponsive or no node is connected", () => {
   assert.deepEqual(
-    multipliers([0, TWO], [1, ONE, undefined], [60, ONE, undefined], [61, {}], [120, {}]),
+    multipliers([0, TWO], [1, ONE, undefined], [60, ONE, undefined], [61, { nodeTypes: {} }], [120, { nodeTypes: {} }]),
     [2, 2, 2, 2, 2],
   );
 });

@@ -52,6 +52,6 @@ export class StreamTypes {
 }
 
 function countCommonTypes(loads: readonly (Load | undefined)[]): number {
-  const nodes = SYNCER_TYPES.map((type) => loads.reduce((sum, load) => sum + (load?.nodeTypes?.[type] ?? 0), 0));
+  const nodes = SYNCER_TYPES.map((type) => loads.reduce((sum, load) => sum + (load?.nodeTypes[type] ?? 0), 0));
   return nodes.filter((count) => count > 0 && count >= MIN_SHARE * maxOf(nodes)).length;
 }
