@@ -71,7 +71,6 @@ cleanupTimeoutSeconds: 180
 testTimeoutSeconds: 120
 
 # Reject unknown fields, and restrict CNI annotations, tiers, performance hints and the agents' writes.
-# Requires Kubernetes 1.30.
 admissionPolicies:
   enabled: true
 
@@ -110,7 +109,7 @@ certs:
 # See docs/reference/budgets.md.
 budget: {}
 
-# Agents prove their node name to Typha with a ServiceAccount token. Has no effect before Kubernetes 1.30.
+# Agents prove their node name to Typha with a ServiceAccount token.
 nodeIdentity:
   enabled: true
 

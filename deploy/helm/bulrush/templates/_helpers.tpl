@@ -124,7 +124,7 @@ envFrom:
 - name: USE_POD_CIDR
   value: "true"
 {{- end }}
-{{- if not (include "bulrush.admission.enabled" .) }}
+{{- if not .Values.admissionPolicies.enabled }}
 - name: BULRUSH_IGNORE_EARLY_ADDRESSES
   value: "true"
 {{- end }}
@@ -196,11 +196,6 @@ readinessProbe:
 {{/* Non-empty if the status writer runs. During a migration, Calico enforces policy on some nodes. */}}
 {{- define "bulrush.policyStatus.enabled" -}}
 {{ if and .Values.policyStatus.enabled (not .Values.migration.enabled) }}true{{ end }}
-{{- end }}
-
-{{/* Non-empty if Typha checks node names. ServiceAccount tokens name the pod's node since Kubernetes 1.30. */}}
-{{- define "bulrush.nodeIdentity" -}}
-{{ if and .Values.nodeIdentity.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
 {{/* Non-empty if Typha serves the validating webhook. During a migration, every write that Calico accepts must succeed. */}}

@@ -62,7 +62,7 @@ spec:
           args:
             - write-status
             - --bulrush-namespace={{ .Release.Namespace }}
-            {{- if include "bulrush.admission.enabled" . }}
+            {{- if .Values.admissionPolicies.enabled }}
             - --annotate
             {{- end }}
           {{- include "bulrush.containerDefaults" (list . list) | nindent 10 }}

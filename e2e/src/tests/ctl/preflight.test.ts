@@ -112,22 +112,6 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     assert.match(of("kube-proxy"), /uses ipvs mode/);
   });
 
-  test("warns if the API server has no admission policies", async () => {
-    const resource = "admissionregistration.k8s.io/v1/validatingadmissionpolic";
-    const older = await KubeServer.start({
-      extraArgs: [
-        `--runtime-config=${resource}ies=false,${resource}ybindings=false`,
-        "--disable-admission-plugins=ValidatingAdmissionPolicy",
-      ],
-    });
-    try {
-      const { of } = await preflight({ KUBECONFIG: older.kubeconfig });
-      assert.match(of("admission-policies"), /^warn .*cannot reject unknown fields.*Kubernetes 1\.30/);
-    } finally {
-      await older.stop();
-    }
-  });
-
   test("reports the operator, BGP, eBPF mode and other products", async () => {
     const owner = { apiVersion: "operator.tigera.io/v1", kind: "Installation", name: "default", uid: "1" };
     await create(

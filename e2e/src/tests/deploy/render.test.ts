@@ -204,11 +204,15 @@ test("applies the SELinux options to every pod", async () => {
     assert.equal(securityContext?.seLinuxOptions?.type, "own_t", name);
 });
 
-test("requires node identity by default, where tokens name their node", async () => {
+test("refuses Kubernetes 1.29, and renders the admission policies without a cluster", async () => {
+  await assert.rejects(render(["--kube-version=1.29.9"]), /requires kubeVersion: >=1\.30/);
+  find(await render([]), "ValidatingAdmissionPolicy", "bulrush-early-addresses");
+});
+
+test("requires node identity by default", async () => {
   const account = async (...args: string[]): Promise<string | undefined> =>
     envOf(containerOf(await render(args), "calico-typha"))["TYPHA_AGENTSERVICEACCOUNT"];
   assert.equal(await account(), "bulrush-agent");
-  assert.equal(await account("--kube-version=1.29.0"), undefined);
   assert.equal(await account("--set=nodeIdentity.enabled=false"), undefined);
 });
 
@@ -219,7 +223,6 @@ test("grants access to pods/status only to the agent, and only with the policy t
     [[...MIGRATION, "--set=admissionPolicies.enabled=true"], true],
     [MIGRATION, false],
     [["--set=admissionPolicies.enabled=false"], false],
-    [["--kube-version=1.29.0"], false],
   ] as const) {
     const objects = await render(args);
     const roles = objects.filter(({ rules }) => JSON.stringify(rules ?? []).includes("pods/status"));

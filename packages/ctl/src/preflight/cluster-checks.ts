@@ -6,7 +6,7 @@ import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./dae
 import { checkDistribution } from "./distributions.ts";
 import { checkDomainNames } from "./domain-names.ts";
 import { checkFeatures } from "./features.ts";
-import { type Checks, type Finding, notChecked, once, pass, warn } from "./finding.ts";
+import { type Checks, type Finding, notChecked, once } from "./finding.ts";
 import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
 import {
   type NodeContainer,
@@ -16,7 +16,6 @@ import {
   readMigrations,
   readNodeContainers,
   readNodes,
-  servesAdmissionPolicies,
 } from "./read-cluster.ts";
 import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
 
@@ -44,14 +43,6 @@ export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
     cni: onKubernetes(checkCni),
     "kube-proxy": onKubernetes(checkKubeProxy),
     "other-enforcers": onKubernetes(async (found) => checkEnforcers(await nodes(), found)),
-    "admission-policies": onKubernetes(async () => [
-      config?.type === "kubernetes" && (await servesAdmissionPolicies(config))
-        ? pass("The API server supports ValidatingAdmissionPolicies")
-        : warn(
-            "The API server has no ValidatingAdmissionPolicies, so it cannot reject unknown fields or restrict tiers",
-            "Upgrade to Kubernetes 1.30, and until then run `bulrushctl validate` before you apply a policy",
-          ),
-    ]),
     "felix-environment": onKubernetes(async () =>
       checkEnvironment(await input(), await calicoEnvs(), await agentEnvs()),
     ),

@@ -3,7 +3,7 @@ import type { DatastoreConfig, KubernetesDatastoreConfig } from "@bulrush/datast
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { type Collection, listPages, openTransport } from "@bulrush/kube";
 import { applyDefaults, KINDS, type Resource } from "@bulrush/model";
-import type { V1APIResourceList, V1ConfigMap, V1Container, V1DaemonSet, V1Node } from "@kubernetes/client-node";
+import type { V1ConfigMap, V1Container, V1DaemonSet, V1Node } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { convertManifests, type ManifestInput, NO_FILE } from "../input/manifests.ts";
@@ -50,14 +50,6 @@ export async function listCollection<T>(config: KubernetesDatastoreConfig, colle
     transport.close();
   }
   return found;
-}
-
-/** Returns whether the API server serves ValidatingAdmissionPolicies. Discovery needs no permission. */
-export async function servesAdmissionPolicies(config: KubernetesDatastoreConfig): Promise<boolean> {
-  const transport = await openTransport(config, systemClock({ keepAlive: true }));
-  const request = { op: "Discover admission policies", path: "/apis/admissionregistration.k8s.io/v1" };
-  const { resources } = (await transport.fetch(request).finally(() => transport.close())) as V1APIResourceList;
-  return resources.some(({ kind }) => kind === "ValidatingAdmissionPolicy");
 }
 
 /** Lists KubeVirt's migrations. Without permission there are none, and the machines' pods are the only evidence. */

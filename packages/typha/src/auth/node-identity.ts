@@ -40,8 +40,7 @@ export async function identifyNode(
   try {
     const claims = await verifier.verify(token, AUDIENCE);
     if (claims.sub !== user) return { refusal: `The token belongs to ${claims.sub}, not to ${user}` };
-    if (!v.is(NODE_CLAIM, claims))
-      return { refusal: "The token names no node; it must be bound to a Pod or Node, on Kubernetes 1.30 or later" };
+    if (!v.is(NODE_CLAIM, claims)) return { refusal: "The token names no node; it must be bound to a Pod or Node" };
     const claim = claims["kubernetes.io"];
     return { node: claim.node.name, checkOlderAgent: () => checkOlderAgent(fetch, claim) };
   } catch (error) {

@@ -108,7 +108,7 @@ export const TYPHA_TABLE = {
   },
   AgentServiceAccount: {
     type: text(),
-    doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each client must prove its node name with a token of this account for the audience `bulrush-typha`. Requires Kubernetes 1.30.",
+    doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each client must prove its node name with a token of this account for the audience `bulrush-typha`.",
   },
 
   AdminAuthentication: {

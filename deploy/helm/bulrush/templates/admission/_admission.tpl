@@ -1,8 +1,3 @@
-{{/* Non-empty if the admission policies are installed. Their API is stable from Kubernetes 1.30. */}}
-{{- define "bulrush.admission.enabled" -}}
-{{ if and .Values.admissionPolicies.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
-{{- end }}
-
 {{/* A binding, followed by the header of its policy. The caller appends the spec. Arguments: root, name, and optionally an action other than Deny. */}}
 {{- define "bulrush.admission.policy" -}}
 apiVersion: admissionregistration.k8s.io/v1

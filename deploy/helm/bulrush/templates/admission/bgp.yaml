@@ -1,4 +1,4 @@
-{{- if and (include "bulrush.admission.enabled" .) (include "bulrush.bgp" .) }}
+{{- if and .Values.admissionPolicies.enabled (include "bulrush.bgp" .) }}
 {{ include "bulrush.admission.policy" (list . "bulrush-own-node-status") }}
 spec:
   failurePolicy: Fail

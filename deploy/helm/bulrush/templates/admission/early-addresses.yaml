@@ -3,7 +3,7 @@ The agent's permission to patch pods/status, and the policy that confines it. Th
 plain manifest installs one without the other. The cleanup pods reuse the agent's other rules, but run after Helm has
 deleted the policy, so they must not get this one.
 */ -}}
-{{- if include "bulrush.admission.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{- $name := "bulrush-early-addresses" }}
 {{- $byte := "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])" }}
 {{- $group := "[0-9a-f]{1,4}" }}

@@ -2,7 +2,7 @@
 Rejects unknown fields, with one policy per kind. The search is a match condition, because the API server evaluates a
 messageExpression even for a request that it admits.
 */ -}}
-{{- if include "bulrush.admission.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{- /* Felix still enforces policy during a migration, so a write that Calico accepts must succeed. */}}
 {{- $action := ternary "Warn" "Deny" .Values.migration.enabled }}
 {{- range $plural, $check := .Files.Get "files/field-checks.yaml" | fromYaml }}

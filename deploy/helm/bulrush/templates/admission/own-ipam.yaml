@@ -1,5 +1,5 @@
 {{- /* Admits the writes of packages/ipam, and no others. */ -}}
-{{- if include "bulrush.admission.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-own-ipam") }}
 spec:
   failurePolicy: Fail

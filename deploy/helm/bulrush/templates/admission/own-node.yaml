@@ -1,4 +1,4 @@
-{{- if include "bulrush.admission.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-own-node") }}
 spec:
   failurePolicy: Fail

@@ -1,4 +1,4 @@
-{{- if include "bulrush.admission.enabled" . }}
+{{- if .Values.admissionPolicies.enabled }}
 {{ include "bulrush.admission.policy" (list . "bulrush-pod-addresses") }}
 spec:
   failurePolicy: Fail

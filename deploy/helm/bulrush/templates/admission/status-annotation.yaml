@@ -2,7 +2,7 @@
 "kubectl describe" shows no Events for a Kubernetes NetworkPolicy, so its status is an annotation. The permission to patch
 it and the policy that confines the permission share a file, so that neither is installed without the other.
 */ -}}
-{{- if and (include "bulrush.admission.enabled" .) (include "bulrush.policyStatus.enabled" .) }}
+{{- if and .Values.admissionPolicies.enabled (include "bulrush.policyStatus.enabled" .) }}
 {{- $name := "bulrush-status-annotation" }}
 {{ include "bulrush.admission.policy" (list . $name) }}
 spec:

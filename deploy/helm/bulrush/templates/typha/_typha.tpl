@@ -86,7 +86,7 @@ The Deployment then has no count, so that applying it does not scale Typha down.
 {{- end }}
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
-{{- if include "bulrush.nodeIdentity" . }}
+{{- if .Values.nodeIdentity.enabled }}
 - {name: TYPHA_AGENTSERVICEACCOUNT, value: bulrush-agent}
 {{- end }}
 - {name: TYPHA_ADMINAUTHENTICATION, value: kubernetes}
