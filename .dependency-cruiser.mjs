@@ -23,7 +23,7 @@ const FOLDER_LAYERS = {
     ["kernel"],
     ["core"],
     ["features/policy", "features/protection", "features/sysctls"],
-    ["features/domain-names", "features/flow-offload", "features/flow-recheck", "features/qos", "features/routes"],
+    ["features/domain-names", "features/flow-recheck", "features/qos", "features/routes"],
     [
       "features/control-path",
       "features/endpoint-status",

@@ -26,8 +26,8 @@ const needsVm = (file: string): boolean => runsInVm(file) || bootsVm(file);
 /** A kernel test replaces its process to enter namespaces, and so may a test of another suite. */
 const sharesProcess = (file: string): boolean => isUnit(file) && !needsVm(file) && !file.endsWith(".kernel.test.ts");
 
-/** Kernel tests that skip on a kernel without WireGuard, flowtables or VRFs. The vm suite runs them too. */
-const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-offload|flow-paths|open-nft-connection)\.kernel\.test\.ts$/;
+/** Kernel tests that skip on a kernel without WireGuard or VRFs. The vm suite runs them too. */
+const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-paths)\.kernel\.test\.ts$/;
 /** Titles of the tests in those files that need a kernel without the feature. */
 const MISSING_KERNEL_FEATURE = "on a kernel without";
 

@@ -349,13 +349,6 @@ spec:
                   maximum: 9999
                 flowLogsLocalReporter:
                   type: string
-                nftablesFlowTableOffload:
-                  type: string
-                nftablesFlowTableDataIfacePattern:
-                  type: string
-                  x-kubernetes-validations:
-                    - rule: "''.matches(self) || !''.matches(self)"
-                      message: not a regular expression
                 deviceRouteProtocol:
                   type: integer
                   format: int64
@@ -641,6 +634,13 @@ spec:
                   minimum: -2147483648
                   maximum: 2147483647
                 nftablesMode:
+                  type: string
+                nftablesFlowTableDataIfacePattern:
+                  type: string
+                  x-kubernetes-validations:
+                    - rule: "''.matches(self) || !''.matches(self)"
+                      message: not a regular expression
+                nftablesFlowTableOffload:
                   type: string
                 dataplaneDriver:
                   type: string

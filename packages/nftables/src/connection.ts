@@ -1,5 +1,5 @@
 import type { TableRef } from "./operation.ts";
-import type { CountedRule, FlowtableReadback, KnownElements, SetReadback, TableReadback } from "./readback.ts";
+import type { CountedRule, KnownElements, SetReadback, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -36,11 +36,6 @@ export interface NftConnection {
    * empty list if the table does not exist. Throws `NFT_READ_FAILED` if the dump fails.
    */
   rules(family: TableFamily, name: string): CountedRule[];
-  /**
-   * Lists the flowtables of a table with their current devices. Returns an empty list if the table does not exist.
-   * Throws `NFT_READ_FAILED` if the dump fails.
-   */
-  flowtables(family: TableFamily, name: string): FlowtableReadback[];
   /**
    * Lists the sets with timeouts of a table. Unlike {@link readTable}, this tolerates concurrent changes, which are
    * frequent for such sets: elements that are added or deleted during the call may or may not be listed. Returns an

@@ -33,16 +33,6 @@ export interface MapShape {
   readonly key: KeyField;
 }
 
-/** A flowtable name with the devices to add or remove. */
-export interface FlowtableShape {
-  readonly name: string;
-  /**
-   * Network device names. Adding devices to a flowtable keeps its existing devices, and fails with ENOENT if a device
-   * does not exist.
-   */
-  readonly devices: readonly string[];
-}
-
 /** The kernel-assigned ID of a rule. */
 export type RuleHandle = number;
 
@@ -105,20 +95,11 @@ export type NftOperation =
       readonly table: TableRef;
       readonly map: MapShape;
       readonly keys: readonly string[];
-    }
-  /** Creates a flowtable, or adds devices to an existing flowtable. */
-  | {
-      readonly kind: "add-flowtable";
-      readonly table: TableRef;
-      readonly flowtable: FlowtableShape;
-    }
-  /** Deletes a flowtable, which detaches its devices and stops offloading its flows. */
-  | { readonly kind: "delete-flowtable"; readonly table: TableRef; readonly flowtable: string }
-  | { readonly kind: "delete-flowtable-devices"; readonly table: TableRef; readonly flowtable: FlowtableShape };
+    };
 
 /** A named object in a table. */
 interface ObjectRef {
-  readonly kind: "chain" | "set" | "map" | "flowtable";
+  readonly kind: "chain" | "set" | "map";
   readonly name: string;
 }
 
@@ -126,8 +107,7 @@ interface ObjectRef {
 export function objectOf(operation: NftOperation): ObjectRef | undefined {
   if ("chain" in operation) return { kind: "chain", name: operation.chain };
   if ("set" in operation) return { kind: "set", name: nameOf(operation.set) };
-  if ("map" in operation) return { kind: "map", name: nameOf(operation.map) };
-  return "flowtable" in operation ? { kind: "flowtable", name: nameOf(operation.flowtable) } : undefined;
+  return "map" in operation ? { kind: "map", name: nameOf(operation.map) } : undefined;
 }
 
 function nameOf(object: string | { readonly name: string }): string {
@@ -141,7 +121,5 @@ export function describeOperation(operation: NftOperation): string {
   const text = `${kind} ${table.family} ${table.name}${object === undefined ? "" : ` ${object.name}`}`;
   if ("handle" in operation) return `${text} handle ${operation.handle}`;
   if ("elements" in operation) return `${text} (${operation.elements.length})`;
-  if ("keys" in operation) return `${text} (${operation.keys.length})`;
-  const hasDevices = kind === "add-flowtable" || kind === "delete-flowtable-devices";
-  return hasDevices ? `${text} (${operation.flowtable.devices.length})` : text;
+  return "keys" in operation ? `${text} (${operation.keys.length})` : text;
 }

@@ -16,7 +16,6 @@ export interface TableReadback {
   readonly sets: ReadonlyMap<string, SetReadback>;
   /** The verdict maps, keyed by name. */
   readonly maps: ReadonlyMap<string, MapReadback>;
-  readonly flowtables: ReadonlyMap<string, FlowtableReadback>;
 }
 
 /**
@@ -81,13 +80,4 @@ export interface MapReadback {
   /** The key field, or `undefined` if the map has an unsupported type and can only be deleted. */
   readonly key: KeyField | undefined;
   readonly elements: ReadonlyMap<string, Verdict>;
-}
-
-/** A flowtable read from the kernel. */
-export interface FlowtableReadback {
-  readonly name: string;
-  /** Whether the flowtable has the hook, priority and flags that Bulrush uses. If not, it can only be deleted. */
-  readonly isSupported: boolean;
-  /** The names of the network devices that are attached to the flowtable. */
-  readonly devices: readonly string[];
 }

@@ -8,24 +8,6 @@ export interface TableState {
   readonly sets: ReadonlyMap<string, SetState>;
   /** The verdict maps, keyed by name. */
   readonly maps: ReadonlyMap<string, VerdictMapState>;
-  /** The flowtables, keyed by name. May be omitted if the table has no flowtables. */
-  readonly flowtables?: ReadonlyMap<string, FlowtableState>;
-}
-
-/**
- * A flowtable, which forwards offloaded connections directly from the ingress hook and bypasses all rules. It has
- * priority 0 and updates conntrack counters.
- *
- * Devices are not part of this state. Separate transactions attach them as interfaces appear, and the kernel detaches
- * deleted interfaces automatically.
- */
-export interface FlowtableState {
-  readonly name: string;
-  /**
-   * The name of a set of addresses that the rules exclude from offload. When a plan adds members to the set, it also
-   * recreates the flowtable, so that offloaded connections return to the normal path without interruption.
-   */
-  readonly except?: string;
 }
 
 /** The supported table families. `inet` handles both IPv4 and IPv6. */

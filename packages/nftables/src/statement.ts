@@ -160,9 +160,7 @@ export type Statement =
       readonly ports?: { readonly first: number; readonly last: number };
     }
   /** Sets the DSCP field (0 to 63). The rule must match only packets of the given IP version. */
-  | { readonly kind: "set-dscp"; readonly family: 4 | 6; readonly dscp: number }
-  /** Offloads an established connection to a flowtable in the same table. */
-  | { readonly kind: "flow-offload"; readonly flowtable: string };
+  | { readonly kind: "set-dscp"; readonly family: 4 | 6; readonly dscp: number };
 
 /** Bits of `ct state` (nf_conntrack_common.h). */
 export const CT_STATE = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;

@@ -1,4 +1,4 @@
-import type { FlowtableShape, MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
+import type { MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
 import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -106,19 +106,5 @@ export class Transaction {
   /** Removes keys from a verdict map. Does nothing if the list is empty. */
   deleteMapElements(table: TableRef, map: MapShape, keys: readonly string[]): this {
     return keys.length === 0 ? this : this.push({ kind: "delete-map-elements", table, map, keys });
-  }
-
-  /** Creates a flowtable, or adds devices to an existing flowtable. */
-  addFlowtable(table: TableRef, flowtable: FlowtableShape): this {
-    return this.push({ kind: "add-flowtable", table, flowtable });
-  }
-
-  deleteFlowtable(table: TableRef, flowtable: string): this {
-    return this.push({ kind: "delete-flowtable", table, flowtable });
-  }
-
-  /** Removes devices from a flowtable. Does nothing if the list is empty. */
-  deleteFlowtableDevices(table: TableRef, flowtable: FlowtableShape): this {
-    return flowtable.devices.length === 0 ? this : this.push({ kind: "delete-flowtable-devices", table, flowtable });
   }
 }

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { cached, withLock } from "../real-cluster/cache.ts";
 import { unpackDebianPackages } from "../real-cluster/tools.ts";
 
-/** Debian 12 defaults to Linux 6.1, but flow offload needs 6.4. */
+/** The newer of Debian 12's two kernels. Its default is Linux 6.1. */
 const META_PACKAGE = "linux-image-6.12-amd64";
 
 export interface GuestKernel {

@@ -65,9 +65,6 @@ const STREAM_DENIED = 9001;
 /** A port in the node port range on which a host process listens. */
 const HOST_PORT = 32_000;
 
-/** The conntrack status bit of a flow in a flowtable (linux/netfilter/nf_conntrack_common.h). */
-const IPS_OFFLOAD = 0x4000;
-
 const SERVICES = [...SERVERS, REMOTE, NODE].map((backend, i) =>
   serviceOf(backend, i + 1, [...PORTS, STREAM_ALLOWED, STREAM_DENIED]),
 );
@@ -333,19 +330,6 @@ function defineTests(): void {
     const second = lab.probes(client, clusterIp, portFor(REMOTE, BOTH).port, true, ["TCP"]);
     await assertVerdicts(second.map((probe) => ({ ...probe, connects: probe.to.family === 6 })));
     first.exchange();
-  });
-
-  test("flow offload leaves IPVS connections to the rules", async () => {
-    configure([], { nftablesFlowTableOffload: "All" });
-    await lab.waitForAgent(NODE, "the flowtable exists", () =>
-      /devices = .*cali/.test(lab.shell(NODE, "nft list flowtables")),
-    );
-    for (const family of FAMILIES)
-      for (const backend of [CALI.server, REMOTE]) {
-        using connection = await stream(backend, family, STREAM_ALLOWED);
-        for (let i = 0; i < 10; i++) connection.exchange();
-        assert.ok(trackedFlows().every(({ status }) => (status & IPS_OFFLOAD) === 0));
-      }
   });
 
   test("the startup block covers Service traffic to pods, except from the host", async () => {

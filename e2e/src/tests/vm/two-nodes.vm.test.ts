@@ -1,6 +1,6 @@
 /**
- * Traffic between the pods of two agents: SCTP, IPIP, WireGuard and flow offload. Counters on the router between the
- * nodes show how the packets really travel.
+ * Traffic between the pods of two agents: SCTP, IPIP and WireGuard. Counters on the router between the nodes show
+ * how the packets really travel.
  *
  *     client, server ── node-a (agent) ── router (this process) ── node-b (agent) ── client, server
  */
@@ -45,9 +45,6 @@ const STREAM = 9000;
 const SERVICE = serviceOf(B.server, 1, [ALLOWED, DENIED]);
 /** More than fits in one packet, so that a wrong tunnel MTU stalls the transfer. */
 const LARGE_BYTES = 8000;
-
-/** Enabled together with the removal of the tunnels, because each change of settings is slow under emulation. */
-const OFFLOAD = { nftablesFlowTableOffload: "All" };
 
 const PODS = NODES.flatMap(({ client, name, server }) => [
   podResource(client, name, "client"),
@@ -228,34 +225,13 @@ function defineTests(): void {
   });
 
   test("disabling both tunnels restores plain routing", async () => {
-    configure("Never", OFFLOAD);
-    await assertTraffic({ 4: "eth0", 6: "eth0" }, ["plain4", "plain6"]);
-  });
-
-  test("flow offload takes established connections past the forward hook, and policy applies to new ones", async () => {
-    await lab.waitForAgent(B, "the flowtable exists", () =>
-      /devices = .*cali/.test(lab.shell(B, "nft list flowtables")),
-    );
-    lab.shell(
-      B,
-      `nft 'table inet count { chain c { type filter hook forward priority -10; tcp dport ${STREAM} counter; }; }'`,
-    );
-    const forwarded = (): number => Number(/packets (\d+)/.exec(lab.shell(B, "nft list table inet count"))?.[1]);
-    for (const family of FAMILIES) {
-      const before = forwarded();
-      using connection = await stream(family);
-      connection.exchange();
-      const afterHandshake = forwarded();
-      assert.ok(afterHandshake > before);
-      for (let i = 0; i < 10; i++) connection.exchange();
-      assert.equal(forwarded(), afterHandshake);
-    }
+    configure("Never");
     await assertTraffic({ 4: "eth0", 6: "eth0" }, ["plain4", "plain6"]);
   });
 
   test("an SCTP rule allows only SCTP", async () => {
     const ingress = [{ ports: [{ protocol: "SCTP", port: DENIED }] }];
-    configure("Never", OFFLOAD, [{ ...POLICY, spec: { podSelector: {}, ingress } }]);
+    configure("Never", {}, [{ ...POLICY, spec: { podSelector: {}, ingress } }]);
     await lab.waitForVerdicts("the policy applies", [
       ...lab.probes(A.client, B.server, DENIED, true, ["SCTP socket"]),
       ...lab.probes(A.client, B.server, DENIED, false, ["TCP", "UDP"]),

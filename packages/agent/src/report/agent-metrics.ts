@@ -182,12 +182,6 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
     "Duration of the last apply, in seconds",
     (c) => c.lastApplyMs / 1000,
   );
-  gauge("felix_nft_flowtable_devices", "Devices attached to nftables flowtables", (c) => c.flowtableDevices.present);
-  gauge(
-    "felix_nft_flowtable_missing_devices",
-    "Desired flowtable devices that are missing from the kernel",
-    (c) => c.flowtableDevices.missing,
-  );
   gauge(
     "felix_int_dataplane_initial_resync_time_seconds",
     "Duration of the first apply, in seconds",

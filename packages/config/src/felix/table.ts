@@ -5,7 +5,6 @@ import { authority, bool, existingFile, int, listOf, oneOf, optional, orNone, se
 import { CONTROL_PLANE_PORTS } from "./standalone.ts";
 import { UNSUPPORTED } from "./unsupported.ts";
 
-const HOST_INTERFACES = "^((en|wl|ww|sl|ib)[Pcopsvx].*|(eth|wlan|wwan).*)";
 const CONTROL_PLANE = CONTROL_PLANE_PORTS.map((number) => `tcp:${number}`).join();
 const port = felix.positive(65_535);
 const allowAction = oneOf(["ACCEPT", "RETURN"]);
@@ -307,7 +306,7 @@ const NETWORKING = settings(
     WireguardMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 WireGuard device; 0 for the host MTU minus 80." },
     MTUIfacePattern: {
       type: felix.regExp,
-      default: HOST_INTERFACES,
+      default: "^((en|wl|ww|sl|ib)[Pcopsvx].*|(eth|wlan|wwan).*)",
       doc: "The host MTU is that of the interface with the node's address. Interfaces that match limit it if the pattern is not the default, or if that address is on a loopback or dummy device, or on none.",
     },
     MTUFile: {
@@ -373,16 +372,6 @@ const NETWORKING = settings(
       type: felix.toggle,
       default: "Enabled",
       doc: "Keep 30 days of totals of allowed and denied flows in `StateDir`, for `bulrushctl flows`, `suggest`, `diff` and the console. Without a writable `StateDir`, the last hour is kept in memory.",
-    },
-    NFTablesFlowTableOffload: {
-      type: oneOf(["Disabled", "All"]),
-      default: "Disabled",
-      doc: "Offload established workload flows to a flowtable (Linux 6.4). Excludes endpoints with a DSCP, packet rate limit or connection limit.",
-    },
-    NFTablesFlowTableDataIfacePattern: {
-      type: felix.regExp,
-      default: HOST_INTERFACES,
-      doc: "Host interfaces to add to the flowtable.",
     },
     DeviceRouteProtocol: { type: felix.positive(255), default: 3, doc: "Protocol number of the agent's routes." },
     DeviceRouteSourceAddress: { type: felix.address(4), doc: "Preferred source address of IPv4 workload routes." },

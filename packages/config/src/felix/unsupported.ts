@@ -100,6 +100,10 @@ export const UNSUPPORTED: SettingsTable = {
     MaxIpsetSize: int(),
     NFTablesMode: text(),
   }),
+  ...unsupported("flows are not offloaded", {
+    NFTablesFlowTableDataIfacePattern: regExp,
+    NFTablesFlowTableOffload: oneOf(["Disabled", "All"]),
+  }),
   ...unsupported("there is no external dataplane driver", {
     DataplaneDriver: text(),
     UseInternalDataplaneDriver: bool(),

@@ -62,11 +62,17 @@ export function checkFeatures(
       effect: "nodes would not answer ARP and NDP for pod and load balancer addresses",
       remedy: "route those addresses to the nodes and set localSubnetL2Reachability: Disabled",
     },
+    {
+      users: sourcesWhere(input, envs, (settings) => settings["NFTablesFlowTableOffload"] === "All"),
+      name: "flow offload (NFTablesFlowTableOffload)",
+      effect: "every packet of an established connection would pass through the rules",
+      remedy: "set nftablesFlowTableOffload: Disabled",
+    },
   ];
   const findings = features.flatMap(({ users: [first, ...others], name, effect, remedy }) => {
     if (first === undefined) return [];
     const subject = others.length === 0 ? `${first} uses` : `${first} and ${others.length} more use`;
     return fail(`${subject} ${name}, which Bulrush does not support: ${effect}`, `${KEEP_FELIX} ${remedy}`);
   });
-  return orPass(findings, "Nothing uses live migration, ambient marking, local BGP peering or neighbor proxying");
+  return orPass(findings, "Nothing uses a feature of Felix that Bulrush does not support");
 }

@@ -70,9 +70,16 @@ const cases: readonly [
     /^fail FelixConfiguration node\.a uses neighbor proxying/,
   ],
   [
+    "flow offload",
+    [felix({ nftablesFlowTableOffload: "All" })],
+    "features",
+    /^fail FelixConfiguration default uses flow offload \(NFTablesFlowTableOffload\)/,
+  ],
+  [
     "objects that turn on no unsupported feature",
     [
       felix({ istioAmbientMode: "Disabled", localSubnetL2Reachability: "Disabled", istioDSCPMark: 23 }),
+      felix({ nftablesFlowTableOffload: "Disabled", nftablesFlowTableDataIfacePattern: "^eth" }, { name: "node.a" }),
       pod({ "kubevirt.io": "virt-handler", "istio.io/dataplane-mode": "ambient" }),
       v3("BGPPeer", { peerIP: "192.0.2.9", asNumber: 64_512 }),
       v3("BGPConfiguration", { localWorkloadPeeringIPV4: "169.254.0.179" }),

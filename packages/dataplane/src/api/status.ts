@@ -58,8 +58,6 @@ export interface DataplaneCounters {
   sets: { readonly ip: number; readonly ip6: number };
   /** Number of kernel routes that the dataplane owns. */
   routes: { readonly ip: number; readonly ip6: number };
-  /** Number of desired flowtable devices that are present in the kernel, and number that are missing. */
-  flowtableDevices: { readonly present: number; readonly missing: number };
   /** Duration of the latest apply, or 0 before the first apply. */
   lastApplyMs: number;
   /** Time from dataplane startup to the end of the first apply, or 0 until then. */
@@ -81,7 +79,6 @@ export function zeroCounters(): DataplaneCounters {
     rules: { ip: 0, ip6: 0 },
     sets: { ip: 0, ip6: 0 },
     routes: { ip: 0, ip6: 0 },
-    flowtableDevices: { present: 0, missing: 0 },
     lastApplyMs: 0,
     firstApplyMs: 0,
   };

@@ -48,9 +48,8 @@ export function dataplaneConfig(settings: FelixConfig) {
   const routesMode = settings.ProgramClusterRoutes;
   const derived = {
     marks,
-    /** `ipv6Support`, `flowOffload` and `packetLog` are cleared at startup if the kernel lacks the feature. */
+    /** `ipv6Support` and `packetLog` are cleared at startup if the kernel lacks the feature. */
     ipv6Support: settings.Ipv6Support,
-    flowOffload: settings.NFTablesFlowTableOffload === "All",
     standalone: isStandalone(settings),
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     flowLog: settings.FlowLogsLocalReporter === "Enabled",

@@ -35,7 +35,6 @@ const SETTINGS = {
   FelixHostname: "oak",
   FloatingIPs: "Enabled",
   WorkloadSourceSpoofing: "Any",
-  NFTablesFlowTableOffload: "All",
 } as const;
 
 const members = fc.subarray(MEMBERS);

@@ -11,7 +11,6 @@ import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.t
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { ControlPathFilter } from "../features/control-path/control-path-filter.ts";
-import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
 import { KernelSupport, withSupportedPacketLog } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
 import { isExcludedInterface } from "../kernel/interface-names.ts";
@@ -70,7 +69,7 @@ export class Pipeline {
   constructor(options: PipelineOptions) {
     const { clock, events, isInputStale, kernel, log, onFatal } = options;
     const requested = withSupportedPacketLog(options.config, kernel.nft);
-    const config = withSupportedOffload(withSupportedIpv6(requested, kernel, log), kernel, log);
+    const config = withSupportedIpv6(requested, kernel, log);
     const interfaces = new Interfaces();
     this.#options = options;
     const requestApply = this.requestApply.bind(this);

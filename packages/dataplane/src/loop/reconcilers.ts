@@ -5,7 +5,6 @@ import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
 import { HostCheck } from "../features/endpoint-status/host-check.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
-import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
 import { recordFirstInstall } from "../features/flow-recheck/first-install.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import { ReleasedAddresses } from "../features/flow-recheck/released-addresses.ts";
@@ -51,7 +50,7 @@ export interface Step {
  * interfaces and the workload endpoints. The diagram shows all other data that flows between them.
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
- *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> flow-offload, host-check
+ *       ├──> workload endpoints       ^      ├─ tables, host endpoints ────> host-check
  *       └──> packet-hold ──table──────┤      ├─ tables <──DNS queue, sets─> domain-names
  *     tunnel-discovery ──devices──────┘      ├─ bridge table support ──────> pod-report
  *                                            └─ host endpoints ───┐
@@ -148,7 +147,6 @@ export function createReconcilers(
     { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
     { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
-    { name: "flow-offload", reconciler: new FlowtableDevices(host, policy), followsPeers: true },
     { name: "mtu-file", reconciler: new MtuFile(config, underlay) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },

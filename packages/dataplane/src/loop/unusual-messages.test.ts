@@ -23,7 +23,6 @@ const SETTINGS = {
   FelixHostname: "oak",
   EndpointStatusPathPrefix: "/run/x",
   FloatingIPs: "Enabled",
-  NFTablesFlowTableOffload: "All",
   ProgramClusterRoutes: "Enabled",
   WireguardEnabled: "true",
   WireguardEnabledV6: "true",

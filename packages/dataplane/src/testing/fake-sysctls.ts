@@ -10,7 +10,7 @@ export class FakeSysctls implements Sysctls {
   unreadable: string | undefined;
   /** Sysctl paths that the fake reports as nonexistent. */
   readonly missing: Set<string> = new Set();
-  readonly #values = new Map<string, string>([["kernel/osrelease", "6.18.44-test"]]);
+  readonly #values = new Map<string, string>();
 
   read(path: string): string | undefined {
     if (this.unreadable !== undefined && path.includes(this.unreadable)) throw new Error("EIO: i/o error");

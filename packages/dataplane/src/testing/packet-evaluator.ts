@@ -152,7 +152,6 @@ export class PacketEvaluator {
         case "notrack":
         case "update-set":
         case "set-dscp":
-        case "flow-offload":
           // These statements change neither the verdict nor any packet field that the evaluator tracks.
           break;
         case "nat":

@@ -153,7 +153,8 @@ export function createConntrack(
       return true;
     } catch (error) {
       if (hasErrno(error, "ENOENT")) return mustExpire;
-      // Kernels before 6.4 refuse to delete an offloaded flow, but any lookup removes an entry that has expired.
+      // Kernels before 6.4 refuse to delete a flow that the host's firewall has offloaded to a flowtable, but any lookup
+      // removes an entry that has expired.
       if (hasErrno(error, "EBUSY") && !mustExpire) return deleteEntry(identify, true);
       throw error;
     }

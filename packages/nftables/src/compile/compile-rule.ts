@@ -123,9 +123,6 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
     case "set-dscp":
       compileSetDscp(out, statement.family, statement.dscp);
       return;
-    case "flow-offload":
-      out.push({ name: "flow_offload", flowtable: statement.flowtable });
-      return;
     default:
       return unreachable(statement);
   }

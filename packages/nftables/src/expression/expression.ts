@@ -8,7 +8,6 @@ import { COUNTER_CODEC, type CounterExpression } from "./counter.ts";
 import { CT_CODEC, type CtExpression } from "./ct.ts";
 import { DYNSET_CODEC, type DynsetExpression } from "./dynset.ts";
 import { FIB_CODEC, type FibExpression } from "./fib.ts";
-import { FLOW_OFFLOAD_CODEC, type FlowOffloadExpression } from "./flow-offload.ts";
 import { IMMEDIATE_CODEC, type ImmediateExpression } from "./immediate.ts";
 import { LIMIT_CODEC, type LimitExpression } from "./limit.ts";
 import { LOG_CODEC, type LogExpression } from "./log.ts";
@@ -31,7 +30,6 @@ export type Expression =
   | CtExpression
   | DynsetExpression
   | FibExpression
-  | FlowOffloadExpression
   | ImmediateExpression
   | LimitExpression
   | LogExpression
@@ -54,7 +52,6 @@ const CODECS: Readonly<Record<Exclude<Expression["name"], "unknown">, Codec<Expr
   ct: CT_CODEC,
   dynset: DYNSET_CODEC,
   fib: FIB_CODEC,
-  flow_offload: FLOW_OFFLOAD_CODEC,
   immediate: IMMEDIATE_CODEC,
   limit: LIMIT_CODEC,
   log: LOG_CODEC,

@@ -63,8 +63,6 @@ function formatStatement(statement: Statement, family: TableFamily): string {
       return formatNat(statement, family);
     case "set-dscp":
       return `${statement.family === 4 ? "ip" : "ip6"} dscp set 0x${statement.dscp.toString(16).padStart(2, "0")}`;
-    case "flow-offload":
-      return `flow add @${statement.flowtable}`;
     default:
       return unreachable(statement);
   }

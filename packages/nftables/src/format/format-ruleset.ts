@@ -9,14 +9,11 @@ import { quoted } from "./format-literal.ts";
 import { formatRule } from "./format-rule.ts";
 
 /**
- * Formats a table as input for `nft -f`: flowtables (without devices), sets, maps and chains, with elements sorted.
+ * Formats a table as input for `nft -f`: sets, maps and chains, with elements sorted.
  * Throws NFT_INVALID for an element that cannot be encoded.
  */
 export function formatRuleset(table: TableState): string {
   const blocks = [
-    ...Array.from(table.flowtables?.values() ?? [], ({ name }) =>
-      block(`flowtable ${name}`, ["hook ingress priority filter", "counter"]),
-    ),
     ...Array.from(table.sets.values(), formatSet),
     ...Array.from(table.maps.values(), formatMap),
     ...Array.from(table.chains.values(), (chain) => formatChain(chain, table.family)),

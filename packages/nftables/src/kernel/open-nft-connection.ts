@@ -19,14 +19,7 @@ import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
-import {
-  listCountedRules,
-  listFlowtables,
-  listSetElements,
-  listTables,
-  listTimeoutSets,
-  readTableOnce,
-} from "./read-table.ts";
+import { listCountedRules, listSetElements, listTables, listTimeoutSets, readTableOnce } from "./read-table.ts";
 
 export interface NftConnectionOptions extends ConnectionOptions {
   /**
@@ -121,7 +114,6 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     run,
     readTable: (family, name, known) => read("table", { family, name }, () => readTable(family, name, known)),
     rules: (family, name) => read("rules", { family, name }, (table) => listCountedRules(socket, table)),
-    flowtables: (family, name) => read("flowtables", { family, name }, (table) => listFlowtables(socket, table)),
     setElements: (family, name, set) => listSetElements(socket, { family, name }, set),
     timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),
@@ -130,7 +122,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
 }
 
 /** Reads a table or a part of it. Throws NFT_READ_FAILED in place of a NetlinkError. */
-function read<T>(part: "table" | "rules" | "flowtables", table: TableRef, list: (table: TableRef) => T): T {
+function read<T>(part: "table" | "rules", table: TableRef, list: (table: TableRef) => T): T {
   try {
     return list(table);
   } catch (error) {

@@ -7,7 +7,6 @@ import { keyShape } from "../element/key-shape.ts";
 import { encodeMapElements, encodeSetElements, ipv4Words, setKeyShape } from "../element/set-elements.ts";
 import { writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, writeElements, writeElementsHeader, writeIPv4Elements } from "../object/element-codec.ts";
-import { writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "../object/flowtable-codec.ts";
 import {
   type RuleRef,
   writeRuleBody,
@@ -102,18 +101,6 @@ export class OperationWriter {
         );
         return this.#writeElements(NFT_MSG.DELSETELEM, 0, table, operation.map.name, elements);
       }
-      case "add-flowtable":
-        return this.#writeMessage(NFT_MSG.NEWFLOWTABLE, NLM_F.CREATE, table, () =>
-          writeFlowtable(writer, table.name, operation.flowtable),
-        );
-      case "delete-flowtable":
-        return this.#writeMessage(NFT_MSG.DELFLOWTABLE, 0, table, () =>
-          writeFlowtableRef(writer, table.name, operation.flowtable),
-        );
-      case "delete-flowtable-devices":
-        return this.#writeMessage(NFT_MSG.DELFLOWTABLE, 0, table, () =>
-          writeFlowtableDevices(writer, table.name, operation.flowtable),
-        );
       default:
         return unreachable(operation);
     }

@@ -6,7 +6,6 @@ import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts
 import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
 import { type DecodedChain, readChain } from "../object/chain-codec.ts";
 import { type KernelElement, readElements, readIPv4Elements, writeElementsHeader } from "../object/element-codec.ts";
-import { readFlowtable, writeFlowtableRef } from "../object/flowtable-codec.ts";
 import { type DecodedRule, readRule, writeRuleRef } from "../object/rule-codec.ts";
 import { type DecodedSet, readSet, SET_FLAG, writeSetRef } from "../object/set-codec.ts";
 import { readIsDormant, readTableName, writeTable } from "../object/table-codec.ts";
@@ -14,7 +13,6 @@ import type { TableRef } from "../operation.ts";
 import type {
   ChainReadback,
   CountedRule,
-  FlowtableReadback,
   KnownElements,
   MapReadback,
   RuleReadback,
@@ -70,7 +68,6 @@ export function readTableOnce(
     chains,
     sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, setReadback(set, elements, addresses)])),
     maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
-    flowtables: new Map(listFlowtables(socket, table).map((flowtable) => [flowtable.name, flowtable])),
   };
 }
 
@@ -106,15 +103,6 @@ export function listTables(socket: NetlinkSocket): TableRef[] {
   return [...FAMILY_NAME].flatMap(([number, family]) =>
     list(socket, "List tables", NFT_MSG.GETTABLE, number, () => {}, readTableName).map((name) => ({ family, name })),
   );
-}
-
-/** Lists the flowtables of a table. The list is empty if the table is missing or the kernel lacks flowtable support. */
-export function listFlowtables(socket: NetlinkSocket, table: TableRef): FlowtableReadback[] {
-  const attributes = (writer: MessageWriter): void => writeFlowtableRef(writer, table.name, "");
-  return list(socket, "List flowtables", NFT_MSG.GETFLOWTABLE, FAMILY_NUMBER[table.family], attributes, (message) => {
-    const { devices, isSupported, name, table: owner } = readFlowtable(message);
-    return owner === table.name ? { name, isSupported, devices } : undefined;
-  });
 }
 
 /** Lists the rules of a table with their counters. The list is empty if the table does not exist. */

@@ -10,7 +10,6 @@ import {
   writeElements,
   writeElementsHeader,
 } from "./element-codec.ts";
-import { readFlowtable, writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "./flowtable-codec.ts";
 import { readRule } from "./rule-codec.ts";
 import { readSet } from "./set-codec.ts";
 import { readComment, ruleUserData } from "./user-data.ts";
@@ -24,7 +23,6 @@ test("decoders terminate on random bytes and throw only NetlinkError", () => {
   fuzzReader([0xa09], (message) => readSet(message));
   fuzzReader([0xa0c], (message) => readElements(message, []));
   fuzzReader([0xa0c], (message) => readIPv4Elements(message, new Set()));
-  fuzzReader([0xa16], (message) => readFlowtable(message));
 });
 
 test("ruleUserData() writes type, length and a NUL, and readComment() reads it", () => {
@@ -67,49 +65,4 @@ test("writeElements() splits a list at the attribute size limit without losing e
   }
   assert.ok(messages > 1);
   assert.deepEqual(decoded, elements);
-});
-
-/** Builds a message in the ip family. Returns a reader for it and its attributes in hexadecimal. */
-function attributesOf(write: (writer: MessageWriter) => void): {
-  readonly hex: string;
-  readonly reader: MessageReader;
-} {
-  const writer = new MessageWriter();
-  writer.message(0xa16, 0, 1);
-  writeNfgen(writer, 2);
-  write(writer);
-  writer.endMessage();
-  const reader = new MessageReader(writer.bytes);
-  assert.ok(reader.next());
-  return { hex: Buffer.from(writer.bytes.subarray(20)).toString("hex"), reader };
-}
-
-/** The flowtable attributes that nft sends, captured with `nft --debug=mnl`. */
-const FLOWTABLES = {
-  name: "06000100 74000000 06000200 66000000",
-  devices: "28000380 08000100 00000000 08000200 00000000 14000380 07000100 76310000 07000100 76300000",
-  flags: "08000700 00000002",
-};
-const hexOf = (...parts: string[]): string => parts.join("").replaceAll(" ", "");
-
-test("the flowtable encoders produce the same bytes as nft", () => {
-  const flowtable = { name: "f", devices: ["v1", "v0"] };
-  assert.equal(
-    attributesOf((writer) => writeFlowtable(writer, "t", flowtable)).hex,
-    hexOf(FLOWTABLES.name, FLOWTABLES.devices, FLOWTABLES.flags),
-  );
-  assert.equal(
-    attributesOf((writer) => writeFlowtableDevices(writer, "t", flowtable)).hex,
-    hexOf(FLOWTABLES.name, FLOWTABLES.devices),
-  );
-  assert.equal(attributesOf((writer) => writeFlowtableRef(writer, "t", "f")).hex, hexOf(FLOWTABLES.name));
-  assert.equal(attributesOf((writer) => writeFlowtableRef(writer, "t", "")).hex, hexOf("06000100 74000000"));
-});
-
-test("readFlowtable() round-trips a flowtable and detects unsupported flags", () => {
-  const flowtable = { name: "f", devices: ["v1", "v0"] };
-  const written = { table: "t", isSupported: true, ...flowtable };
-  assert.deepEqual(readFlowtable(attributesOf((writer) => writeFlowtable(writer, "t", flowtable)).reader), written);
-  const withoutCounter = attributesOf((writer) => writeFlowtableDevices(writer, "t", flowtable)).reader;
-  assert.equal(readFlowtable(withoutCounter).isSupported, false, "the counter flag is missing");
 });

@@ -1,7 +1,6 @@
 import { ruleKey } from "../compile/rule-key.ts";
 import type { RuleHandle } from "../operation.ts";
 import type { ChainReadback, RuleReadback, TableReadback } from "../readback.ts";
-import { flowtableKey } from "./plan-flowtables.ts";
 import type { Statement } from "../statement.ts";
 import type { BaseChain, ChainState, RuleState, TableFamily, TableState } from "../state.ts";
 
@@ -32,8 +31,8 @@ type CurrentChain = ChainState | ChainReadback;
 /**
  * Returns a plan for each chain that needs changes.
  *
- * @param recreated The names of the sets, maps and flowtables (see {@link flowtableKey}) being recreated. Chains that
- * use them are rewritten, because the kernel cannot delete an object that a rule refers to.
+ * @param recreated The names of the sets and maps being recreated. Chains that use them are rewritten, because the
+ * kernel cannot delete an object that a rule refers to.
  */
 export function planChains(
   desired: TableState,
@@ -118,7 +117,6 @@ function usesAny(rule: RuleState, names: ReadonlySet<string>): boolean {
   return rule.statements.some((statement) => {
     if (statement.kind === "vmap") return names.has(statement.map);
     if (statement.kind === "update-set") return names.has(statement.set);
-    if (statement.kind === "flow-offload") return names.has(flowtableKey(statement.flowtable));
     return statement.kind === "match" && statement.right.kind === "set" && names.has(statement.right.name);
   });
 }

@@ -3,15 +3,7 @@ import { test } from "node:test";
 import { FakeNft } from "../testing/fake-nft.ts";
 import { describeOperation } from "../operation.ts";
 import type { TableReadback } from "../readback.ts";
-import type {
-  BaseChain,
-  ChainState,
-  FlowtableState,
-  RuleState,
-  SetState,
-  TableState,
-  VerdictMapState,
-} from "../state.ts";
+import type { BaseChain, ChainState, RuleState, SetState, TableState, VerdictMapState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 import { planCompliance } from "../testing/plan-compliance.ts";
 import { planTable } from "./plan-table.ts";
@@ -36,7 +28,6 @@ function table(parts: {
   readonly chains?: readonly ChainState[];
   readonly sets?: readonly SetState[];
   readonly maps?: readonly VerdictMapState[];
-  readonly flowtables?: readonly FlowtableState[];
 }): TableState {
   const byName = <T extends { readonly name: string }>(items: readonly T[] = []): Map<string, T> =>
     new Map(items.map((item) => [item.name, item]));
@@ -46,7 +37,6 @@ function table(parts: {
     chains: byName(parts.chains),
     sets: byName(parts.sets),
     maps: byName(parts.maps),
-    flowtables: byName(parts.flowtables),
   };
 }
 
@@ -193,7 +183,6 @@ test("planTable() replaces a set that has an unsupported type", () => {
     dormant: false,
     chains: new Map(),
     maps: new Map(),
-    flowtables: new Map(),
     sets: new Map([["s", foreign]]),
   };
   assert.deepEqual(
@@ -209,61 +198,6 @@ test("planTable() removes a non-CIDR range that another program added", () => {
   nft.edit((tx) => tx.addElements(desired, { name: "s", key: ["ipv4_addr"], interval: true }, ["192.0.2.1-192.0.2.3"]));
   nft.run(planTable(desired, nft.readTable("ip", "t")));
   assert.deepEqual([...(nft.readTable("ip", "t")?.sets.get("s")?.elements ?? [])], ["10.0.0.0/8"]);
-});
-
-const offload: RuleState = { statements: [{ kind: "flow-offload", flowtable: "f" }] };
-const FORWARD: BaseChain = { ...INPUT, hook: "forward" };
-
-test("planTable() creates a flowtable before the rules that use it and deletes it after them", () => {
-  const withFlowtable = table({ chains: [chain("fw", [offload, accept], FORWARD)], flowtables: [{ name: "f" }] });
-  const withoutFlowtable = table({ chains: [chain("fw", [accept], FORWARD)] });
-  const createOps = ["flush-chain fw", "add-flowtable f (0)", "add-rule fw", "add-rule fw"];
-  assert.deepEqual(plan(withFlowtable, withoutFlowtable), createOps);
-  const deleteOps = ["flush-chain fw", "delete-flowtable f", "add-rule fw"];
-  assert.deepEqual(plan(withoutFlowtable, withFlowtable), deleteOps);
-  assert.deepEqual(planFromReadback(withoutFlowtable, withFlowtable), deleteOps);
-  assert.deepEqual(planFromReadback(withFlowtable, withFlowtable), [], "devices are not compared");
-});
-
-test("planTable() recreates a flowtable and its rules only when its exclusion set grows", () => {
-  const state = (...exceptions: string[]): TableState =>
-    table({
-      chains: [chain("fw", [offload], FORWARD), chain("other", [accept])],
-      sets: [set("s", ...exceptions)],
-      flowtables: [{ name: "f", except: "s" }],
-    });
-  const [noExceptions, oneException, twoExceptions] = [state(), state("10.0.0.1"), state("10.0.0.1", "10.0.0.2")];
-  const recreateOps = [
-    "flush-chain fw",
-    "delete-flowtable f",
-    "add-flowtable f (0)",
-    "add-elements s (1)",
-    "add-rule fw",
-  ];
-  for (const [before, after] of [
-    [noExceptions, oneException],
-    [oneException, twoExceptions],
-  ] as const) {
-    assert.deepEqual(plan(after, before), recreateOps);
-    assert.deepEqual(planFromReadback(after, before), recreateOps);
-  }
-  assert.deepEqual(plan(oneException, twoExceptions), ["delete-elements s (1)"]);
-  assert.deepEqual(planFromReadback(oneException, oneException), []);
-});
-
-test("planTable() recreates a flowtable that has unsupported settings", () => {
-  const desired = table({ flowtables: [{ name: "f" }] });
-  const current = {
-    ...table({}),
-    kind: "readback" as const,
-    generation: 1,
-    dormant: false,
-    chains: new Map(),
-    maps: new Map(),
-    sets: new Map(),
-    flowtables: new Map([["f", { name: "f", isSupported: false, devices: ["eth0"] }]]),
-  };
-  assert.deepEqual(plan(desired, current), ["delete-flowtable f", "add-flowtable f (0)"]);
 });
 
 test("planTable() appends to a transaction, so that two tables share one batch", () => {

@@ -3,7 +3,6 @@ import type { TableReadback } from "../readback.ts";
 import type { TableState } from "../state.ts";
 import { Transaction } from "../transaction.ts";
 import { type ChainPlan, planChains } from "./plan-chains.ts";
-import { flowtableKey, planFlowtables } from "./plan-flowtables.ts";
 import { type MapPlan, planMaps, planSets, type SetPlan } from "./plan-sets.ts";
 
 /**
@@ -17,8 +16,8 @@ import { type MapPlan, planMaps, planSets, type SetPlan } from "./plan-sets.ts";
  *
  * 1. Create the table and new chains, so that jump targets exist.
  * 2. Delete changed rules and map elements, which releases their references.
- * 3. Delete obsolete or incompatible flowtables, maps, sets and chains.
- * 4. Recreate base chains, and create sets, maps and flowtables.
+ * 3. Delete obsolete or incompatible maps, sets and chains.
+ * 4. Recreate base chains, and create sets and maps.
  * 5. Delete and then add set elements, because interval sets reject overlaps.
  * 6. Add map elements and rules.
  *
@@ -37,15 +36,12 @@ export function planTable(
   else if ("dormant" in current && current.dormant) transaction.addTable(table, false);
   const sets = planSets(desired, current);
   const maps = planMaps(desired, current);
-  const flowtables = planFlowtables(desired, current, sets);
   const recreated = new Set([...sets, ...maps].filter((plan) => plan.recreate).map((plan) => plan.shape.name));
-  for (const name of flowtables.recreated) recreated.add(flowtableKey(name));
   const chains = planChains(desired, current, recreated);
 
   for (const chain of chains) if (chain.action === "create") transaction.addChain(table, chain.name, chain.base);
   for (const chain of chains) writeRemovals(transaction, table, chain);
   for (const map of maps) if (!map.recreate) transaction.deleteMapElements(table, map.shape, map.removed);
-  for (const name of flowtables.removed) transaction.deleteFlowtable(table, name);
   deleteObjects(transaction, table, desired, current, sets, maps);
   for (const chain of chains)
     if (chain.action === "delete" || chain.action === "recreate") transaction.deleteChain(table, chain.name);
@@ -53,7 +49,6 @@ export function planTable(
     if (action === "recreate" || action === "update-policy") transaction.addChain(table, name, base);
   for (const set of sets) if (set.create || set.recreate) transaction.addSet(table, set.shape);
   for (const map of maps) if (map.create || map.recreate) transaction.addMap(table, map.shape);
-  for (const name of flowtables.added) transaction.addFlowtable(table, { name, devices: [] });
   for (const set of sets) {
     if (!set.recreate) transaction.deleteElements(table, set.shape, set.removed);
     transaction.addElements(table, set.shape, set.added);

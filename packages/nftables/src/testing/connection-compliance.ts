@@ -6,22 +6,7 @@ import type { NftOperation } from "../operation.ts";
 import type { RuleState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 import { Transaction } from "../transaction.ts";
-import {
-  ACCEPT,
-  type Build,
-  FORWARD,
-  HASH,
-  INPUT,
-  inSet,
-  MAP,
-  offload,
-  NETS,
-  PORTS,
-  SIZED,
-  T,
-  VMAP,
-} from "./fixture.ts";
-import { FLOWTABLE_CASES } from "./flowtable-cases.ts";
+import { ACCEPT, type Build, HASH, INPUT, inSet, MAP, NETS, PORTS, SIZED, T, VMAP } from "./fixture.ts";
 import { SET_MAP_CASES } from "./set-map-cases.ts";
 import { TABLE_CHAIN_RULE_CASES } from "./table-chain-rule-cases.ts";
 
@@ -45,26 +30,18 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
   "delete-map": true,
   "add-map-elements": true,
   "delete-map-elements": true,
-  "add-flowtable": true,
-  "delete-flowtable": true,
-  "delete-flowtable-devices": true,
 };
 
 /**
  * Registers the tests that every {@link NftConnection} must pass. `open` must return a connection to an empty ruleset.
- * Flowtable tests are skipped if `hasFlowtables` is false.
  */
-export function connectionCompliance(open: () => NftConnection, hasFlowtables = true): void {
+export function connectionCompliance(open: () => NftConnection): void {
   void test("every kind of operation has a case", () => {
-    const kinds = new Set(
-      [...CASES, ...FLOWTABLE_CASES].flatMap(({ run }) => build(run).operations.map(({ kind }) => kind)),
-    );
+    const kinds = new Set(CASES.flatMap(({ run }) => build(run).operations.map(({ kind }) => kind)));
     assert.deepEqual([...kinds].sort(), Object.keys(KINDS).sort());
   });
-  const skip = !hasFlowtables && "this kernel has no flow tables";
-  for (const testCase of [...CASES, ...FLOWTABLE_CASES]) {
-    const { name, before, run, fails, isNoop } = testCase;
-    void test(`run(): ${name}`, { skip: FLOWTABLE_CASES.includes(testCase) && skip }, () => {
+  for (const { name, before, run, fails, isNoop } of CASES) {
+    void test(`run(): ${name}`, () => {
       const nft = open();
       nft.run(build((tx) => tx.addTable(T)));
       if (before !== undefined) nft.run(build(before));
@@ -87,60 +64,6 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
     nft.close();
   });
   readbackCompliance(open);
-  flowtableCompliance(open, skip);
-  if (!hasFlowtables)
-    void test("a kernel without flowtable support rejects flowtables with ENOENT and lists none", () => {
-      const nft = open();
-      nft.run(build((tx) => tx.addTable(T)));
-      assert.deepEqual(
-        failuresOf(() => nft.run(build((tx) => tx.addFlowtable(T, { name: "f", devices: [] })))),
-        ["0 ENOENT"],
-      );
-      assert.deepEqual(
-        failuresOf(() => nft.run(build((tx) => tx.addChain(T, "fw", FORWARD).addRule(T, "fw", offload("f"))))),
-        ["1 ENOENT"],
-      );
-      assert.deepEqual(nft.flowtables("ip", "t"), []);
-      assert.deepEqual(nft.readTable("ip", "t")?.flowtables, new Map());
-      nft.close();
-    });
-}
-
-function flowtableCompliance(open: () => NftConnection, skip: string | false): void {
-  void test("flowtables() and readTable() return flowtables, their devices and offload rules", {
-    skip,
-  }, () => {
-    const nft = open();
-    assert.deepEqual(nft.flowtables("ip", "t"), []);
-    nft.run(
-      build((tx) =>
-        tx
-          .addTable(T)
-          .addFlowtable(T, { name: "f", devices: ["lo"] })
-          .addFlowtable(T, { name: "empty", devices: [] })
-          .addChain(T, "fw", FORWARD)
-          .addRule(T, "fw", offload("f")),
-      ),
-    );
-    const expected = [
-      { name: "empty", isSupported: true, devices: [] },
-      { name: "f", isSupported: true, devices: ["lo"] },
-    ];
-    assert.deepEqual(
-      nft.flowtables("ip", "t").toSorted((a, b) => (a.name < b.name ? -1 : 1)),
-      expected,
-    );
-    const table = nft.readTable("ip", "t");
-    assert.deepEqual(table?.flowtables.get("f"), expected[1]);
-    assert.deepEqual(
-      table?.chains.get("fw")?.rules.map(({ key }) => key),
-      ["flow_offload f"],
-    );
-    assert.deepEqual(nft.flowtables("ip6", "t"), []);
-    nft.run(build((tx) => tx.deleteFlowtableDevices(T, { name: "f", devices: ["lo"] })));
-    assert.deepEqual(nft.readTable("ip", "t")?.flowtables.get("f")?.devices, []);
-    nft.close();
-  });
 }
 
 function readbackCompliance(open: () => NftConnection): void {

@@ -11,7 +11,6 @@ import { describeOperation, type TableRef } from "../operation.ts";
 import type {
   ChainReadback,
   CountedRule,
-  FlowtableReadback,
   KnownElements,
   MapReadback,
   SetReadback,
@@ -27,10 +26,6 @@ import { type FakeChain, type FakeMap, type FakeSet, type FakeTable, tableKey } 
 export interface FakeNftOptions {
   /** The maximum transaction size in bytes, which simulates the send buffer. Defaults to 64 MiB. */
   readonly maxTransactionBytes?: number;
-  /** Returns whether a network device exists and can join a flowtable. By default, every device exists. */
-  readonly hasDevice?: (name: string) => boolean;
-  /** Whether the simulated kernel supports flowtables. Defaults to true. */
-  readonly hasFlowtables?: boolean;
   /** Statement kinds that the simulated kernel does not support and rejects with ENOENT. */
   readonly missingStatements?: ReadonlySet<Statement["kind"]>;
 }
@@ -44,7 +39,7 @@ export interface FakeNftOptions {
  */
 export class FakeNft implements NftConnection {
   readonly #maxBytes: number;
-  readonly #kernel: Required<Omit<FakeNftOptions, "maxTransactionBytes">>;
+  readonly #missingStatements: ReadonlySet<string>;
   #tables: ReadonlyMap<string, FakeTable> = new Map();
   #generation = 1;
   #lastHandle = 0;
@@ -57,8 +52,7 @@ export class FakeNft implements NftConnection {
 
   constructor(options: FakeNftOptions = {}) {
     this.#maxBytes = options.maxTransactionBytes ?? 64 * 1024 * 1024;
-    const { hasDevice = () => true, hasFlowtables = true, missingStatements = new Set() } = options;
-    this.#kernel = { hasDevice, hasFlowtables, missingStatements };
+    this.#missingStatements = options.missingStatements ?? new Set();
   }
 
   generation(): number {
@@ -104,7 +98,6 @@ export class FakeNft implements NftConnection {
           .map((set) => [set.name, { ...set, elements: known?.(set.name) ?? set.elements }]),
       ),
       maps: new Map(sets.filter((set) => set.kind === "map").map((map) => [map.shape.name, mapReadback(map)])),
-      flowtables: new Map(flowtablesOf(table).map((flowtable) => [flowtable.name, flowtable])),
     };
   }
 
@@ -131,20 +124,8 @@ export class FakeNft implements NftConnection {
     );
   }
 
-  flowtables(family: TableFamily, name: string): FlowtableReadback[] {
-    const table = this.#tables.get(tableKey({ family, name }));
-    return table === undefined ? [] : flowtablesOf(table);
-  }
-
   timeoutSets(family: TableFamily, name: string): SetReadback[] {
     return [...(this.readTable(family, name)?.sets.values() ?? [])].filter(({ timeout }) => timeout);
-  }
-
-  /** Simulates deleting a network device, which removes it from all flowtables without changing the generation. */
-  dropDevice(device: string): void {
-    for (const { flowtables } of this.#tables.values())
-      for (const [name, devices] of flowtables)
-        flowtables.set(name, new Set([...devices].filter((other) => other !== device)));
   }
 
   close(): void {}
@@ -184,7 +165,7 @@ export class FakeNft implements NftConnection {
 
   #commit(transaction: Transaction): void {
     let handle = this.#lastHandle;
-    const operations = new FakeOperations(this.#tables, () => ++handle, this.#kernel);
+    const operations = new FakeOperations(this.#tables, () => ++handle, this.#missingStatements);
     const failures: NftFailure[] = [];
     for (const [index, operation] of transaction.operations.entries()) {
       try {
@@ -206,10 +187,6 @@ export class FakeNft implements NftConnection {
     this.#lastHandle = handle;
     if (operations.changed) this.#generation++;
   }
-}
-
-function flowtablesOf({ flowtables }: FakeTable): FlowtableReadback[] {
-  return Array.from(flowtables, ([name, devices]) => ({ name, isSupported: true, devices: [...devices] }));
 }
 
 function chainReadback(name: string, chain: FakeChain, family: TableFamily): ChainReadback {

@@ -2,7 +2,7 @@ import { unreachable } from "@bulrush/base";
 import { type Interval, parseInterval } from "../element/interval.ts";
 import { encodeKey, keyShape } from "../element/key-shape.ts";
 import { setKeyShape } from "../element/set-elements.ts";
-import type { FlowtableShape, MapShape, NftOperation, RuleHandle, SetShape } from "../operation.ts";
+import type { MapShape, NftOperation, RuleHandle, SetShape } from "../operation.ts";
 import type { BaseChain, RuleState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 import { compareBytes } from "../wire/bytes.ts";
@@ -15,7 +15,6 @@ import {
   type FakeRule,
   type FakeSet,
   type FakeTable,
-  ruleFlowtable,
   ruleSets,
   ruleTargets,
   tableKey,
@@ -55,8 +54,6 @@ const MAX_NAME_BYTES = 255;
 export class FakeOperations {
   readonly tables: Map<string, FakeTable>;
   readonly #nextHandle: () => RuleHandle;
-  readonly #hasDevice: (name: string) => boolean;
-  readonly #hasFlowtables: boolean;
   readonly #missingStatements: ReadonlySet<string>;
   readonly #copied = new Set<string>();
   /** The tables whose dormant flag changed in this transaction. */
@@ -67,15 +64,9 @@ export class FakeOperations {
   constructor(
     tables: ReadonlyMap<string, FakeTable>,
     nextHandle: () => RuleHandle,
-    kernel: {
-      readonly hasDevice: (name: string) => boolean;
-      readonly hasFlowtables: boolean;
-      readonly missingStatements: ReadonlySet<string>;
-    },
+    missingStatements: ReadonlySet<string>,
   ) {
-    this.#missingStatements = kernel.missingStatements;
-    this.#hasDevice = kernel.hasDevice;
-    this.#hasFlowtables = kernel.hasFlowtables;
+    this.#missingStatements = missingStatements;
     this.tables = new Map(tables);
     this.#nextHandle = nextHandle;
   }
@@ -90,7 +81,7 @@ export class FakeOperations {
       }
       checkName(operation.table.name);
       const { dormant = false, table: ref } = operation;
-      this.tables.set(key, { ref, dormant, chains: new Map(), sets: new Map(), flowtables: new Map() });
+      this.tables.set(key, { ref, dormant, chains: new Map(), sets: new Map() });
       this.#copied.add(key);
       this.changed = true;
       return;
@@ -148,13 +139,6 @@ export class FakeOperations {
         return addMapElements(table, operation.map, operation.elements);
       case "delete-map-elements":
         return deleteMapElements(table, operation.map, operation.keys);
-      case "add-flowtable":
-        if (!this.#hasFlowtables || !operation.flowtable.devices.every(this.#hasDevice)) reject("ENOENT");
-        return addFlowtable(table, operation.flowtable);
-      case "delete-flowtable":
-        return deleteFlowtable(table, operation.flowtable);
-      case "delete-flowtable-devices":
-        return deleteFlowtableDevices(table, operation.flowtable);
       default:
         return unreachable(operation);
     }
@@ -177,8 +161,6 @@ export class FakeOperations {
       if (use === "map" && set.kind !== "map") reject("EINVAL");
     }
     for (const target of ruleTargets(rule)) checkTarget(table, target);
-    const flowtable = ruleFlowtable(rule);
-    if (flowtable !== undefined && !table.flowtables.has(flowtable)) reject("ENOENT");
     const added: FakeRule = { handle: this.#nextHandle(), rule };
     return setRules(table, chain, (rules) =>
       rules.toSpliced(before === undefined ? rules.length : indexOfHandle(rules, before), 0, added),
@@ -336,29 +318,5 @@ function deleteMapElements(table: FakeTable, shape: MapShape, keys: readonly str
   const elements = new Map(map.elements);
   for (const text of keys) if (!elements.delete(hex(encodeKey(keyShape([map.shape.key]), text)))) reject("ENOENT");
   table.sets.set(shape.name, { ...map, elements });
-  return true;
-}
-
-function addFlowtable(table: FakeTable, { devices, name }: FlowtableShape): boolean {
-  checkName(name);
-  const existing = table.flowtables.get(name);
-  for (const [other, attached] of table.flowtables)
-    if (other !== name && devices.some((device) => attached.has(device))) reject("EEXIST");
-  table.flowtables.set(name, new Set([...(existing ?? []), ...devices]));
-  return true;
-}
-
-function deleteFlowtable(table: FakeTable, name: string): boolean {
-  if (!table.flowtables.has(name)) reject("ENOENT");
-  for (const { rules } of table.chains.values())
-    if (rules.some(({ rule }) => ruleFlowtable(rule) === name)) reject("EBUSY");
-  table.flowtables.delete(name);
-  return true;
-}
-
-function deleteFlowtableDevices(table: FakeTable, { devices, name }: FlowtableShape): boolean {
-  const rest = new Set(table.flowtables.get(name) ?? reject("ENOENT"));
-  for (const device of devices) if (!rest.delete(device)) reject("ENOENT");
-  table.flowtables.set(name, rest);
   return true;
 }

@@ -11,8 +11,6 @@ export interface FakeTable {
   readonly chains: Map<string, FakeChain>;
   /** Sets and maps by name. As in the kernel, they share one namespace. */
   readonly sets: Map<string, FakeSet | FakeMap>;
-  /** The attached devices, keyed by flowtable name. */
-  readonly flowtables: Map<string, ReadonlySet<string>>;
 }
 
 export interface FakeChain {
@@ -53,7 +51,6 @@ export function copyTable(table: FakeTable): FakeTable {
     dormant: table.dormant,
     chains: new Map(table.chains),
     sets: new Map(table.sets),
-    flowtables: new Map(table.flowtables),
   };
 }
 
@@ -89,10 +86,4 @@ export function ruleSets(rule: RuleState): SetUse[] {
       sets.push({ name: statement.right.name, use: "set" });
   }
   return sets;
-}
-
-/** Returns the flowtable that a rule offloads connections to, if any. */
-export function ruleFlowtable(rule: RuleState): string | undefined {
-  for (const statement of rule.statements) if (statement.kind === "flow-offload") return statement.flowtable;
-  return undefined;
 }

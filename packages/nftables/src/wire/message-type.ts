@@ -27,9 +27,6 @@ export const NFT_MSG = {
   DELSETELEM: 0x0a0e,
   NEWGEN: 0x0a0f,
   GETGEN: 0x0a10,
-  NEWFLOWTABLE: 0x0a16,
-  GETFLOWTABLE: 0x0a17,
-  DELFLOWTABLE: 0x0a18,
 } as const;
 
 /** Attributes for the generation ID and the committing process (`enum nft_gen_attributes`). */

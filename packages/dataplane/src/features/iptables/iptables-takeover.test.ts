@@ -133,7 +133,6 @@ it("planRemoval() recognizes Felix's marker in an iptables comment match", () =>
     chains: new Map([["INPUT", { name: "INPUT", base, rules: keys.map((key, handle) => ({ key, handle })) }]]),
     sets: new Map(),
     maps: new Map(),
-    flowtables: new Map(),
   };
   assert.deepEqual(planRemoval(table).operations, [{ kind: "delete-rule", table: FILTER, chain: "INPUT", handle: 0 }]);
 });

@@ -1,7 +1,6 @@
 import { assert, compareStrings, messageOf, must, setOrDelete } from "@bulrush/base";
 import {
   type ChainState,
-  type FlowtableState,
   type KeyField,
   ruleKey,
   type SetState,
@@ -12,15 +11,7 @@ import {
 import type { PolicyID } from "@bulrush/proto";
 import { isConstantSet } from "./constant-set.ts";
 import { DesiredSet, type SetFlags } from "./desired-set.ts";
-import {
-  chainKey,
-  chainReferences,
-  flowtableKey,
-  mapKey,
-  mapReferences,
-  type ObjectKey,
-  setKey,
-} from "./references.ts";
+import { chainKey, chainReferences, mapKey, mapReferences, type ObjectKey, setKey } from "./references.ts";
 
 type Rendered =
   | { readonly kind: "chain"; readonly state: ChainState; readonly references: ReadonlySet<ObjectKey> }
@@ -72,7 +63,6 @@ export class DesiredTable {
   readonly #constantSets = new Set<ObjectKey>();
   readonly #renderers = new Map<ObjectKey, () => Rendered>();
   readonly #sets = new Map<ObjectKey, DesiredSet>();
-  readonly #flowtables = new Map<ObjectKey, FlowtableState>();
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
@@ -83,7 +73,6 @@ export class DesiredTable {
   readonly #appliedChains = new Map<string, ChainState>();
   readonly #appliedMaps = new Map<string, VerdictMapState>();
   readonly #appliedSets = new Map<string, DesiredSet>();
-  readonly #appliedFlowtables = new Map<string, FlowtableState>();
 
   constructor(family: TableFamily, name: string, { onDemand = false }: { readonly onDemand?: boolean } = {}) {
     this.#onDemand = onDemand;
@@ -168,10 +157,6 @@ export class DesiredTable {
 
   registerMap(state: VerdictMapState): void {
     this.#register(mapKey(state.name), () => ({ kind: "map", state, references: mapReferences(state) }));
-  }
-
-  registerFlowtable(state: FlowtableState): void {
-    this.#flowtables.set(flowtableKey(state.name), state);
   }
 
   /** Returns the named set, creating it if necessary. Call {@link markSetDirty} after changing its elements. */
@@ -282,7 +267,6 @@ export class DesiredTable {
       chains: sorted(chains, (chain) => (chain.base === undefined ? "b" : "a")),
       sets: sorted(sets),
       maps: sorted(maps),
-      flowtables: new Map([...this.#liveFlowtables()].map((flowtable) => [flowtable.name, flowtable])),
     };
   }
 
@@ -305,37 +289,7 @@ export class DesiredTable {
       if (map !== undefined) current.maps.set(name, map);
       if (key.startsWith("set ")) this.#setDifference(key, name, desired.sets, current.sets);
     }
-    this.#flowtableDifference(desired, current);
     return { desired, current };
-  }
-
-  *#liveFlowtables(): Generator<FlowtableState> {
-    for (const [key, flowtable] of this.#flowtables) if (this.#isLive(key)) yield flowtable;
-  }
-
-  /**
-   * Adds changed flowtables to the result of `difference()`. Also adds the chains that reference them, which must be
-   * rewritten if a flowtable is recreated.
-   */
-  #flowtableDifference(desired: MutableTable, current: MutableTable): void {
-    for (const [name, applied] of this.#appliedFlowtables)
-      if (this.#dirty.has(flowtableKey(name))) current.flowtables.set(name, applied);
-    for (const flowtable of this.#liveFlowtables()) {
-      const { except, name } = flowtable;
-      const key = flowtableKey(name);
-      const isDirty = this.#dirty.has(key) || (except !== undefined && this.#dirty.has(setKey(except)));
-      if (!isDirty) continue;
-      desired.flowtables.set(name, flowtable);
-      const applied = this.#appliedFlowtables.get(name);
-      if (applied === undefined) continue;
-      current.flowtables.set(name, applied);
-      for (const rendered of this.#rendered.values()) {
-        if (rendered.kind !== "chain" || !rendered.references.has(key)) continue;
-        desired.chains.set(rendered.state.name, rendered.state);
-        const chain = this.#appliedChains.get(rendered.state.name);
-        if (chain !== undefined) current.chains.set(chain.name, chain);
-      }
-    }
   }
 
   #setDifference(key: ObjectKey, name: string, desired: Map<string, SetState>, current: Map<string, SetState>): void {
@@ -357,8 +311,6 @@ export class DesiredTable {
       if (key.startsWith("chain ")) setOrDelete(this.#appliedChains, name, rendered?.state as ChainState | undefined);
       else if (key.startsWith("map "))
         setOrDelete(this.#appliedMaps, name, rendered?.state as VerdictMapState | undefined);
-      else if (key.startsWith("flowtable "))
-        setOrDelete(this.#appliedFlowtables, name, this.#isLive(key) ? this.#flowtables.get(key) : undefined);
       else {
         const set = this.#isLive(key) ? this.#sets.get(key) : undefined;
         if (set === undefined) this.#appliedSets.get(name)?.markApplied(false);
@@ -393,7 +345,7 @@ export class DesiredTable {
     const count = this.#referenceCounts.get(key) ?? 0;
     this.#referenceCounts.set(key, count + 1);
     if (count > 0) return;
-    if (key.startsWith("set ") || key.startsWith("flowtable ")) this.#dirty.add(key);
+    if (key.startsWith("set ")) this.#dirty.add(key);
     else this.#stale.add(key);
   }
 
@@ -426,11 +378,10 @@ interface MutableTable extends TableState {
   readonly chains: Map<string, ChainState>;
   readonly sets: Map<string, SetState>;
   readonly maps: Map<string, VerdictMapState>;
-  readonly flowtables: Map<string, FlowtableState>;
 }
 
 function emptyTable(family: TableFamily, name: string): MutableTable {
-  return { family, name, chains: new Map(), sets: new Map(), maps: new Map(), flowtables: new Map() };
+  return { family, name, chains: new Map(), sets: new Map(), maps: new Map() };
 }
 
 /** Returns a copy of the map, sorted by the `prefix` of each value and then by key. */

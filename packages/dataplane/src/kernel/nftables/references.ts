@@ -8,16 +8,15 @@ export type ObjectKey = string;
 const MAX_CACHED_KEYS = 16_384;
 
 /** Returns a memoized key builder, so that each key string is concatenated and hashed only once. */
-function createKeyBuilder(kind: "chain" | "set" | "map" | "flowtable"): (name: string) => ObjectKey {
+function createKeyBuilder(kind: "chain" | "set" | "map"): (name: string) => ObjectKey {
   return memoize(MAX_CACHED_KEYS, (name: string) => `${kind} ${name}`);
 }
 
 export const chainKey: (name: string) => ObjectKey = createKeyBuilder("chain");
 export const setKey: (name: string) => ObjectKey = createKeyBuilder("set");
 export const mapKey: (name: string) => ObjectKey = createKeyBuilder("map");
-export const flowtableKey: (name: string) => ObjectKey = createKeyBuilder("flowtable");
 
-/** Returns the keys of the chains, sets, maps and flowtables that a chain's rules reference. */
+/** Returns the keys of the chains, sets and maps that a chain's rules reference. */
 export function chainReferences(chain: ChainState): Set<ObjectKey> {
   const keys = new Set<ObjectKey>();
   for (const { statements } of chain.rules) for (const statement of statements) addReference(statement, keys);
@@ -45,9 +44,6 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
       return;
     case "update-set":
       keys.add(setKey(statement.set));
-      return;
-    case "flow-offload":
-      keys.add(flowtableKey(statement.flowtable));
       return;
     case "connlimit":
     case "counter":

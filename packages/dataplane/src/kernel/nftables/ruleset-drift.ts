@@ -46,7 +46,7 @@ export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string>
     // A dormant table is counted as chain drift, because its chains received no packets.
     else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: table });
     const target = objectOf(operation);
-    if (target === undefined || target.kind === "flowtable") continue;
+    if (target === undefined) continue;
     const object = { kind: target.kind, name: `${family} ${target.name}` };
     if (pendingKeys.has(objectKey(object))) continue;
     const key = `${table} ${objectKey(object)}`;

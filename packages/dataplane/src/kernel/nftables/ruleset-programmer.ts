@@ -470,14 +470,6 @@ export class RulesetProgrammer {
     }
   }
 
-  /**
-   * Runs an nftables transaction for a change that the desired ruleset does not track, such as a flowtable device
-   * update. The change does not trigger drift detection.
-   */
-  runOutOfBand(transaction: Transaction): void {
-    this.#runOne(transaction);
-  }
-
   #runOne(transaction: Transaction): void {
     const { nft, watch } = this.#options;
     for (const part of stageTableDeletion(transaction)) {

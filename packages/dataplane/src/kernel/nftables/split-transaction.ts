@@ -70,7 +70,7 @@ function recreatesObject(operations: readonly NftOperation[]): boolean {
   const deleted = new Set<string>();
   for (const operation of operations) {
     const object = objectOf(operation);
-    if (object === undefined || object.kind === "flowtable") continue;
+    if (object === undefined) continue;
     const key = `${object.kind} ${operation.table.family} ${object.name}`;
     if (operation.kind === `delete-${object.kind}`) deleted.add(key);
     else if (operation.kind === `add-${object.kind}` && deleted.has(key)) return true;

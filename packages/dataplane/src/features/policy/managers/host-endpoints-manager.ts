@@ -139,12 +139,6 @@ export class HostEndpointsManager implements Manager {
     this.#match = { byInterface, wildcard: undefined };
   }
 
-  /** Returns true if the interface's host endpoint has untracked policy, which evaluates every packet of a flow. */
-  hasUntrackedPolicy(interfaceName: string): boolean {
-    const endpoint = this.#endpoints.get(this.#match.byInterface.get(interfaceName) ?? "");
-    return endpoint !== undefined && endpoint.untracked_tiers.length > 0;
-  }
-
   /** The host's endpoints by ID. */
   get endpoints(): ReadonlyMap<string, DataplaneHostEndpoint> {
     return this.#endpoints;

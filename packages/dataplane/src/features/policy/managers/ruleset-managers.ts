@@ -12,7 +12,6 @@ import { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import { IpSetsManager } from "./ip-sets-manager.ts";
 import { LocalAddressesManager } from "./local-addresses-manager.ts";
 import type { Manager } from "./manager.ts";
-import { OffloadExceptions } from "./offload-exceptions.ts";
 import { PacketRatesManager } from "./packet-rates-manager.ts";
 import { PodNetworkManager } from "./pod-network-manager.ts";
 import { PolicyGroups } from "./policy-groups.ts";
@@ -61,7 +60,6 @@ export class RulesetManagers implements Manager {
     const floatingIps = new FloatingIpsManager(config, this.tables, endpoints);
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
     const { hostEndpoints, ipSets, tables } = this;
-    const exceptions = config.flowOffload ? [new OffloadExceptions(this.tables, endpoints)] : [];
     this.#fixed = new FixedChainsManager({
       config,
       interfaces,
@@ -83,7 +81,6 @@ export class RulesetManagers implements Manager {
       packetRates,
       floatingIps,
       dscp,
-      ...exceptions,
       this.#fixed,
       new PolicyManager(config, this.tables, this.ipSets),
       groups,

@@ -3,7 +3,6 @@ import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
-import { flowOffloadRules } from "./flow-offload.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { hostServices } from "./openstack-rules.ts";
@@ -110,7 +109,7 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
-  pushAll(rules, transitRules(config, topology, family, rejectMarked(config), flowOffloadRules(config, family)));
+  pushAll(rules, transitRules(config, topology, family, rejectMarked(config)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);
 }
@@ -122,7 +121,7 @@ export function relayChain(config: DataplaneConfig, topology: Topology, family: 
     checkTunnelTransit(family),
     ...checkRoutingTransit(config, topology),
     rule(clearMark(pass + relay + scratch0 + scratch1)),
-    ...transitRules(config, topology, family, dropMarked(config), []),
+    ...transitRules(config, topology, family, dropMarked(config)),
   ]);
 }
 
@@ -130,13 +129,7 @@ export function relayChain(config: DataplaneConfig, topology: Topology, family: 
  * Renders the policy of both ends for packets that pass through this host. `denyMarked` handles the packets that return
  * with the drop mark.
  */
-function transitRules(
-  config: DataplaneConfig,
-  topology: Topology,
-  family: Family,
-  denyMarked: RuleState,
-  offload: readonly RuleState[],
-): RuleState[] {
+function transitRules(config: DataplaneConfig, topology: Topology, family: Family, denyMarked: RuleState): RuleState[] {
   const workloads = (side: PacketSide, dispatch: string): RuleState[] => [
     ...workloadMatches(side, config, topology, family).map((match) => rule(...match, jumpTo(dispatch))),
     denyMarked,
@@ -147,7 +140,6 @@ function transitRules(
     // flows.
     ...(adminDown ? [rule(jumpTo(CHAIN.adminDown)), denyMarked] : []),
     ...(packetRates ? [rule(jumpTo(CHAIN.packetRate))] : []),
-    ...offload,
     ...(hostEndpoints ? [rule(unmarked(config.marks.accept), jumpTo(CHAIN.fromHostForward)), denyMarked] : []),
     ...workloads("in", CHAIN.fromWorkload),
     ...workloads("out", CHAIN.toWorkload),
