@@ -1,6 +1,7 @@
-/** Checks the files that GitHub and editors read. */
+/** Checks the files that GitHub and editors read, and that the repository contains no private key. */
 import assert from "node:assert/strict";
-import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
@@ -90,4 +91,42 @@ test(".editorconfig agrees with Biome", () => {
   const settings = { indent_style: "indentStyle", indent_size: "indentWidth", max_line_length: "lineWidth" };
   for (const [setting, option] of Object.entries(settings))
     assert.equal(new RegExp(`^${setting} = (.*)`, "m").exec(read(".editorconfig"))?.[1], String(formatter[option]));
+});
+
+function isDerKey(key: Buffer): boolean {
+  const SEQUENCE = 0x30;
+  if (key[0] !== SEQUENCE) return false;
+  return (["pkcs8", "sec1", "pkcs1"] as const).some((type) => {
+    try {
+      return createPrivateKey({ key, format: "der", type }).type === "private";
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** Finds a private key in PEM or DER form, also in a string literal or in base64. A PEM header alone is not a key. */
+function hasPrivateKey(bytes: Buffer): boolean {
+  const text = bytes.toString("latin1").replaceAll(/(?:\n|\\n)\s*/g, "");
+  if (isDerKey(bytes) || /PRIVATE KEY-----[\w+/]{60}/.test(text)) return true;
+  return (text.match(/(?<![\w+/])[\w+/]{60,}/g) ?? []).some((encoded) => hasPrivateKey(Buffer.from(encoded, "base64")));
+}
+
+const skipWithoutGit = !existsSync(join(REPOSITORY, ".git")) && "not a Git checkout";
+
+test("no private key is committed", { skip: skipWithoutGit }, async () => {
+  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const pem = Buffer.from(privateKey.export({ format: "pem", type: "sec1" }));
+  const der = privateKey.export({ format: "der", type: "pkcs8" });
+  const encoded = [pem, der].map((key) => `tls.key: ${key.toString("base64")}\nkind: Secret`);
+  for (const form of [pem, der, JSON.stringify(pem.toString()), ...encoded])
+    assert.ok(hasPrivateKey(Buffer.from(form)), form.toString());
+  assert.ok(!hasPrivateKey(Buffer.from(publicKey.export({ format: "pem", type: "spki" }))));
+
+  const files = (await run`git ls-files -z`).stdout.split("\0").slice(0, -1);
+  assert.ok(files.includes("package.json"));
+  const found = files
+    .map((file) => join(REPOSITORY, file))
+    .filter((file) => existsSync(file) && hasPrivateKey(readFileSync(file)));
+  assert.deepEqual(found, [], "Generate keys at test time, with CertificateAuthority from @bulrush/testkit");
 });

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { SERVER_CERTIFICATE, SERVER_KEY } from "../src/drivers/kubernetes/testing/server-certificate.ts";
+import { serverCertificate } from "../src/drivers/kubernetes/testing/server-certificate.ts";
 import { collectionsOf, pageText } from "./cluster.ts";
 
 /**
@@ -31,7 +31,8 @@ function serve(request: IncomingMessage, response: ServerResponse): void {
   }
 }
 
-const server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, serve);
+const { key, cert } = serverCertificate();
+const server = createServer({ key, cert }, serve);
 server.listen(0, "127.0.0.1", () => console.log((server.address() as AddressInfo).port));
 process.stdin.on("data", () => {
   console.log(JSON.stringify(Object.fromEntries(sentBytes)));

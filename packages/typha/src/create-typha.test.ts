@@ -18,7 +18,8 @@ import {
 import type { CachesView, ClientsView, CompareResponse, StatusView } from "@bulrush/proto/admin";
 import { loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "./create-typha.ts";
-import { certificateFile, clientTls, dial, testHello } from "./testing/websocket-client.ts";
+import { certificateFile } from "./testing/certificates.ts";
+import { clientTls, dial, testHello } from "./testing/websocket-client.ts";
 
 const POLICY = (name: string, order: number): string => `
 apiVersion: projectcalico.org/v3

@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { messageOf, systemClock } from "@bulrush/base";
-import { recordingLogger, tempDirectory } from "@bulrush/testkit";
+import { CertificateAuthority, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { serveHttp } from "./server.ts";
 import type { ClientAuthMode } from "./tls.ts";
 
-const TESTDATA = join(import.meta.dirname, "../../testdata");
-const data = (name: string): string => join(TESTDATA, name);
+const authority = new CertificateAuthority();
+const SERVER = authority.issue({ commonName: "server" });
+const CLIENT = authority.issue({ commonName: "client" });
+const CLIENTS = { client: CLIENT, untrusted: new CertificateAuthority("Other CA").issue({ commonName: "stranger" }) };
 const directory = tempDirectory();
 
-function start(clientAuth: ClientAuthMode, files = { keyFile: data("server.key"), certFile: data("server.pem") }) {
+function start(clientAuth: ClientAuthMode, files = { keyFile: SERVER.keyFile, certFile: SERVER.certFile }) {
   const logger = recordingLogger();
-  const tls = { ...files, caFile: data("ca.pem"), clientAuth };
+  const tls = { ...files, caFile: authority.caFile, clientAuth };
   return {
     logger,
     server: serveHttp({
@@ -35,8 +37,7 @@ function scrape(
   port: number,
   client: "none" | "client" | "untrusted",
 ): Promise<{ status: number | "refused"; peer: string }> {
-  const identity =
-    client === "none" ? {} : { key: readFileSync(data(`${client}.key`)), cert: readFileSync(data(`${client}.pem`)) };
+  const identity = client === "none" ? {} : { key: CLIENTS[client].key, cert: CLIENTS[client].cert };
   return new Promise((resolve) => {
     const request = get(
       { host: "localhost", port, path: "/metrics", rejectUnauthorized: false, agent: false, ...identity },
@@ -72,14 +73,14 @@ for (const [mode, none, signed, untrusted] of rows) {
 
 test("serveHttp() uses a rotated certificate for the next connection and ignores an invalid replacement", async () => {
   const files = { keyFile: join(directory, "tls.key"), certFile: join(directory, "tls.crt") };
-  copyFileSync(data("server.key"), files.keyFile);
-  copyFileSync(data("server.pem"), files.certFile);
+  copyFileSync(SERVER.keyFile, files.keyFile);
+  copyFileSync(SERVER.certFile, files.certFile);
   const { server, logger } = start("NoClientCert", files);
   const { port } = await server.listening;
   try {
     assert.equal((await scrape(port, "none")).peer, "server");
-    copyFileSync(data("client.key"), files.keyFile);
-    copyFileSync(data("client.pem"), files.certFile);
+    copyFileSync(CLIENT.keyFile, files.keyFile);
+    copyFileSync(CLIENT.certFile, files.certFile);
     assert.equal((await scrape(port, "none")).peer, "client");
     writeFileSync(files.certFile, "not a certificate");
     assert.equal((await scrape(port, "none")).peer, "client");
@@ -91,21 +92,21 @@ test("serveHttp() uses a rotated certificate for the next connection and ignores
 
 test("serveHttp() loads a replacement certificate only once it is valid", async (t) => {
   const files = { keyFile: join(directory, "early.key"), certFile: join(directory, "early.crt") };
-  copyFileSync(data("server.key"), files.keyFile);
-  copyFileSync(data("server.pem"), files.certFile);
+  copyFileSync(SERVER.keyFile, files.keyFile);
+  copyFileSync(SERVER.certFile, files.certFile);
   const { server } = start("NoClientCert", files);
   t.after(() => server.close());
   const { port } = await server.listening;
   const now = t.mock.method(Date, "now", () => 0);
-  copyFileSync(data("client.key"), files.keyFile);
-  copyFileSync(data("client.pem"), files.certFile);
+  copyFileSync(CLIENT.keyFile, files.keyFile);
+  copyFileSync(CLIENT.certFile, files.certFile);
   assert.equal((await scrape(port, "none")).peer, "server");
   now.mock.restore();
   assert.equal((await scrape(port, "none")).peer, "client");
 });
 
 test("serveHttp() logs the path of a key file that is missing at startup", async () => {
-  const { server, logger } = start("NoClientCert", { keyFile: "/nonexistent.key", certFile: data("server.pem") });
+  const { server, logger } = start("NoClientCert", { keyFile: "/nonexistent.key", certFile: SERVER.certFile });
   const failure = logger.records.find((record) => record.level === "warn");
   assert.match(messageOf(failure?.fields["error"]), /^Failed to load key "\/nonexistent\.key"/);
   await server.close();

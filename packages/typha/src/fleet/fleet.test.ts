@@ -14,7 +14,8 @@ import type { SyncClientOptions } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "../testing/index.ts";
-import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
+import { certificateFile } from "../testing/certificates.ts";
+import { clientTls, dial, testHello } from "../testing/websocket-client.ts";
 
 const TLS = {
   TYPHA_SERVERKEYFILE: certificateFile("server.key"),

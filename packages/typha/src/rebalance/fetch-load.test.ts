@@ -8,7 +8,8 @@ import { RateLimitedLog } from "../server/rate-limited-log.ts";
 import { SyncListener } from "../server/listener.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import { certificateFile, clientTls } from "../testing/websocket-client.ts";
+import { certificateFile } from "../testing/certificates.ts";
+import { clientTls } from "../testing/websocket-client.ts";
 import { fetchLoad } from "./fetch-load.ts";
 import type { ServerLoad } from "@bulrush/proto/admin";
 

@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { IS_LONG, ManualClock, tempDirectory } from "@bulrush/testkit";
 import { type ListeningServer, serve } from "../testing/listening-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
-import { certificateFile, clientTls, dial, type TestClient, testHello } from "../testing/websocket-client.ts";
+import { certificateFile } from "../testing/certificates.ts";
+import { clientTls, dial, type TestClient, testHello } from "../testing/websocket-client.ts";
 
 const STREAMS = IS_LONG ? 100 : 10;
 const SWAPS = IS_LONG ? 60 : 6;

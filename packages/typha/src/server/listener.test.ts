@@ -18,7 +18,8 @@ import {
 } from "@bulrush/testkit";
 import { serve } from "../testing/listening-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
-import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
+import { certificateFile } from "../testing/certificates.ts";
+import { clientTls, dial, testHello } from "../testing/websocket-client.ts";
 import { SyncListener } from "./listener.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import type { SyncServerSettings } from "./settings.ts";
@@ -67,7 +68,7 @@ const MATRIX: readonly [certificate: string, cn: RegExp | "", uri: RegExp | "", 
     /common name "someone" and URI .*, expected common name "typha-client" or URI/,
   ],
   ["client-untrusted", /does not chain to our CA/, /does not chain to our CA/, /does not chain to our CA/],
-  ["client-expired", /has expired: it was valid until Feb {2}1 .* 2020/, /has expired/, /has expired/],
+  ["client-expired", /has expired: it was valid until \w{3} .* \d{4} GMT/, /has expired/, /has expired/],
   ["none", /No client certificate/, /No client certificate/, /No client certificate/],
 ];
 

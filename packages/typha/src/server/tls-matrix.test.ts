@@ -9,7 +9,8 @@ import { connect, createServer, type TLSSocket } from "node:tls";
 import type { IdentityRule } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
 import { serve } from "../testing/listening-server.ts";
-import { certificateFile, dial } from "../testing/websocket-client.ts";
+import { certificateFile } from "../testing/certificates.ts";
+import { dial } from "../testing/websocket-client.ts";
 import { clientCertificateProblem } from "./client-identity.ts";
 import { checkTlsFiles, tlsServerOptions } from "./tls-material.ts";
 

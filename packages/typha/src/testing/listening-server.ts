@@ -8,7 +8,7 @@ import { SyncListener } from "../server/listener.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import { SyncServer } from "../server/sync-server.ts";
-import { certificateFile } from "./websocket-client.ts";
+import { certificateFile } from "./certificates.ts";
 
 /** A test sync server on a loopback port, with its logs and metrics. It is closed when the test file finishes. */
 export interface ListeningServer {

@@ -11,6 +11,7 @@ import {
   SYNC_PATH,
   SYNC_SUBPROTOCOL,
 } from "@bulrush/proto";
+import { certificateFile } from "./certificates.ts";
 
 /** A test client on a real socket that records the messages it receives. */
 export interface TestClient {
@@ -86,11 +87,6 @@ export function dial(
 
 export function testHello(hostname: string): Hello {
   return { type: "hello", version: PROTOCOL_VERSION, hostname, syncer: "felix", info: "test", clientId: hostname };
-}
-
-/** Returns the path of a test certificate or key. */
-export function certificateFile(name: string): string {
-  return new URL(`certificates/${name}`, import.meta.url).pathname;
 }
 
 /** Returns client TLS options with the named test certificate, or without a certificate if `name` is undefined. */

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from "node:net";
 import type { JsonObject } from "@bulrush/model";
 import { type Collection, COLLECTIONS, FakeObjects, rootOf, type StoredObject } from "./fake-objects.ts";
 import { handleWrite } from "./fake-writes.ts";
-import { SERVER_CERTIFICATE, SERVER_KEY } from "./server-certificate.ts";
+import { serverCertificate } from "./server-certificate.ts";
 
 /** A request received by the fake API server. */
 export interface RecordedRequest {
@@ -53,7 +53,8 @@ export class FakeApiServer {
   readonly #sockets = new Set<Socket>();
 
   constructor() {
-    this.#server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, (request, response) => {
+    const { key, cert } = serverCertificate();
+    this.#server = createServer({ key, cert }, (request, response) => {
       this.#serve(request, response);
     });
     this.#server.on("connection", (socket: Socket) => {
@@ -81,7 +82,7 @@ export class FakeApiServer {
 
   /** Returns a kubeconfig for this server, as JSON. */
   kubeconfig(token = "a-token"): string {
-    const ca = Buffer.from(SERVER_CERTIFICATE).toString("base64");
+    const ca = serverCertificate().ca.toString("base64");
     return JSON.stringify({
       clusters: [{ name: "c", cluster: { server: this.url, "certificate-authority-data": ca } }],
       users: [{ name: "u", user: { token } }],
