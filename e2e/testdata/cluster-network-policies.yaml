@@ -1,6 +1,6 @@
 # ClusterNetworkPolicy test cases. The cluster has namespaces x, y and z (label ns), each with pods a, b and c (label pod)
 # at 10.65.N.10, .40 and .70, where N is 1, 2 or 3. Pods listen on TCP, UDP and SCTP ports 80 and 81, with names such as
-# serve-80-tcp. Each case lists its denied flows as `FROM -> TO [PORTS]`, and all other flows are allowed. Commas
+# tcp-80. Each case lists its denied flows as `FROM -> TO [PORTS]`, and all other flows are allowed. Commas
 # separate alternatives, and * is a wildcard.
 ---
 name: Admin Deny with a namespace subject and a namespace peer
@@ -630,7 +630,7 @@ objects:
       from:
       - namespaces: {}
       protocols:
-      - {destinationNamedPort: serve-80-tcp}
+      - {destinationNamedPort: tcp-80}
 denied: ['*/* -> x/* TCP/80']
 ---
 name: a named port matches the protocol that the pod declares
@@ -650,7 +650,7 @@ objects:
       from:
       - namespaces: {}
       protocols:
-      - {destinationNamedPort: serve-81-udp}
+      - {destinationNamedPort: udp-81}
 denied: ['*/* -> x/* UDP/81']
 ---
 name: a named port on egress
@@ -671,7 +671,7 @@ objects:
       - namespaces:
           matchLabels: {ns: "y"}
       protocols:
-      - {destinationNamedPort: serve-81-tcp}
+      - {destinationNamedPort: tcp-81}
 denied: [x/* -> y/* TCP/81]
 ---
 name: several protocols in one rule
@@ -714,7 +714,7 @@ objects:
       from:
       - namespaces: {}
       protocols:
-      - {destinationNamedPort: serve-81-sctp}
+      - {destinationNamedPort: sctp-81}
       - tcp:
           destinationPort: {number: 81}
 denied: ['*/* -> x/* SCTP/81,TCP/81']

@@ -5,9 +5,9 @@ import { measureSlo, sloResources } from "../harness/cluster/latency-slo.ts";
 import { type NodeProcess, notReadyReason } from "../harness/cluster/node-process.ts";
 import { type Cell, mismatches, probesFor } from "../harness/lab/cells.ts";
 import { verifyTraffic } from "../harness/cluster/verify-traffic.ts";
-import { cellsOfCase, loadClusterPolicyCases } from "../harness/oracles/cluster-policy-cases.ts";
-import { cellsOf, loadOracleCases } from "../harness/oracles/network-policy-cases.ts";
-import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
+import { cellsOfCase, gridResources, loadClusterPolicyCases } from "../harness/oracles/cluster-policy-cases.ts";
+import { networkPolicyCases, sampleCases } from "../harness/oracles/network-policy-cases.ts";
+import { cellsOf, resourcesOf } from "../harness/oracles/network-policy-fixture.ts";
 import { guardedResources, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
@@ -95,14 +95,11 @@ class ClusterRun {
   }
 
   async runNetworkPolicyCases(): Promise<void> {
-    const cases = loadOracleCases();
-    const chosen = this.#options.quick ? sampleEvenly(cases, 6) : cases;
+    const chosen = this.#options.quick ? sampleCases(6, this.#options.seed) : networkPolicyCases();
     for (const [index, testCase] of chosen.entries()) {
-      const oracle = new OracleFixture();
       for (const [i, step] of testCase.steps.entries()) {
-        for (const action of step.actions) oracle.apply(action);
-        await this.#fixture.sync(spreadPods(oracle.resources()));
-        await this.#verifyCells(cellsOf(step), `${testCase.description}, step ${i}`);
+        await this.#fixture.sync(spreadPods(resourcesOf(step)));
+        await this.#verifyCells(cellsOf(step), `${testCase.title}, step ${i}`);
       }
       if (index % 10 === 9) this.#options.progress(`${index + 1} of ${chosen.length} NetworkPolicy cases passed`);
       // Restart the Typha replicas halfway through to check that later policy changes still propagate.
@@ -115,7 +112,7 @@ class ClusterRun {
     const cases = loadClusterPolicyCases();
     const chosen = this.#options.quick ? sampleEvenly(cases, 7) : cases;
     for (const testCase of chosen) {
-      await this.#fixture.sync(spreadPods([...new OracleFixture().resources(), ...testCase.objects]));
+      await this.#fixture.sync(spreadPods([...gridResources(), ...testCase.objects]));
       await this.#verifyCells(cellsOfCase(testCase), testCase.name);
     }
     this.figures["clusterNetworkPolicyCases"] = chosen.length;

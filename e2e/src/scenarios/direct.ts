@@ -5,10 +5,9 @@ import { ADMIN_TOKEN, writeKubeconfig } from "../harness/kube/kube-files.ts";
 import { probesFor, waitForVerdicts } from "../harness/lab/cells.ts";
 import { LabCluster } from "../harness/lab/cluster.ts";
 import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
-import { cellsOf, loadOracleCases, type OracleCase } from "../harness/oracles/network-policy-cases.ts";
-import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
+import { sampleCases } from "../harness/oracles/network-policy-cases.ts";
+import { cellsOf, resourcesOf } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
-import { selectQuickCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
 /**
@@ -18,6 +17,7 @@ import type { Scenario } from "./scenario.ts";
 const SERVICE_ADDRESS = "10.96.0.1";
 const HOSTS = ["host-a", "host-b"] as const;
 const QUICK_CASES = 5;
+const FULL_CASES = 64;
 
 /** Creates a test cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
 export async function openDirectCluster(
@@ -49,12 +49,6 @@ export async function openDirectCluster(
   return { cluster, store: must(opened, "a store") };
 }
 
-function selectCases(quick: boolean): readonly OracleCase[] {
-  const cases = selectQuickCases(loadOracleCases());
-  if (!quick) return cases;
-  return cases.filter((_, i) => i % Math.ceil(cases.length / QUICK_CASES) === 0);
-}
-
 /**
  * ```
  *  kube-apiserver + etcd (fabric, 10.96.0.1) <─list, watch─ agent (host-a), agent (host-b) ─netlink─> kernels
@@ -65,21 +59,19 @@ export const direct: Scenario = {
   name: "direct",
   summary: "Agents that watch a real API server without Typha enforce the NetworkPolicy test cases",
   needsKube: true,
-  async run({ quick, progress }) {
+  async run({ quick, seed, progress }) {
     const { cluster, store } = await openDirectCluster(WORK_DIR);
     const totals = { cases: 0, steps: 0, cells: 0 };
     try {
-      for (const testCase of selectCases(quick)) {
-        const fixture = new OracleFixture();
+      for (const testCase of sampleCases(quick ? QUICK_CASES : FULL_CASES, seed)) {
         for (const [i, step] of testCase.steps.entries()) {
-          for (const action of step.actions) fixture.apply(action);
-          const resources = fixture.resources();
+          const resources = resourcesOf(step);
           const { problems, updates } = await store.sync(resources);
           if (problems.length > 0) throw new Error(`The API server rejected resources: ${problems.join("; ")}`);
           cluster.reconcile(resources, updates);
           for (const host of HOSTS) if (!cluster.hasAgent(host)) cluster.startAgent(host);
           const probes = probesFor(cluster.network, cellsOf(step));
-          await waitForVerdicts(`${testCase.description}, step ${i}`, cluster.prober, probes);
+          await waitForVerdicts(`${testCase.title}, step ${i}`, cluster.prober, probes);
           totals.cells += probes.length;
           totals.steps++;
         }

@@ -3,8 +3,8 @@ import type { Resource } from "@bulrush/model";
 import { mismatches, probesFor } from "../harness/lab/cells.ts";
 import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { cellsOf, loadOracleCases, type OracleCase } from "../harness/oracles/network-policy-cases.ts";
-import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
+import { type NetworkPolicyCase, networkPolicyCases, sampleCases } from "../harness/oracles/network-policy-cases.ts";
+import { cellsOf, FIXTURE, resourcesOf } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
@@ -24,42 +24,16 @@ export interface Overlay {
   readonly check: () => void;
 }
 
-/**
- * Selects cases for a quick run: all multi-step cases, two cases per tag where possible, and others up to 64 in total.
- */
-export function selectQuickCases(cases: readonly OracleCase[]): OracleCase[] {
-  const tagCounts = new Map<string, number>();
-  const count = (testCase: OracleCase): void => {
-    for (const tag of testCase.tags) tagCounts.set(tag, (tagCounts.get(tag) ?? 0) + 1);
-  };
-  const chosen = new Set(cases.filter((testCase) => testCase.steps.length > 1));
-  for (const testCase of chosen) count(testCase);
-  for (const testCase of cases) {
-    if (chosen.has(testCase) || testCase.tags.every((tag) => (tagCounts.get(tag) ?? 0) >= 2)) continue;
-    chosen.add(testCase);
-    count(testCase);
-  }
-  // The test cases are ordered by topic, so fill the rest of the sample at even intervals to spread it across topics.
-  const rest = cases.filter((testCase) => !chosen.has(testCase));
-  const remaining = Math.max(0, 64 - chosen.size);
-  for (let i = 0; i < remaining; i++) {
-    const testCase = rest[Math.floor((i * rest.length) / remaining)];
-    if (testCase !== undefined) chosen.add(testCase);
-  }
-  return cases.filter((testCase) => chosen.has(testCase));
-}
-
 /** Checks NetworkPolicy test cases with real packets. Without `overlay`, the underlay routes pod addresses directly. */
 export async function runOracleCases(
-  cases: readonly OracleCase[],
+  cases: readonly NetworkPolicyCase[],
   options: ScenarioOptions,
   overlay?: Overlay,
 ): Promise<ScenarioFigures> {
-  const write = (fixture: OracleFixture): void => {
-    const resources = fixture.resources();
+  const write = (resources: Resource[]): void => {
     writeManifest(FILE, overlay === undefined ? resources : overlay.adapt(resources));
   };
-  write(new OracleFixture());
+  write(resourcesOf(FIXTURE));
   const session = await LabSession.start({
     workDir: WORK_DIR,
     manifestDir: MANIFESTS,
@@ -71,16 +45,15 @@ export async function runOracleCases(
     await session.refresh();
     overlay?.prepare();
     for (const testCase of cases) {
-      const fixture = new OracleFixture();
       for (const [i, step] of testCase.steps.entries()) {
-        for (const action of step.actions) fixture.apply(action);
-        write(fixture);
+        const resources = resourcesOf(step);
+        write(resources);
         await session.refresh();
-        const probes = probesFor(session.cluster.network, cellsOf(step), overlay?.families(fixture.resources()));
+        const probes = probesFor(session.cluster.network, cellsOf(step), overlay?.families(resources));
         const stepFailures = await mismatches(session.cluster.prober, probes);
         totals.steps++;
         totals.cells += probes.length;
-        for (const text of stepFailures) failures.push(`${testCase.description}, step ${i}: ${text}`);
+        for (const text of stepFailures) failures.push(`${testCase.title}, step ${i}: ${text}`);
       }
       totals.cases++;
       if (totals.cases % 10 === 0 || failures.length > 0)
@@ -100,8 +73,5 @@ export async function runOracleCases(
 export const oracleKernel: Scenario = {
   name: "oracle-kernel",
   summary: "NetworkPolicy test cases with real TCP, UDP and SCTP packets across two hosts",
-  run: (options) => {
-    const cases = loadOracleCases();
-    return runOracleCases(options.quick ? selectQuickCases(cases) : cases, options);
-  },
+  run: (options) => runOracleCases(options.quick ? sampleCases(64, options.seed) : networkPolicyCases(), options),
 };

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import type { Resource } from "@bulrush/model";
-import { loadOracleCases } from "../harness/oracles/network-policy-cases.ts";
-import { type Overlay, runOracleCases, selectQuickCases } from "./oracle-kernel.ts";
+import { networkPolicyCases, sampleCases } from "../harness/oracles/network-policy-cases.ts";
+import { type Overlay, runOracleCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Underlay ruleset that drops unencapsulated pod traffic and counts VXLAN packets. */
@@ -59,7 +59,7 @@ function nft(command: readonly string[], input = ""): string {
 
 const VXLAN: Overlay = {
   adapt,
-  // The cases' ipBlock peers are IPv4 CIDRs, so their expected verdicts do not apply to IPv6.
+  // The expected verdicts of ipBlock peers are those of the pods' IPv4 addresses.
   families: (resources) => (JSON.stringify(resources).includes('"ipBlock"') ? [4] : [4, 6]),
   // The fixture has no IPAM blocks, so route each workload address individually.
   agentEnv: { FELIX_ROUTESOURCE: "WorkloadIPs" },
@@ -75,8 +75,6 @@ const VXLAN: Overlay = {
 export const oracleVxlan: Scenario = {
   name: "oracle-vxlan",
   summary: "NetworkPolicy test cases over VXLAN between two hosts, with IPv4 and IPv6",
-  run: (options) => {
-    const cases = loadOracleCases();
-    return runOracleCases(options.quick ? selectQuickCases(cases).slice(0, 30) : cases, options, VXLAN);
-  },
+  run: (options) =>
+    runOracleCases(options.quick ? sampleCases(30, options.seed) : networkPolicyCases(), options, VXLAN),
 };

@@ -4,6 +4,7 @@ import type { Resource } from "@bulrush/model";
 import { parseAllDocuments } from "yaml";
 import type { Cell } from "../lab/cells.ts";
 import { REPOSITORY } from "../paths.ts";
+import { resourcesOf } from "./network-policy-fixture.ts";
 
 const FILE = join(REPOSITORY, "e2e/testdata/cluster-network-policies.yaml");
 const NAMESPACES = ["x", "y", "z"] as const;
@@ -13,7 +14,7 @@ const SERVICES = (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) =>
 );
 const PATTERN = /^(?<from>\S+) -> (?<to>\S+)(?: (?<ports>\S+))?$/;
 
-/** A ClusterNetworkPolicy test case: the objects to add to `OracleFixture`, and the flows that must be denied. */
+/** A ClusterNetworkPolicy test case: the objects to add to `gridResources()`, and the flows that must be denied. */
 export interface ClusterPolicyCase {
   readonly name: string;
   readonly objects: readonly Resource[];
@@ -21,6 +22,18 @@ export interface ClusterPolicyCase {
    * Denied flows as `FROM -> TO [PORTS]`, such as `x/a -> y/b TCP/80`. Commas separate alternatives; `*` is a wildcard.
    */
   readonly denied: readonly string[];
+}
+
+/** Returns the cluster that the cases assume: namespaces x, y and z, each with pods a, b and c. */
+export function gridResources(): Resource[] {
+  const ports = SERVICES.map((service) => ({ ...service, name: `${service.protocol.toLowerCase()}-${service.port}` }));
+  return resourcesOf({
+    namespaces: Object.fromEntries(NAMESPACES.map((name) => [name, { ns: name }])),
+    pods: NAMESPACES.flatMap((namespace, i) =>
+      PODS.map((name, j) => ({ namespace, name, labels: { pod: name }, ip: `10.65.${i + 1}.${10 + 30 * j}`, ports })),
+    ),
+    policies: [],
+  });
 }
 
 export function loadClusterPolicyCases(): ClusterPolicyCase[] {

@@ -1,112 +1,110 @@
 import type { Resource } from "@bulrush/model";
-import type { Labels, OracleAction } from "./network-policy-cases.ts";
+import type { Cell } from "../lab/cells.ts";
+import { type ClusterState, isAllowed, type Labels, type Pod, type Port } from "./network-policy-evaluator.ts";
 
-const PORTS = [80, 81] as const;
-const PROTOCOLS = ["TCP", "UDP", "SCTP"] as const;
 const HOSTS = ["host-a", "host-b"] as const;
 
-interface OraclePod {
-  readonly index: number;
-  labels: Labels;
-}
+/** Every pod listens on these ports. With eight pods, they make 392 flows, which the prober sends in one batch. */
+const PORTS = [
+  { protocol: "TCP", port: 7000 },
+  { protocol: "TCP", port: 7001 },
+  { protocol: "TCP", port: 7100 },
+  { protocol: "UDP", port: 7000 },
+  { protocol: "UDP", port: 7100 },
+  { protocol: "SCTP", port: 7000 },
+  { protocol: "SCTP", port: 7001 },
+] as const satisfies readonly Port[];
 
-interface OracleNamespace {
-  readonly index: number;
-  labels: Labels;
-  readonly pods: Map<string, OraclePod>;
+/** Port names by the pod's role. A name can mean another number or another protocol in another pod, or nothing. */
+const PORT_NAMES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  frontend: { "TCP/7000": "http", "TCP/7100": "stats" },
+  backend: { "TCP/7001": "http", "UDP/7100": "stats", "SCTP/7000": "signal" },
+  storage: { "TCP/7000": "sql", "UDP/7000": "stats", "SCTP/7001": "signal" },
+};
+
+/** Creates a pod from its `namespace/name`. */
+export function fixturePod(id: string, ip: string, labels: Labels): Pod {
+  const [namespace = "", name = ""] = id.split("/");
+  const ports = PORTS.map((port) => {
+    const portName = PORT_NAMES[labels["role"] ?? ""]?.[`${port.protocol}/${port.port}`];
+    return portName === undefined ? port : { ...port, name: portName };
+  });
+  return { namespace, name, ip, labels, ports };
 }
 
 /**
- * The cluster for a NetworkPolicy test case: namespaces x, y and z, each with pods a, b and c. The pods are spread over
- * two hosts, so that every case tests both same-host and cross-host flows.
- *
- * Invariant: no two pods have the same namespace index and pod index, which determine the IP address.
+ * The cluster in which every NetworkPolicy case starts. It is irregular on purpose: labels are missing or empty, one
+ * value is a prefix of another, pods have the labels of namespaces and the reverse, and addresses lie on both sides
+ * of block boundaries.
  */
-export class OracleFixture {
-  readonly #namespaces = new Map<string, OracleNamespace>();
-  readonly #policies = new Map<string, Resource>();
+export const FIXTURE: ClusterState = {
+  namespaces: {
+    orders: { env: "prod", team: "sales" },
+    ledger: { env: "prod", team: "finance", "example.com/audited": "" },
+    sandbox: { env: "prod-copy", role: "backend" },
+  },
+  pods: [
+    fixturePod("orders/web", "10.65.4.1", { role: "frontend", track: "stable" }),
+    fixturePod("orders/api", "10.65.4.127", { role: "backend", track: "stable-next" }),
+    fixturePod("orders/db", "10.65.4.128", { role: "storage", "example.com/backup": "" }),
+    fixturePod("orders/job", "10.65.4.254", {}),
+    fixturePod("ledger/api", "10.65.5.1", { role: "backend", track: "stable" }),
+    fixturePod("ledger/db", "10.65.5.130", { role: "storage", track: "stable" }),
+    fixturePod("sandbox/web", "10.65.6.1", { role: "frontend", track: "canary" }),
+    fixturePod("sandbox/shell", "10.65.6.2", { env: "prod", team: "finance" }),
+  ],
+  policies: [],
+};
 
-  constructor() {
-    for (const name of ["x", "y", "z"]) {
-      this.apply({ CreateNamespace: { Namespace: name, Labels: { ns: name } } });
-      for (const pod of ["a", "b", "c"]) this.apply({ CreatePod: { Namespace: name, Pod: pod, Labels: { pod } } });
-    }
-  }
-
-  #namespace(name: string): OracleNamespace {
-    const found = this.#namespaces.get(name);
-    if (found === undefined) throw new Error(`The test case refers to namespace ${name}, which does not exist`);
-    return found;
-  }
-
-  #pod(namespace: string, name: string): OraclePod {
-    const found = this.#namespace(namespace).pods.get(name);
-    if (found === undefined) throw new Error(`The test case refers to pod ${namespace}/${name}, which does not exist`);
-    return found;
-  }
-
-  apply(action: OracleAction): void {
-    if ("CreatePolicy" in action || "UpdatePolicy" in action) {
-      const policy = "CreatePolicy" in action ? action.CreatePolicy.Policy : action.UpdatePolicy.Policy;
-      // Some test cases omit the policy's apiVersion and kind.
-      const resource = { ...policy, apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
-      this.#policies.set(`${policy.metadata.namespace ?? "default"}/${policy.metadata.name}`, resource);
-    } else if ("DeletePolicy" in action) {
-      this.#policies.delete(`${action.DeletePolicy.Namespace}/${action.DeletePolicy.Name}`);
-    } else if ("CreateNamespace" in action) {
-      const { Namespace, Labels } = action.CreateNamespace;
-      this.#namespaces.set(Namespace, { index: freeIndex(this.#namespaces, 1), labels: Labels, pods: new Map() });
-    } else if ("SetNamespaceLabels" in action) {
-      this.#namespace(action.SetNamespaceLabels.Namespace).labels = action.SetNamespaceLabels.Labels;
-    } else if ("DeleteNamespace" in action) {
-      this.#namespaces.delete(action.DeleteNamespace.Namespace);
-      for (const key of this.#policies.keys())
-        if (key.startsWith(`${action.DeleteNamespace.Namespace}/`)) this.#policies.delete(key);
-    } else if ("CreatePod" in action) {
-      const { pods } = this.#namespace(action.CreatePod.Namespace);
-      pods.set(action.CreatePod.Pod, { index: freeIndex(pods, 0), labels: action.CreatePod.Labels });
-    } else if ("SetPodLabels" in action) {
-      this.#pod(action.SetPodLabels.Namespace, action.SetPodLabels.Pod).labels = action.SetPodLabels.Labels;
-    } else {
-      this.#namespace(action.DeletePod.Namespace).pods.delete(action.DeletePod.Pod);
-    }
-  }
-
-  /** Returns the cluster's Nodes, Namespaces, Pods and NetworkPolicies. */
-  resources(): Resource[] {
-    const out: Resource[] = HOSTS.map((name, i) => ({
+/**
+ * Returns the Nodes, Namespaces, Pods and NetworkPolicies of a cluster. A pod's address determines which of two hosts
+ * it runs on, so that every case has both same-host and cross-host flows.
+ */
+export function resourcesOf({ namespaces, pods, policies }: ClusterState): Resource[] {
+  return [
+    ...HOSTS.map((name, i) => ({
       apiVersion: "v1",
       kind: "Node",
       metadata: { name },
       status: { addresses: [{ type: "InternalIP", address: `192.0.2.${i + 1}` }] },
-    }));
-    for (const [name, namespace] of this.#namespaces) {
-      const labels = { ...namespace.labels, "kubernetes.io/metadata.name": name };
-      out.push({ apiVersion: "v1", kind: "Namespace", metadata: { name, labels } });
-      for (const [pod, { index, labels: podLabels }] of namespace.pods) {
-        const ports = PORTS.flatMap((port) =>
-          PROTOCOLS.map((protocol) => ({
-            name: `serve-${port}-${protocol.toLowerCase()}`,
-            containerPort: port,
-            protocol,
-          })),
-        );
-        out.push({
-          apiVersion: "v1",
-          kind: "Pod",
-          metadata: { name: pod, namespace: name, labels: podLabels },
-          spec: { nodeName: HOSTS[(namespace.index + index) % 2], containers: [{ name: "agnhost", ports }] },
-          status: { phase: "Running", podIPs: [{ ip: `10.65.${namespace.index}.${10 + 30 * index}` }] },
-        });
-      }
-    }
-    return [...out, ...this.#policies.values()];
-  }
+    })),
+    ...Object.entries(namespaces).map(([name, labels]) => ({
+      apiVersion: "v1",
+      kind: "Namespace",
+      metadata: { name, labels: { ...labels, "kubernetes.io/metadata.name": name } },
+    })),
+    ...pods.map(({ namespace, name, labels, ip, ports }) => ({
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name, namespace, labels },
+      spec: {
+        nodeName: HOSTS[ip.split(".").reduce((sum, octet) => sum + Number(octet), 0) % HOSTS.length],
+        containers: [{ name: "main", ports: ports.map(({ port, ...rest }) => ({ ...rest, containerPort: port })) }],
+      },
+      status: { phase: "Running", podIPs: [{ ip }] },
+    })),
+    ...policies.map(({ namespace, name, spec }) => ({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name, namespace },
+      spec,
+    })),
+  ];
 }
 
-function freeIndex(entries: ReadonlyMap<string, { readonly index: number }>, first: number): number {
-  const used = new Set([...entries.values()].map((entry) => entry.index));
-  let index = first;
-  while (used.has(index)) index++;
-  return index;
+/** Returns the expected verdict of every flow from a pod to a port of another pod. */
+export function cellsOf(state: ClusterState): Cell[] {
+  return state.pods.flatMap((source) =>
+    state.pods
+      .filter((destination) => destination !== source)
+      .flatMap((destination) =>
+        destination.ports.map(({ protocol, port }) => ({
+          from: `${source.namespace}/${source.name}`,
+          to: `${destination.namespace}/${destination.name}`,
+          protocol,
+          port,
+          connects: isAllowed(state, source, destination, { protocol, port }),
+        })),
+      ),
+  );
 }

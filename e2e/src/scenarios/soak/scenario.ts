@@ -4,7 +4,7 @@ import { ClusterFixture } from "../../harness/cluster/cluster-fixture.ts";
 import { SoakChurn } from "./churn.ts";
 import { sampleCluster, formatSamples, type SoakRow } from "./sample.ts";
 import { memoryGrowth } from "../../harness/memory-growth.ts";
-import { OracleFixture } from "../../harness/oracles/network-policy-fixture.ts";
+import { gridResources } from "../../harness/oracles/cluster-policy-cases.ts";
 import { spreadPods } from "../cluster.ts";
 import type { Scenario } from "../scenario.ts";
 
@@ -48,7 +48,7 @@ export const soak: Scenario = {
     let dials = 0;
     try {
       await fixture.start(2);
-      const base = spreadPods(new OracleFixture().resources());
+      const base = spreadPods(gridResources());
       const churn = new SoakChurn(random, NODES);
       const dial = async (): Promise<void> => {
         clients.push(fixture.startClient(`soak-${dials++}`));

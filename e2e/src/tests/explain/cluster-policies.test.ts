@@ -4,8 +4,7 @@ import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
 import { withBuiltIn } from "../../harness/lab/built-in.ts";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
-import { OracleFixture } from "../../harness/oracles/network-policy-fixture.ts";
-import { cellsOfCase, loadClusterPolicyCases } from "../../harness/oracles/cluster-policy-cases.ts";
+import { cellsOfCase, gridResources, loadClusterPolicyCases } from "../../harness/oracles/cluster-policy-cases.ts";
 
 const CASES = loadClusterPolicyCases();
 
@@ -28,9 +27,7 @@ test("cellsOfCase() returns each flow once and rejects malformed or unmatched pa
 
 for (const testCase of CASES) {
   test(testCase.name, () => {
-    const { updates, problems } = convertResources(
-      withBuiltIn([...new OracleFixture().resources(), ...testCase.objects]),
-    );
+    const { updates, problems } = convertResources(withBuiltIn([...gridResources(), ...testCase.objects]));
     assert.deepEqual(problems, []);
     const evaluator = new FlowEvaluator();
     evaluator.update(updates);

@@ -1,10 +1,17 @@
+/** Checks the NetworkPolicy cases with `explain`. `npm run e2e -- oracle-kernel` checks them with real packets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import type { Cell } from "../../harness/lab/cells.ts";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
-import { cellsOf, loadOracleCases } from "../../harness/oracles/network-policy-cases.ts";
-import { OracleFixture } from "../../harness/oracles/network-policy-fixture.ts";
+import { networkPolicyCases, sampleCases } from "../../harness/oracles/network-policy-cases.ts";
+import { cellsOf, resourcesOf } from "../../harness/oracles/network-policy-fixture.ts";
+
+const CASES = networkPolicyCases().map(({ steps, ...rest }) => ({
+  ...rest,
+  steps: steps.map((state) => ({ state, cells: cellsOf(state) })),
+}));
 
 function findMismatches(evaluator: FlowEvaluator, cells: readonly Cell[]): string[] {
   return cells.flatMap((cell) => {
@@ -23,37 +30,42 @@ function findMismatches(evaluator: FlowEvaluator, cells: readonly Cell[]): strin
   });
 }
 
-/**
- * Each step is checked on three calculation graphs: updated incrementally, updated incrementally in reverse order, and
- * built from scratch.
- */
-for (const [number, { description, steps }] of loadOracleCases().entries()) {
-  test(`oracle case ${number}: ${description}`, () => {
-    const fixture = new OracleFixture();
-    const incremental = new FlowEvaluator();
-    const reversed = new FlowEvaluator();
-    for (const [i, step] of steps.entries()) {
-      for (const action of step.actions) fixture.apply(action);
-      const { updates, problems } = convertResources(fixture.resources());
+/** One calculation graph follows the steps of all cases, as an agent's does in the scenarios. */
+const incremental = new FlowEvaluator();
+const reversed = new FlowEvaluator();
+
+for (const { title, steps } of CASES) {
+  test(title, () => {
+    for (const [i, { state, cells }] of steps.entries()) {
+      const { updates, problems } = convertResources(resourcesOf(state));
       assert.deepEqual(problems, []);
       incremental.update(updates);
+      assert.deepEqual(findMismatches(incremental, cells), [], `step ${i}, incremental`);
+      // The order of updates matters most when objects change, so the short form varies it only for those steps.
+      if (i === 0 && !IS_LONG) continue;
       reversed.update(updates.toReversed());
+      assert.deepEqual(findMismatches(reversed, cells), [], `step ${i}, reverse order`);
       const fresh = new FlowEvaluator();
       fresh.update(updates);
-      const cells = cellsOf(step);
-      assert.ok(cells.length > 0);
-      assert.deepEqual(findMismatches(incremental, cells), [], `step ${i}, incremental`);
-      assert.deepEqual(findMismatches(reversed, cells), [], `step ${i}, reverse order`);
       assert.deepEqual(findMismatches(fresh, cells), [], `step ${i}, from scratch`);
     }
   });
 }
 
-test("the oracle has 230 cases, with both verdicts and every protocol", () => {
-  const cases = loadOracleCases();
-  assert.equal(cases.length, 230);
-  const cells = cases.flatMap(({ steps }) => steps.flatMap(cellsOf));
-  for (const protocol of ["TCP", "UDP", "SCTP"])
-    for (const connects of [true, false])
-      assert.ok(cells.some((cell) => cell.protocol === protocol && cell.connects === connects));
+test("at least 230 uniquely titled cases each have both verdicts, and each step changes the expected flows", () => {
+  assert.ok(CASES.length >= 230);
+  assert.equal(new Set(CASES.map(({ title }) => title)).size, CASES.length);
+  for (const { title, steps } of CASES) {
+    assert.equal(new Set(steps[0]?.cells.map(({ connects }) => connects)).size, 2, title);
+    for (let i = 1; i < steps.length; i++)
+      assert.notDeepEqual(steps[i]?.cells, steps[i - 1]?.cells, `${title}, step ${i}`);
+  }
+});
+
+test("sampleCases() covers every family before it repeats one, and depends only on the seed", () => {
+  const families = new Set(CASES.map(({ family }) => family));
+  const sample = sampleCases(families.size, SEED);
+  assert.deepEqual(new Set(sample.map(({ family }) => family)), families);
+  assert.deepEqual(sampleCases(families.size, SEED), sample);
+  assert.notDeepEqual(sampleCases(families.size, SEED + 1), sample);
 });

@@ -53,7 +53,7 @@ describeCases("Kubernetes policies", [
   peer({ ipBlock: { cidr: "10.0.0.0/8", except: ["x"] } }, ".ipBlock.except[0]"),
   port({}),
   port({ port: 80 }),
-  port({ protocol: "SCTP", port: "serve-80-sctp" }),
+  port({ protocol: "SCTP", port: "signal" }),
   port({ port: 80, endPort: 90 }),
   port({ port: "-50:-1" }, ".port"),
   port({ port: 0 }, ".port"),
