@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+import { replaceFile } from "@bulrush/base/files";
 import { isObject, type JsonObject } from "@bulrush/model";
 
 /** Returns an object's fields, or none for any other value. */
@@ -17,7 +17,6 @@ export function readFields(file: string): JsonObject {
 }
 
 /** Replaces a JSON file atomically. Only its owner can read it. */
-export async function writeFields(file: string, fields: JsonObject): Promise<void> {
-  await writeFile(`${file}.new`, JSON.stringify(fields), { mode: 0o600 });
-  await rename(`${file}.new`, file);
+export function writeFields(file: string, fields: JsonObject): Promise<void> {
+  return replaceFile(file, JSON.stringify(fields), { mode: 0o600 });
 }

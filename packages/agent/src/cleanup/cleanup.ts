@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, hasCode, messageOf, sleep, systemClock } from "@bulrush/base";
+import { temporaryPath } from "@bulrush/base/files";
 import {
   bootGuardFile,
   type CleanupReporter,
@@ -26,7 +27,7 @@ import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import {
   isShadowMode,
-  lastGoodPaths,
+  SETTINGS_FILE,
   type LocalSettings,
   type ProcessOptions,
   readLocalSettings,
@@ -43,7 +44,7 @@ const DATASTORE_TIMEOUT_MS = 30_000;
 const BGP_DIRECTORY = "/run/bulrush/bgp";
 /** The files that bulrush-bgp and bulrush-bird create in their directory. */
 const BGP_FILES = [
-  ...["bird.conf", "passwords.json", "sessions.json"].flatMap((name) => [name, `${name}.new`]),
+  ...["bird.conf", "passwords.json", "sessions.json"].flatMap((name) => [name, temporaryPath(name)]),
   "bird.ctl",
   "started",
 ];
@@ -189,7 +190,7 @@ async function savedFiles(directory: string): Promise<string[]> {
   if (!existsSync(directory)) return [];
   const paths = [
     ...(await listStateFiles(directory)),
-    ...lastGoodPaths(directory),
+    ...[SETTINGS_FILE, temporaryPath(SETTINGS_FILE)].map((name) => join(directory, name)),
     join(directory, MANIFESTS_DIRECTORY),
     takeoverRecord(directory),
     bootGuardFile(directory),

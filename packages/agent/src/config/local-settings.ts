@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
-import { mkdir, rename, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { replaceFile } from "@bulrush/base/files";
 import {
   type ConfigOrigin,
   type ConfigSources,
@@ -71,25 +72,21 @@ function withShadowSettings(sources: ConfigSources): ConfigSources {
   return { ...sources, env: { ...sources.env, ...Object.fromEntries(ports), ...SHADOW_OVERRIDES } };
 }
 
-/** Returns the paths of the file that stores the last valid settings and of the temporary file used to write it. */
-export function lastGoodPaths(stateDirectory: string): readonly [string, string] {
-  return [join(stateDirectory, "settings.json"), join(stateDirectory, "settings.json.tmp")];
-}
+/** Name of the file in `StateDir` that stores the last valid settings. */
+export const SETTINGS_FILE = "settings.json";
 
 /** Atomically saves the effective settings in `StateDir`, if there is one. Calls must not overlap. */
 export async function saveLastGood({ values, origins }: LoadedConfig<FelixConfig>): Promise<void> {
   if (values.StateDir === "") return;
-  const [path, temporary] = lastGoodPaths(values.StateDir);
   const saved: SavedSettings = { hostname: values.FelixHostname, origins: Object.fromEntries(origins) };
   await mkdir(values.StateDir, { recursive: true, mode: 0o700 });
-  await writeFile(temporary, JSON.stringify(saved), { mode: 0o600, flush: true });
-  await rename(temporary, path);
+  await replaceFile(join(values.StateDir, SETTINGS_FILE), JSON.stringify(saved), { mode: 0o600 });
 }
 
 function readLastGood({ StateDir, FelixHostname }: FelixConfig): ReadonlyMap<string, ConfigOrigin> | undefined {
   if (StateDir === "") return undefined;
   try {
-    const saved = JSON.parse(readFileSync(lastGoodPaths(StateDir)[0], "utf8")) as SavedSettings;
+    const saved = JSON.parse(readFileSync(join(StateDir, SETTINGS_FILE), "utf8")) as SavedSettings;
     const origins = Object.entries(saved.origins);
     const isUsable = saved.hostname === FelixHostname && origins.every(([, { text }]) => typeof text === "string");
     return isUsable ? new Map(origins) : undefined;

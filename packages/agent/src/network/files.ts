@@ -1,6 +1,7 @@
-import { lstat, mkdir, open, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
+import { lstat, mkdir, readFile, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ignoreMissing } from "@bulrush/base";
+import { replaceFile } from "@bulrush/base/files";
 
 /** Returns the file's text, or `undefined` if it does not exist. */
 export function readText(path: string): Promise<string | undefined> {
@@ -21,17 +22,8 @@ export async function modifiedAtMs(path: string): Promise<number | undefined> {
  */
 export async function ensureFile(path: string, content: string | Buffer, mode: number): Promise<void> {
   if ((await readFile(path).catch(ignoreMissing))?.equals(Buffer.from(content))) return;
-  const temporary = join(dirname(path), ".bulrush.tmp");
   await mkdir(dirname(path), { recursive: true });
-  await rm(temporary, { force: true });
-  try {
-    await writeFile(temporary, content, { mode, flag: "wx", flush: true });
-    await rename(temporary, path);
-  } finally {
-    await rm(temporary, { force: true });
-  }
-  await using directory = await open(dirname(path), "r");
-  await directory.sync();
+  await replaceFile(path, content, { mode, temporary: join(dirname(path), ".bulrush.tmp") });
 }
 
 /** Removes files in order and returns the paths that existed. */

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
-import { mkdir, rename, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { replaceFile } from "@bulrush/base/files";
 import { SerialQueue } from "../serial-queue.ts";
-import { temporaryName } from "./state-files.ts";
 
 /** Reads a JSON file from the state directory. Returns undefined if `directory` is "" or the file is unreadable. */
 export function readJsonFile(directory: string, name: string): unknown {
@@ -30,10 +30,7 @@ export function jsonFileWriter<T>(
     const text = latest;
     if (text === written || directory === "") return;
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    // Write to a temporary file first, so that a crash or a full disk cannot corrupt the previous version.
-    const copy = join(directory, temporaryName(name));
-    await writeFile(copy, text, { mode: 0o600, flush: true });
-    await rename(copy, join(directory, name));
+    await replaceFile(join(directory, name), text, { mode: 0o600 });
     written = text;
   };
   return (value) => {

@@ -1,6 +1,7 @@
 import { readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { hasCode, pushAll } from "@bulrush/base";
+import { temporaryPath } from "@bulrush/base/files";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
@@ -37,8 +38,6 @@ export const ADDRESSES_FILE = "addresses.json";
 export const MANIFESTS_DIRECTORY = "manifests";
 /** Holds the flow record. */
 export const FLOWS_DIRECTORY = "flows";
-/** Returns the name under which a JSON file is written before it replaces the previous version. */
-export const temporaryName = (name: string): string => name.replace(/json$/, "tmp");
 const SET_ASIDE_PREFIX = "rejected.";
 export const MAX_RECORD_UPDATES = 500;
 /** Compression has a fixed cost per record, which the small deltas of pod churn do not repay. */
@@ -120,7 +119,7 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     BASE_FILE,
     TEMPORARY_FILE,
     STARTING_FILE,
-    ...[ADDRESSES_FILE, SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryName(name)]),
+    ...[ADDRESSES_FILE, SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryPath(name)]),
     ...journals,
     ...(await listSetAside(directory)),
   ];

@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
-import { rename, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { CodedError, hasCode, messageOf } from "@bulrush/base";
+import { replaceFile } from "@bulrush/base/files";
 import { type BirdRoute, type BirdState, parseRoutes, parseState } from "./replies.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -27,13 +27,9 @@ export class Bird {
    * @throws CodedError BIRD_REJECTED, which never quotes a password.
    */
   async configure(text: string): Promise<void> {
-    const candidate = `${this.#file}.new`;
     try {
-      await writeFile(candidate, text, { mode: 0o600 });
-      await this.#load(candidate);
-      await rename(candidate, this.#file);
+      await replaceFile(this.#file, text, { mode: 0o600, beforeRename: (candidate) => this.#load(candidate) });
     } catch (error) {
-      await rm(candidate, { force: true });
       if (!hasCode(error, "BIRD_REJECTED")) throw error;
       const [, number, reason = messageOf(error)] = /\.new:(\d+):\d+:? (.*)/.exec(messageOf(error)) ?? [];
       const line = text.split("\n")[Number(number) - 1]?.trim() ?? "";

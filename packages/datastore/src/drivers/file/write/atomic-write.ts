@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
-import { hasCode, ignoreMissing } from "@bulrush/base";
+import { ignoreMissing } from "@bulrush/base";
+import { replaceFile, syncDirectory } from "@bulrush/base/files";
 
 /** The name prefix of the writer's lock and temporary files. Readers skip names that start with a dot. */
 const INTERNAL_PREFIX = ".bulrush";
@@ -40,30 +41,12 @@ export async function writeAtomically(
   if (createdDirectory !== undefined) await syncDirectory(dirname(createdDirectory));
   const temporary = join(dirname(target), `${TEMPORARY_PREFIX}${randomBytes(8).toString("hex")}${TEMPORARY_SUFFIX}`);
   const existing = await fs.stat(target).catch(ignoreMissing);
-  try {
-    await fs.writeFile(temporary, text, { flag: "wx", flush: true, mode: existing?.mode ?? 0o666 });
+  const beforeRename = async (): Promise<void> => {
     if (existing !== undefined) {
       await fs.chmod(temporary, existing.mode & 0o7777);
       await fs.chown(temporary, existing.uid, existing.gid).catch(() => {});
     }
     await beforeCommit?.();
-    await fs.rename(temporary, target);
-  } catch (error) {
-    await fs.rm(temporary, { force: true }).catch(() => {});
-    throw error;
-  }
-  await syncDirectory(dirname(target));
-}
-
-/** Syncs a directory to make its renames and removals durable. */
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await fs.open(path, "r");
-  try {
-    await handle.sync();
-  } catch (error) {
-    // Some file systems do not support fsync on a directory, and there is no alternative.
-    if (!hasCode(error, "EINVAL") && !hasCode(error, "ENOTSUP")) throw error;
-  } finally {
-    await handle.close();
-  }
+  };
+  await replaceFile(target, text, { mode: existing?.mode ?? 0o666, temporary, beforeRename });
 }
