@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { Backoff, hasCode, messageOf, sleep } from "@bulrush/base";
-import { listPages, openWatch } from "@bulrush/kube";
+import { listAll, openWatch } from "@bulrush/kube";
 import type { JsonObject } from "@bulrush/model";
 import type { Context } from "./context.ts";
 import { fieldsOf, readFields, writeFields } from "./json.ts";
 
-const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
 /** How long the first read of a Secret may delay a new configuration. */
 const FIRST_READ_MS = 2000;
 
@@ -102,14 +101,9 @@ export class Secrets {
     };
     while (!signal.aborted) {
       try {
-        let found: unknown;
-        let revision = "";
-        for await (const page of listPages(await kube(), collection, { signal })) {
-          found ??= page.objects[0];
-          ({ revision } = page);
-        }
-        set(found);
-        const watch = await openWatch(await kube(), collection, { ...WATCH_LIMITS, revision, signal });
+        const { items, revision } = await listAll(await kube(), collection, signal, fieldsOf);
+        set(items[0]);
+        const watch = await openWatch(await kube(), collection, { revision, signal });
         secret.error = undefined;
         for await (const events of watch) {
           for (const event of events) {

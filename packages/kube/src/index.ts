@@ -6,6 +6,7 @@ export {
   collectionPath,
   type Frame,
   type KubeEvent,
+  listAll,
   listPages,
   type ObjectPage,
   openWatch,

@@ -54,10 +54,13 @@ interface ListOptions {
 
 interface WatchOptions {
   readonly revision: string;
-  /** Time in seconds after which the API server ends the watch. */
-  readonly timeoutSeconds: number;
-  /** Idle timeout. A watch that receives no data for this long is treated as a half-open connection. */
-  readonly idleMs: number;
+  /** Time in seconds after which the API server ends the watch. Defaults to 300. */
+  readonly timeoutSeconds?: number;
+  /**
+   * Idle timeout. A watch that receives no data for this long is treated as a half-open connection. Defaults to 330 s,
+   * because the server has ended the watch by then.
+   */
+  readonly idleMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -119,13 +122,28 @@ export async function* listPages(
   }
 }
 
+/** Lists a whole collection, keeping only what `read` returns for each object. Throws like {@link listPages}. */
+export async function listAll<T>(
+  transport: KubeTransport,
+  collection: Collection,
+  signal: AbortSignal,
+  read: (object: unknown) => T,
+): Promise<{ readonly items: T[]; readonly revision: string }> {
+  const list = { items: [] as T[], revision: "" };
+  for await (const { objects, revision } of listPages(transport, collection, { signal })) {
+    for (const object of objects) list.items.push(read(object));
+    list.revision = revision;
+  }
+  return list;
+}
+
 /** Resolves once the server has accepted the watch. @throws KubeError. */
 export async function openWatch(
   transport: KubeTransport,
   collection: Collection,
   options: WatchOptions,
 ): Promise<Watch> {
-  const { revision, timeoutSeconds, idleMs, signal } = options;
+  const { revision, timeoutSeconds = 300, idleMs = 330_000, signal } = options;
   const request = collectionRequest("Watch", collection, {
     watch: "true",
     allowWatchBookmarks: "true",

@@ -1,7 +1,7 @@
 /** Watches the policies of one kind in the Kubernetes API, and reads and writes their status. */
 import { hash } from "node:crypto";
 import { copyString, hasCode, maxOf, sleep } from "@bulrush/base";
-import { type Collection, collectionPath, listPages, openWatch } from "@bulrush/kube";
+import { type Collection, collectionPath, listAll, listPages, openWatch } from "@bulrush/kube";
 import {
   formatDeadline,
   formatKey,
@@ -41,7 +41,6 @@ const KIND_LABEL = "bulrush.io/status-of";
 const COMPONENT = "bulrush-status";
 /** The API server's default. */
 const EVENT_TTL_MS = 3_600_000;
-const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
 const RETRY_MS = 1000;
 const NOT_SERVED_RETRY_MS = 10_000;
 const WRITE_TIMEOUT_MS = 5000;
@@ -54,17 +53,12 @@ export async function watchPolicies(access: ClusterAccess, source: PolicySource,
   const listAndWatch = async (apiVersion: string): Promise<void> => {
     const collection = { apiVersion, plural: KIND_BY_KEY[kind].plural, isMetadataOnly: target !== "condition" };
     const read = (object: unknown): PolicyObject => toPolicy(access, source, collection, object as ApiObject);
-    const listed: PolicyObject[] = [];
-    let revision = "";
-    for await (const page of listPages(transport, collection, { signal })) {
-      for (const object of page.objects) listed.push(read(object));
-      ({ revision } = page);
-    }
+    let { items: listed, revision } = await listAll(transport, collection, signal, read);
     writer.replace(kind, isFirst && target === "event" ? await withEvents(access, kind, listed) : listed, isFirst);
     listed.length = 0;
     isFirst = false;
     for (;;) {
-      for await (const events of await openWatch(transport, collection, { ...WATCH_LIMITS, revision, signal }))
+      for await (const events of await openWatch(transport, collection, { revision, signal }))
         for (const event of events) {
           if (event.type === "error") throw event.error;
           if (event.type === "bookmark") ({ revision } = event);

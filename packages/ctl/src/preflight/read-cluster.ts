@@ -1,7 +1,7 @@
-import { hasCode, pushAll, systemClock } from "@bulrush/base";
+import { hasCode, systemClock } from "@bulrush/base";
 import type { DatastoreConfig, KubernetesDatastoreConfig } from "@bulrush/datastore";
 import { loadManifests } from "@bulrush/datastore/manifests";
-import { type Collection, listPages, openTransport } from "@bulrush/kube";
+import { type Collection, listAll, openTransport } from "@bulrush/kube";
 import { applyDefaults, KINDS, type Resource } from "@bulrush/model";
 import type { V1ConfigMap, V1Container, V1DaemonSet, V1Node } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
@@ -40,16 +40,15 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
 export async function listCollection<T>(config: KubernetesDatastoreConfig, collection: Collection): Promise<T[]> {
   const transport = await openTransport(config, systemClock({ keepAlive: true }));
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
-  const found: T[] = [];
   try {
-    for await (const { objects } of listPages(transport, collection, { signal })) pushAll(found, objects as T[]);
+    return (await listAll(transport, collection, signal, (object) => object as T)).items;
   } catch (error) {
     if (signal.aborted) throw inputError(`Timed out listing ${collection.plural}`, error);
     if (!hasCode(error, "KUBE_NOT_FOUND")) throw error;
+    return [];
   } finally {
     transport.close();
   }
-  return found;
 }
 
 /** Lists KubeVirt's migrations. Without permission there are none, and the machines' pods are the only evidence. */

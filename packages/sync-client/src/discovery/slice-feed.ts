@@ -1,9 +1,9 @@
-import { type Clock, pushAll } from "@bulrush/base";
+import type { Clock } from "@bulrush/base";
 import {
   type KubeEvent,
   type KubeSettings,
   type KubeTransport,
-  listPages,
+  listAll,
   openTransport,
   openWatch,
 } from "@bulrush/kube";
@@ -17,9 +17,6 @@ interface SliceFeedOptions {
   readonly clock: Clock;
 }
 
-/** The server ends a watch after five minutes, so a longer silence means that the connection is dead. */
-const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
-
 /** Lists and watches the EndpointSlices of one Service. Connects on first use; requests fail with a KubeError. */
 export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOptions): SliceFeed & { close(): void } {
   const labelSelector = `${SERVICE_NAME_LABEL}=${serviceName}`;
@@ -28,16 +25,11 @@ export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOpti
   const connect = async (): Promise<KubeTransport> => (transport ??= await openTransport(kube, clock));
   return {
     async list(signal) {
-      const slices: EndpointSliceResource[] = [];
-      let revision = "";
-      for await (const page of listPages(await connect(), collection, { signal })) {
-        pushAll(slices, page.objects.filter(isSlice));
-        ({ revision } = page);
-      }
-      return { slices, revision };
+      const { items, revision } = await listAll(await connect(), collection, signal, (object) => object);
+      return { slices: items.filter(isSlice), revision };
     },
     async *watch(revision, signal) {
-      for await (const events of await openWatch(await connect(), collection, { ...WATCH_LIMITS, revision, signal }))
+      for await (const events of await openWatch(await connect(), collection, { revision, signal }))
         yield events.flatMap(toSliceEvents);
     },
     close: () => transport?.close(),
