@@ -645,8 +645,6 @@ spec:
               value: kube-system
             - name: FELIX_TYPHAK8SSERVICENAME
               value: calico-typha
-            - name: BULRUSH_SCOPED_AGENT
-              value: "true"
             - name: FELIX_TYPHATOKENFILE
               value: /etc/bulrush/token/token
             - name: FELIX_TYPHACAFILE

@@ -53,6 +53,7 @@ export {
 } from "./sync/codec.ts";
 export { ProtoError } from "./sync/errors.ts";
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
+export type { KV } from "./sync/kv.ts";
 export { CLIENT_MESSAGE_LIMITS, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
 export {
   degradedIdentitySummary,
@@ -70,7 +71,6 @@ export {
   type Goodbye,
   type GoodbyeCode,
   type Hello,
-  type KV,
   MAX_ADDRESS_CHANGES,
   MAX_SCOPE_NAMESPACES,
   MIN_PROTOCOL_VERSION,

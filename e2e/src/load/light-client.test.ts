@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { after, test } from "node:test";
-import { decodeClientMessage, frameMessage, type Hello, type KV, type ServerMessage } from "@bulrush/proto";
+import {
+  decodeClientMessage,
+  frameMessage,
+  type Hello,
+  PROTOCOL_VERSION,
+  type KV,
+  type ServerMessage,
+} from "@bulrush/proto";
 import { Dialer } from "./dialer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { FrameReader } from "./frame-reader.ts";
@@ -80,13 +87,13 @@ class FakeServer {
   }
 }
 
-function welcome(resume: "snapshot" | "deltas", sequence: number): ServerMessage {
+function welcome(sequence: number): ServerMessage {
   return {
     type: "welcome",
-    version: 1,
+    version: PROTOCOL_VERSION,
     epoch: "e1",
     syncer: "felix",
-    resume,
+    pingIntervalMs: 10_000,
     sequence,
     connectionId: "c1",
     serverName: "s1",
@@ -108,7 +115,10 @@ after(() => {
   secondary.close();
 });
 
-function startClient(...ports: readonly number[]): { readonly client: LightClient; readonly record: LoadRecord } {
+function startClient(
+  ports: readonly number[],
+  scoped = false,
+): { readonly client: LightClient; readonly record: LoadRecord } {
   const record = new LoadRecord();
   const client = new LightClient({
     name: "light",
@@ -119,7 +129,7 @@ function startClient(...ports: readonly number[]): { readonly client: LightClien
     syncer: "felix",
     record,
     random: () => 0,
-    isCold: false,
+    scoped,
   });
   client.start();
   return { client, record };
@@ -128,15 +138,14 @@ function startClient(...ports: readonly number[]): { readonly client: LightClien
 /** A timestamp later than any reconnect backoff. */
 const LATER_MS = 1e15;
 
-test("counts received updates and resumes from the last sequence number after reconnecting", async () => {
-  const { client, record } = startClient(primary.port);
+test("counts received updates and reconnects after a goodbye", async () => {
+  const { client, record } = startClient([primary.port]);
   const accepted = primary.accept();
   client.tick(Date.now(), true);
   const first = await accepted;
-  assert.equal(first.hello.resume, undefined);
   const future = Date.now() + 60_000;
   first.send(
-    welcome("snapshot", 5),
+    welcome(5),
     { type: "snapshot", kvs: KVS },
     { type: "snapshot-end", sequence: 5, count: 1 },
     inSync,
@@ -154,39 +163,32 @@ test("counts received updates and resumes from the last sequence number after re
   assert.equal(client.tick(LATER_MS, false), false);
   assert.equal(client.tick(LATER_MS, true), true);
   const second = await reconnected;
-  assert.deepEqual(second.hello.resume, { epoch: "e1", sequence: 8 });
   client.stop();
   await second.closed;
 });
 
 test("accepts skipped sequence numbers on a scoped stream, but not repeated ones", async () => {
-  const { client, record } = startClient(primary.port);
+  const { client, record } = startClient([primary.port], true);
   const accepted = primary.accept();
   client.tick(Date.now(), true);
   const peer = await accepted;
-  peer.send(
-    { ...welcome("snapshot", 5), scoped: true } as ServerMessage,
-    { type: "snapshot-end", sequence: 5, count: 0 },
-    delta(8, 9, 1),
-    delta(8, 9, 1),
-  );
+  peer.send(welcome(5), { type: "snapshot-end", sequence: 5, count: 0 }, delta(8, 9, 1), delta(8, 9, 1));
   await peer.closed;
   assert.deepEqual([record.kvs, record.gaps], [1, 1]);
   client.stop();
 });
 
-test("records a sequence gap and requests a snapshot from the next server", async () => {
-  const { client, record } = startClient(primary.port, secondary.port);
+test("records a sequence gap and moves to the next server", async () => {
+  const { client, record } = startClient([primary.port, secondary.port]);
   const accepted = primary.accept();
   client.tick(Date.now(), true);
   const first = await accepted;
-  first.send(welcome("snapshot", 5), { type: "snapshot-end", sequence: 5, count: 0 }, delta(6, 7, 1));
+  first.send(welcome(5), { type: "snapshot-end", sequence: 5, count: 0 }, delta(6, 7, 1));
   await first.closed;
   assert.deepEqual([record.gaps, record.disconnects], [1, { gap: 1 }]);
   const next = secondary.accept();
   client.tick(LATER_MS, true);
   const second = await next;
-  assert.equal(second.hello.resume, undefined);
   client.stop();
   await second.closed;
 });

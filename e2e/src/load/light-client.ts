@@ -28,7 +28,6 @@ export interface LightClientOptions {
   readonly syncer: SyncerType;
   readonly record: LoadRecord;
   readonly random: () => number;
-  readonly isCold: boolean;
   /** Requests the scope of the node `name.split("/")[0]` instead of the full stream. */
   readonly scoped?: boolean;
 }
@@ -43,8 +42,9 @@ interface Stream {
   /** Bytes of the HTTP upgrade response received so far. */
   head: Buffer;
   welcomedAtMs: number;
-  isScoped: boolean;
   isInSync: boolean;
+  /** The sequence number received last. */
+  sequence: number;
   ackedSequence: number;
 }
 
@@ -52,11 +52,10 @@ interface Stream {
  * A lightweight sync client that measures latency and detects sequence gaps without storing the data it receives.
  *
  * ```
- *  waiting -> dial (TCP, TLS) -> upgrade -> hello -> [snapshot] -> streaming
- *     ^                                                   |  disconnect, counted by reason
- *     +---------------------------------------------------+
+ *  waiting -> dial (TCP, TLS) -> upgrade -> hello -> snapshot -> streaming
+ *     ^                                                 |  disconnect, counted by reason
+ *     +-------------------------------------------------+
  * ```
- * Invariant: `#cursor` is the epoch and sequence number received last. It survives reconnects.
  */
 export class LightClient {
   readonly #options: LightClientOptions;
@@ -65,7 +64,6 @@ export class LightClient {
   #stream: Stream | undefined;
   /** Time of the next dial, in Unix milliseconds. Infinite before `start` and after `stop`. */
   #dialAtMs = Number.POSITIVE_INFINITY;
-  #cursor: { readonly epoch: string; sequence: number } | undefined;
 
   constructor(options: LightClientOptions) {
     this.#options = options;
@@ -113,10 +111,9 @@ export class LightClient {
   /** Acknowledges the latest sequence number if it has advanced. */
   ack(): void {
     const stream = this.#stream;
-    const cursor = this.#cursor;
-    if (stream?.phase !== "streaming" || cursor === undefined || cursor.sequence === stream.ackedSequence) return;
-    stream.ackedSequence = cursor.sequence;
-    stream.socket.write(maskedFrame(encodeMessage({ type: "ack", sequence: cursor.sequence })));
+    if (stream?.phase !== "streaming" || stream.sequence === stream.ackedSequence) return;
+    stream.ackedSequence = stream.sequence;
+    stream.socket.write(maskedFrame(encodeMessage({ type: "ack", sequence: stream.sequence })));
   }
 
   get #address(): ServerAddress {
@@ -140,8 +137,8 @@ export class LightClient {
       phase: "dial",
       head: Buffer.alloc(0),
       welcomedAtMs: 0,
-      isScoped: false,
       isInSync: false,
+      sequence: 0,
       ackedSequence: -1,
     };
     this.#stream = stream;
@@ -173,7 +170,7 @@ export class LightClient {
       this.#disconnect(stream, `HTTP ${status}`);
       return;
     }
-    const { name, syncer, isCold, scoped = false } = this.#options;
+    const { name, syncer, scoped = false } = this.#options;
     stream.phase = "hello";
     const hello = encodeMessage({
       type: "hello",
@@ -183,7 +180,6 @@ export class LightClient {
       info: "bulrush-sync-load",
       clientId: name.slice(-64),
       ...(scoped && { scope: DEFAULT_SCOPE }),
-      ...(this.#cursor !== undefined && !isCold && { resume: { ...this.#cursor } }),
     });
     stream.socket.write(maskedFrame(hello));
     const rest = stream.head.subarray(end + 4);
@@ -205,10 +201,9 @@ export class LightClient {
   #onMessage(stream: Stream, message: ServerMessage): void {
     switch (message.type) {
       case "welcome":
-        stream.isScoped = message.scoped === true;
         stream.welcomedAtMs = stream.lastReadAtMs;
-        stream.phase = message.resume === "deltas" ? "streaming" : "snapshot";
-        this.#cursor = { epoch: message.epoch, sequence: message.sequence };
+        stream.phase = "snapshot";
+        stream.sequence = message.sequence;
         return;
       case "snapshot":
       case "flow-request":
@@ -239,18 +234,15 @@ export class LightClient {
 
   #onDelta(stream: Stream, delta: Extract<ServerMessage, { readonly type: "delta" }>): void {
     const { record } = this.#options;
-    const cursor = this.#cursor;
     if (
-      cursor === undefined ||
-      delta.fromSequence < cursor.sequence ||
-      (delta.fromSequence > cursor.sequence && !stream.isScoped)
+      delta.fromSequence < stream.sequence ||
+      (delta.fromSequence > stream.sequence && this.#options.scoped !== true)
     ) {
       record.gaps++;
-      this.#cursor = undefined;
       this.#disconnect(stream, "gap");
       return;
     }
-    cursor.sequence = delta.sequence;
+    stream.sequence = delta.sequence;
     record.kvs += delta.kvs.length;
     // Measure propagation latency only for changes that Typha saw after this client connected.
     if (delta.seenAtMs >= stream.welcomedAtMs && delta.kvs.length > 0)

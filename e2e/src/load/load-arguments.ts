@@ -25,7 +25,6 @@ Clients:
   --processes N        Number of worker processes. One core can run at least 1,000 light clients. Default 1.
   --dial-rate N        New connections per second, or 0 for no limit. Default 200.
   --ack-every SECONDS  Interval between a light client's acks, or 0 to disable them. Default 1.
-  --cold               Make light clients request a full snapshot when they reconnect, instead of resuming.
   --scoped NODE        Request this node's scoped stream instead of the full stream. If repeated, light clients use the
                        nodes in turn, and verifying clients use the first.
   --syncer NAME        Syncer type: ${SYNCER_TYPES.join(", ")}. Default felix.
@@ -62,7 +61,6 @@ export interface LoadArguments {
 const OPTIONS = {
   help: { type: "boolean", short: "h", default: false },
   json: { type: "boolean", default: false },
-  cold: { type: "boolean", default: false },
   server: { type: "string", multiple: true, default: [] as string[] },
   scoped: { type: "string", multiple: true },
   syncer: { type: "string", default: "felix" },
@@ -133,7 +131,6 @@ export function readArguments(argv: readonly string[]): LoadArguments | undefine
       >,
       storm: integer("storm"),
       stormEveryMs: seconds("storm-every") * 1000,
-      isCold: values.cold,
       dialRate: integer("dial-rate"),
       ackEveryMs: seconds("ack-every") * 1000,
       slowBytesPerSecond: integer("slow-bytes", 1),

@@ -28,11 +28,6 @@ export interface LoadPlan {
   /** Number of light clients (which store no data) that disconnect and reconnect together in each reconnect storm. */
   readonly storm: number;
   readonly stormEveryMs: number;
-  /**
-   * If true, the load generator's lightweight clients request a full snapshot when they reconnect, instead of resuming
-   * their streams.
-   */
-  readonly isCold: boolean;
   /** New connections per second, or 0 for no limit. */
   readonly dialRate: number;
   /** Interval at which the load generator's lightweight clients acknowledge updates, or 0 for never. */
@@ -52,7 +47,6 @@ export function verifyingPlan(options: Pick<LoadPlan, "servers" | "tls" | "verif
     bad: { "slow-reader": 0, "black-hole": 0, garbage: 0, "half-open": 0, flood: 0 },
     storm: 0,
     stormEveryMs: 0,
-    isCold: false,
     dialRate: 100,
     ackEveryMs: 0,
     slowBytesPerSecond: 1,

@@ -14,8 +14,6 @@ export interface VerifyingStats {
   /** Number of spurious deletes: keys that were deleted and then recreated with the same value. */
   readonly flaps: number;
   readonly connects: number;
-  readonly snapshots: number;
-  readonly resumes: number;
   readonly moves: number;
   readonly failures: number;
 }

@@ -121,10 +121,7 @@ export function formatSummary(summary: LoadSummary): string {
             "verifying client updates",
             `${verifying.updates} updates, ${verifying.deletes} deletes, ${verifying.flaps} spurious deletes`,
           ],
-          [
-            "verifying client syncs",
-            `${verifying.snapshots} snapshots, ${verifying.resumes} delta resumes; ${verifying.moves} server switches`,
-          ],
+          ["verifying client syncs", `${verifying.moves} server switches`],
         ] as const)),
     ["worker processes", summary.processes.map(({ cpuMs, rssMB }) => `${cpuMs} ms CPU, ${rssMB} MB`).join("; ")],
     ["problems", summary.problems.join("; ") || "none"],

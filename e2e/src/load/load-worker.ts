@@ -36,7 +36,7 @@ export class LoadWorker {
   constructor(plan: LoadPlan, tls: TLSMaterial | undefined, random: () => number) {
     this.#plan = plan;
     this.#random = random;
-    const { namePrefix, servers, syncer, isCold, slowBytesPerSecond, scopedNodes = [] } = plan;
+    const { namePrefix, servers, syncer, slowBytesPerSecond, scopedNodes = [] } = plan;
     const scoped = scopedNodes.length > 0;
     const prefix = (i: number): string =>
       scoped ? `${scopedNodes[i % scopedNodes.length]}/${namePrefix}` : namePrefix;
@@ -47,7 +47,7 @@ export class LoadWorker {
       Array.from({ length: count }, (_, i) => make(i));
     this.#light = createMany(
       plan.light,
-      (i) => new LightClient({ ...shared, name: `${prefix(i)}-light-${i}`, scoped, servers, firstServer: i, isCold }),
+      (i) => new LightClient({ ...shared, name: `${prefix(i)}-light-${i}`, scoped, servers, firstServer: i }),
     );
     this.#verifying = createMany(
       plan.verifying,

@@ -67,7 +67,7 @@ export class VerifyingClient {
 
   stats(): VerifyingStats {
     const { phase, counts } = this.#client.state();
-    const { connects, snapshots, resumes, moves, failures } = counts;
+    const { connects, moves, failures } = counts;
     return {
       clients: 1,
       inSync: this.#isInSync && phase === "streaming" ? 1 : 0,
@@ -77,8 +77,6 @@ export class VerifyingClient {
       deletes: this.#deletes,
       flaps: this.#flaps,
       connects,
-      snapshots,
-      resumes,
       moves,
       failures,
     };
@@ -117,8 +115,6 @@ export const EMPTY_VERIFYING_STATS: VerifyingStats = {
   deletes: 0,
   flaps: 0,
   connects: 0,
-  snapshots: 0,
-  resumes: 0,
   moves: 0,
   failures: 0,
 };
@@ -133,8 +129,6 @@ export function mergeVerifyingStats(a: VerifyingStats, b: VerifyingStats): Verif
     deletes: a.deletes + b.deletes,
     flaps: a.flaps + b.flaps,
     connects: a.connects + b.connects,
-    snapshots: a.snapshots + b.snapshots,
-    resumes: a.resumes + b.resumes,
     moves: a.moves + b.moves,
     failures: a.failures + b.failures,
   };

@@ -38,7 +38,6 @@ function loadPlan(quick: boolean, typhas: TyphaProcesses): LoadPlan {
     bad: { "slow-reader": bad, "black-hole": bad, garbage: 2 * bad, "half-open": 2 * bad, flood: size(4, 1) },
     storm: size(60, 5),
     stormEveryMs: 3000,
-    isCold: false,
     dialRate: 100,
     ackEveryMs: 1000,
     slowBytesPerSecond: 1000,
@@ -227,7 +226,7 @@ export const typhaChaosProcesses: Scenario = {
       if (wrongDeletes() > 0) throw new Error(`Clients deleted ${wrongDeletes()} keys that still exist`);
       if (peakMB > MAX_PEAK_MB)
         throw new Error(`A Typha used ${peakMB} MB of resident memory; the limit is ${MAX_PEAK_MB} MB`);
-      const { latencyMs, dials, verifying } = figures;
+      const { latencyMs, dials } = figures;
       return {
         clients: plan.light + plan.verifying + clients.length,
         keys: names.length,
@@ -235,8 +234,6 @@ export const typhaChaosProcesses: Scenario = {
         wrongDeletes: wrongDeletes(),
         peakMB,
         dials,
-        snapshots: verifying.snapshots,
-        resumes: verifying.resumes,
         p50Ms: latencyMs.p50 ?? "none",
         p99Ms: latencyMs.p99 ?? "none",
         ...counts,

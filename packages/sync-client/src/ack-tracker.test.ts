@@ -29,7 +29,7 @@ test("AckTracker discards pending marks when the epoch changes", () => {
   assert.equal(tracker.applied, 3);
 });
 
-test("AckTracker keeps the applied sequence number when the same epoch resumes", () => {
+test("AckTracker keeps the applied sequence number after a reconnect to the same epoch", () => {
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   tracker.ack(tracker.mark(10));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KV } from "@bulrush/proto";
 import { recordingLogger, waitFor } from "@bulrush/testkit";
-import { deltaOf, kv, acceptReconnect, startClient, sync, welcome } from "./testing/fixture.ts";
+import { deltaOf, kv, acceptReconnect, snapshotOf, startClient, sync, welcome } from "./testing/fixture.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 import { startFixture } from "./testing/client-fixture.ts";
 
@@ -80,8 +80,8 @@ test("onStateChange() reports every phase change", async (t) => {
   peer.socket.destroy();
   const second = await acceptReconnect(fixture, fixture.server);
   await second.next("hello");
-  second.send(welcome({ resume: "deltas" }));
-  await waitFor("the client resumed", () => fixture.client.state().phase === "streaming");
-  const expected = "connecting handshake snapshot streaming waiting connecting handshake streaming";
+  second.send(welcome(), ...snapshotOf(10, []));
+  await waitFor("the client has reconnected", () => fixture.client.state().phase === "streaming");
+  const expected = "connecting handshake snapshot streaming waiting connecting handshake snapshot streaming";
   assert.equal(phases.join(" "), expected);
 });

@@ -60,7 +60,7 @@ test("sends a hello, delivers the snapshot, status and deltas in order, and send
   assert.equal(state.counts.receivedKVs, 5);
 });
 
-test("resumes after a disconnect without redelivering updates", async (t) => {
+test("reconnects without redelivering updates", async (t) => {
   const fixture = await startFixture(t);
   const { client, recorder, server } = fixture;
   const first = await sync(fixture, server);
@@ -70,12 +70,11 @@ test("resumes after a disconnect without redelivering updates", async (t) => {
   const second = await acceptReconnect(fixture, server);
   assert.deepEqual(recorder.take(), [], "a disconnect triggers no callback");
   const hello = await second.next("hello");
-  assert.deepEqual(hello.resume, { epoch: "e1", sequence: 10 });
-  second.send(welcome({ resume: "deltas" }), IN_SYNC, deltaOf(10, 11, kv("a", "2")));
+  assert.equal(hello.epoch, "e1");
+  second.send(welcome({ sequence: 11 }), ...snapshotOf(11, [kv("a", "2"), kv("b")]), IN_SYNC);
   assert.deepEqual(await second.next("ack"), { type: "ack", sequence: 10 }, "the last ack is resent");
-  await waitFor("the change is delivered", () => recorder.calls.length === 2);
-  assert.deepEqual(recorder.take(), ["~a", "#"]);
-  assert.deepEqual([client.state().counts.snapshots, client.state().counts.resumes], [1, 1]);
+  await waitFor("the change is delivered", () => recorder.calls.includes("in-sync"));
+  assert.deepEqual(recorder.takeUpdates(), ["~a"]);
 });
 
 test("delivers only the differences in another server's snapshot, and defers deletions until in-sync", async (t) => {
@@ -115,8 +114,8 @@ test("deletes no keys while the server is not in sync", async (t) => {
   second.socket.destroy();
   const third = await acceptReconnect(fixture, server);
   const hello = await third.next("hello");
-  assert.deepEqual(hello.resume, { epoch: "e2", sequence: 0 });
-  third.send(welcome({ epoch: "e2", sequence: 0, resume: "deltas" }), deltaOf(0, 1, kv("a"), kv("b")), IN_SYNC);
+  assert.equal(hello.epoch, "e2");
+  third.send(welcome({ epoch: "e2", sequence: 0 }), ...snapshotOf(0, []), deltaOf(0, 1, kv("a"), kv("b")), IN_SYNC);
   await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
     recorder.take().filter((call) => call !== "#"),
@@ -124,7 +123,7 @@ test("deletes no keys while the server is not in sync", async (t) => {
   );
 });
 
-test("neither delivers nor resumes an interrupted snapshot", async (t) => {
+test("neither delivers an interrupted snapshot nor sends its epoch", async (t) => {
   const fixture = await startFixture(t);
   const { client, recorder, server } = fixture;
   const first = await sync(fixture, server);
@@ -136,7 +135,7 @@ test("neither delivers nor resumes an interrupted snapshot", async (t) => {
   assert.deepEqual(recorder.take(), ["resync"]);
   second.socket.destroy();
   const third = await acceptReconnect(fixture, server);
-  assert.equal((await third.next("hello")).resume, undefined);
+  assert.equal((await third.next("hello")).epoch, undefined);
 });
 
 /** Server responses to a hello that violate the protocol, as [title, messages, expected error]. */
@@ -155,8 +154,7 @@ const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[],
   ],
   ["another syncer", [welcome({ syncer: "bgp" })], /syncer bgp, expected felix/],
   ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /protocol version \d+, but this client requires/],
-  ["an unrequested scope", [welcome({ scoped: true })], /requested the full stream/],
-  ["an unrequested resume", [welcome({ resume: "deltas" })], /resumed at sequence 10/],
+  ["an older version", [welcome({ version: 2 })], /protocol version 2, but this client requires/],
   ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta message during the snapshot phase/],
   ["a status during the snapshot", [welcome(), IN_SYNC], /status message during the snapshot phase/],
   ["too few KVs", [welcome(), { type: "snapshot-end", sequence: 10, count: 1 }], /0 snapshot KVs, but reported 1/],
@@ -185,14 +183,14 @@ const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[],
 ];
 
 for (const [name, messages, pattern] of PROTOCOL_VIOLATIONS)
-  test(`disconnects and requests a snapshot when the server sends ${name}`, async (t) => {
+  test(`reconnects when the server sends ${name}`, async (t) => {
     const fixture = await startFixture(t);
     const peer = await fixture.server.accept();
     await peer.next("hello");
     peer.send(...messages);
     await peer.closed;
     const next = await acceptReconnect(fixture, fixture.server);
-    assert.equal((await next.next("hello")).resume, undefined);
+    await next.next("hello");
     const { lastError } = fixture.client.state();
     assert.equal(lastError?.code, "SYNC_CLIENT_PROTOCOL");
     assert.match(lastError.message, pattern);
@@ -243,11 +241,7 @@ test("disconnects from a silent server exactly at the read timeout", async (t) =
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_TIMEOUT");
   assert.match(client.state().lastError?.message ?? "", /was silent for 1000 ms/);
   const next = await acceptReconnect(fixture, server);
-  assert.deepEqual(
-    (await next.next("hello")).resume,
-    { epoch: "e1", sequence: 10 },
-    "a read timeout preserves the stream position",
-  );
+  assert.equal((await next.next("hello")).epoch, "e1");
 });
 
 for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [
@@ -259,16 +253,13 @@ for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [
   [45_000, 200_000, 200_000],
   // The ping interval is capped at ten minutes.
   [86_400_000, undefined, 1_800_000],
-  // The welcome may omit the ping interval.
-  [undefined, undefined, 30_000],
 ] as const)
   test(`times out after ${silenceMs} ms with pingIntervalMs=${pingIntervalMs} and readTimeoutMs=${readTimeoutMs}`, async (t) => {
     const fixture = await startFixture(t, readTimeoutMs === undefined ? {} : { readTimeoutMs });
     const { client, clock, server, recorder } = fixture;
     const peer = await server.accept();
     await peer.next("hello");
-    const overrides = pingIntervalMs === undefined ? {} : { pingIntervalMs };
-    peer.send(welcome(overrides), ...snapshotOf(10, [kv("a")]), IN_SYNC);
+    peer.send(welcome({ pingIntervalMs }), ...snapshotOf(10, [kv("a")]), IN_SYNC);
     await waitFor("the client is in sync", () => recorder.calls.includes("in-sync"));
     await clock.advance(silenceMs - 1);
     assert.equal(client.state().phase, "streaming");
@@ -341,7 +332,7 @@ test("moves to a peer listed in a goodbye", async (t) => {
     peers: ["nonsense", formatServerAddress(other.address)],
   });
   const next = await other.accept();
-  assert.deepEqual((await next.next("hello")).resume, { epoch: "e1", sequence: 10 });
+  assert.equal((await next.next("hello")).epoch, "e1");
   assert.equal(client.state().phase, "streaming", "the old stream stays open until the new server accepts the client");
   next.send(welcome({ epoch: "e2", sequence: 3 }), ...snapshotOf(3, [kv("a"), kv("b")]), IN_SYNC);
   assert.equal(await peer.closed, 1000);

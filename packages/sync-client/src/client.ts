@@ -99,7 +99,7 @@ class Client implements SyncClient {
    * current connection is lost.
    */
   #race: DialRace | undefined;
-  /** Undefined before the first connection, and with a version 1 server. */
+  /** Undefined before the first connection. */
   #flows: FlowChannel | undefined;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
@@ -388,22 +388,20 @@ class Client implements SyncClient {
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
     this.#freshness.onWelcome(welcome);
     this.#detach();
-    this.#flows =
-      welcome.version > 1 ? new FlowChannel(this.#options, (each) => link.connection.send(each)) : undefined;
+    this.#flows = new FlowChannel(this.#options, (each) => link.connection.send(each));
     // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
     this.#acks.connect((ack) => {
       this.#reports.sendNodeReport();
       link.connection.send(ack);
     });
-    if (welcome.acceptsReports === true) this.#reports.connect(link.connection);
-    // After a resume, the session repeats the last ack immediately, without the callback above.
+    this.#reports.connect(link.connection);
+    // After a reconnect, the session repeats the last ack immediately, without the callback above.
     this.#reports.sendNodeReport();
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
       this.#log?.info("Moved to another sync server", {
         from: formatServerAddress(previous.address),
         to: formatServerAddress(link.address),
-        resume: welcome.resume,
       });
     if (welcome.staleSinceMs !== undefined) this.#staleTimer.retry();
   }
@@ -431,8 +429,6 @@ class Client implements SyncClient {
 
   #onLost(link: Link, error: Error): void {
     this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
-    // A protocol violation may have left the state partially updated, so request a snapshot.
-    if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") this.#stream.position = undefined;
     this.#detach();
     this.#state.recordFailure(error);
     // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.

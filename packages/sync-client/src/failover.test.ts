@@ -48,20 +48,12 @@ function stalePing(sinceMs: number): ServerMessage {
   return { type: "ping", sentAtMs: sinceMs + 130_000, upstreamAgeMs: 130_000, sequence: 10, staleSinceMs: sinceMs };
 }
 
-test("omits the position after a protocol error to get a full snapshot", async (t) => {
-  const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
-  peer.send(deltaOf(12, 13));
-  const second = await acceptReconnect({ client, recorder, clock }, server);
-  const hello = await second.next("hello");
-  assert.deepEqual([hello.resume, hello.revision], [undefined, 0]);
-});
-
 test("ignores the old server's messages after sending a hello to the new server", async (t) => {
   const { client, recorder, other, peer } = await startFixture(t);
   peer.send(goodbye(other));
   const next = await other.accept();
   const hello = await next.next("hello");
-  assert.deepEqual(hello.resume, { epoch: "e1", sequence: 10 });
+  assert.equal(hello.epoch, "e1");
   peer.send(deltaOf(10, 11, kv("a", "old")));
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
   assert.equal(client.state().serverSequence, 10);

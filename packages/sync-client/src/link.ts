@@ -31,8 +31,7 @@ export class Link {
       ...options,
       send: (message) => connection.send(message),
       onWelcome: (welcome) => {
-        connection.expectPings(welcome.pingIntervalMs ?? 0);
-        if (welcome.resume === "deltas") this.#streamingSinceMs = clock.monotonicMs();
+        connection.expectPings(welcome.pingIntervalMs);
         options.onWelcome(welcome);
       },
       onSnapshotEnd: () => {

@@ -41,7 +41,7 @@ export interface SyncClientOptions {
   /** The program's version, in at most 64 printable ASCII characters. */
   readonly programVersion?: string;
   readonly syncer: SyncerType;
-  /** Requests only the `felix` keys that the node needs. A version 1 server sends the full stream regardless. */
+  /** Requests only the `felix` keys that the node needs. */
   readonly scope?: ScopeRequest;
   /** An earlier client's {@link SyncClient.addressesSinceMs}. Defaults to the time of the restored state. */
   readonly addressesSinceMs?: number | undefined;
@@ -76,11 +76,11 @@ export interface SyncClientOptions {
  *
  * ```
  *  stopped -> connecting -> handshake -> snapshot -> streaming
- *                ^  |           |  \________|____^       |      (resumed: no snapshot)
+ *                ^  |           |           |            |
  *                |  v           v           v            v
  *                waiting  <------------- lost ------------
  * ```
- * When switching servers, the phase goes directly from streaming to snapshot or streaming, because the old connection
+ * When switching servers, the phase goes directly from streaming to snapshot, because the old connection
  * stays open until the new server accepts the client.
  */
 export type SyncClientPhase = "stopped" | "waiting" | "connecting" | "handshake" | "snapshot" | "streaming";
@@ -108,10 +108,6 @@ export interface SyncClientState {
 /** Cumulative counters since the client was created. */
 export interface SyncClientCounts {
   readonly connects: number;
-  /** Connections that began with a snapshot. */
-  readonly snapshots: number;
-  /** Connections that needed no snapshot, because the server sent only the updates that the client had missed. */
-  readonly resumes: number;
   /** Number of times that the client switched servers while its previous connection was still open. */
   readonly moves: number;
   readonly failures: number;
@@ -154,13 +150,13 @@ export interface SyncClient {
    * a changed report is sent without waiting for the next update.
    */
   reportProtection(report: ProtectionReport): void;
-  /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server that accepts reports receives it. */
+  /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server receives it. */
   reportNode(report: NodeReport): void;
   /** Sets the BGP state that `status` and the console show. It is truncated, and sent at most once per second. */
   reportBgp(state: BgpState): void;
   /**
    * Asks the server for names, and resolves with one result per lookup. Never rejects. A result is undefined if the
-   * caller should ask again later: the name has not settled, or no server with protocol version 2 has answered.
+   * caller should ask again later: the name has not settled, or no server has answered.
    */
   lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]>;
 }

@@ -4,7 +4,7 @@ import type { NodeReport } from "@bulrush/proto";
 
 const INTERVAL_MS = 1000;
 
-/** A connection to a server that accepts reports. */
+/** A connection to a server. */
 export interface ReportLink {
   /** Whether an earlier message is still waiting for the socket. */
   readonly isWriting: boolean;

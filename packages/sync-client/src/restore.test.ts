@@ -22,7 +22,7 @@ async function startRestoredClient(
 test("restore() includes the restored state in the first hello and does not redeliver it", async (t) => {
   const { peer, recorder } = await startRestoredClient(t);
   const hello = await peer.next("hello");
-  assert.deepEqual([hello.revision, hello.resume], [77, undefined]);
+  assert.deepEqual([hello.revision, hello.epoch], [77, undefined]);
   peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the status is delivered", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(

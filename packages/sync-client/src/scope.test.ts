@@ -19,9 +19,9 @@ import {
 } from "./testing/fixture.ts";
 
 const scope = { allPeers: false, namespaces: [] };
-const SCOPED = welcome({ version: 2, scoped: true });
+const WELCOME = welcome();
 const SCOPE_KV: KV = { ...kv("", { namespaces: [] }), path: "/bulrush/v1/scope" };
-const OPENING = [SCOPED, ...snapshotOf(10, [SCOPE_KV, kv("group")])];
+const OPENING = [WELCOME, ...snapshotOf(10, [SCOPE_KV, kv("group")])];
 const RELEASE: AddressChange = { address: "10.0.0.1", isOwned: false, releasedBy: "n1" };
 
 function delta(fields: Partial<Delta> = {}): Delta {
@@ -83,8 +83,7 @@ const SINCE: readonly [string, ServerMessage[], number][] = [
   ["part of a change", [...OPENING, delta(), delta({ kvs: [kv("a")], seenAtMs: 250 })], 200],
   ["a ping that may have overtaken a delta", [...OPENING, delta(), ping(11)], 200],
   ["a ping at the client's position", [...OPENING, delta(), delta({ kvs: [kv("a")] }), ping(10)], 300],
-  ["the replay of a stale server", [{ ...SCOPED, staleSinceMs: 150 }, ...snapshotOf(10, []), delta()], 150],
-  ["a ping on a full stream", [welcome(), ...snapshotOf(10, []), ping(10)], 300],
+  ["the replay of a stale server", [{ ...WELCOME, staleSinceMs: 150 }, ...snapshotOf(10, []), delta()], 150],
 ];
 for (const [name, messages, addressesSinceMs] of SINCE)
   test(`requests the address changes since ${addressesSinceMs} after ${name}`, () => {
@@ -97,20 +96,19 @@ for (const [name, messages, addressesSinceMs] of SINCE)
     );
   });
 
-test("a scoped stream may skip sequences, but not go back or resume", () => {
+test("a scoped stream may skip sequences, but not go back", () => {
   const client = new Client().connect(...OPENING, deltaOf(15, 15), deltaOf(15, 16));
   assert.throws(() => client.receive(deltaOf(15, 17)), /client is at 16/);
   assert.throws(() => client.receive(deltaOf(18, 17)), /client is at 16/);
-  assert.throws(() => client.connect(welcome({ resume: "deltas", sequence: 16 })), /scoped stream/);
-  client.connect(welcome(), ...snapshotOf(10, []));
-  assert.throws(() => client.connect({ ...SCOPED, resume: "deltas" }), /scoped stream/);
 });
 
 test("delivers a switch between scoped and full streams as one batch once the server is in sync", () => {
   const client = new Client();
   client.stream.buffer.restore(SCOPE_KV.path, SCOPE_KV.value);
+  client.stream.scope = undefined;
   assert.deepEqual(client.connect(welcome(), ...snapshotOf(10, [kv("pod")]), RESYNC).drain(), []);
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["new pod, deleted scope"]);
+  client.stream.scope = scope;
   assert.deepEqual(
     client
       .connect(...OPENING)
@@ -124,9 +122,9 @@ test("delivers a switch between scoped and full streams as one batch once the se
 test("deletes the keys that have left the scope while the server resyncs, unless it has never been in sync", () => {
   const client = new Client().connect(...OPENING, IN_SYNC);
   client.drain();
-  assert.deepEqual(client.connect(SCOPED, ...snapshotOf(10, []), RESYNC).drain(), []);
+  assert.deepEqual(client.connect(WELCOME, ...snapshotOf(10, []), RESYNC).drain(), []);
   const regrouped = snapshotOf(10, [SCOPE_KV, kv("other")]);
-  assert.deepEqual(client.connect(SCOPED, ...regrouped, RESYNC).drain(), ["new other, deleted group"]);
+  assert.deepEqual(client.connect(WELCOME, ...regrouped, RESYNC).drain(), ["new other, deleted group"]);
 });
 
 test("applies a scoped stream's deletions while the server resyncs", () => {
@@ -138,7 +136,7 @@ test("applies a scoped stream's deletions while the server resyncs", () => {
 test("delivers replayed address changes after the deletions that the snapshot implies", () => {
   const client = new Client().connect(...OPENING, IN_SYNC);
   client.drain();
-  assert.deepEqual(client.connect(SCOPED, ...snapshotOf(10, [SCOPE_KV]), delta({ addresses: [RELEASE] })).drain(), []);
+  assert.deepEqual(client.connect(WELCOME, ...snapshotOf(10, [SCOPE_KV]), delta({ addresses: [RELEASE] })).drain(), []);
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["deleted group", RELEASE]);
 });
 
@@ -176,14 +174,14 @@ test("setScope() sends each change once, including one between the hello and the
   const peer = await server.accept();
   assert.deepEqual((await peer.next("hello")).scope, scope);
   client.setScope({ ...scope, namespaces: ["a"] });
-  peer.send(SCOPED);
+  peer.send(WELCOME);
   assert.deepEqual((await peer.next("scope")).scope.namespaces, ["a"]);
   for (const name of ["a", "b"]) client.setScope({ ...scope, namespaces: [name] });
   assert.deepEqual((await peer.next("scope")).scope.namespaces, ["b"]);
 });
 
-test("setScope() sends nothing to a version 1 server, and applies to the next hello", async (t) => {
-  const fixture = await startFixture(t, { scope });
+test("setScope() sends nothing on a full stream, and applies to the next hello", async (t) => {
+  const fixture = await startFixture(t);
   const peer = await sync(fixture, fixture.server);
   fixture.client.setScope({ ...scope, allPeers: true });
   peer.send(ping(10));

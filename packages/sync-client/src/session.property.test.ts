@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClientMessage, Hello, KV, ServerMessage, Welcome } from "@bulrush/proto";
+import type { ClientMessage, KV, ServerMessage } from "@bulrush/proto";
 import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Session, type SessionStream } from "./session.ts";
+import { welcome } from "./testing/fixture.ts";
 
 type State = ReadonlyMap<string, number>;
 
@@ -65,22 +66,9 @@ class ModelServer {
     this.isInSync = false;
   }
 
-  respond({ resume }: Hello): ServerMessage[] {
-    const welcome = (overrides: Partial<Welcome>): Welcome => ({
-      type: "welcome",
-      version: 1,
-      epoch: this.epoch,
-      syncer: "felix",
-      resume: "snapshot",
-      sequence: this.head,
-      connectionId: "k",
-      serverName: "model",
-      ...overrides,
-    });
-    if (resume !== undefined && resume.epoch === this.epoch && resume.sequence <= this.head)
-      return [welcome({ resume: "deltas", sequence: resume.sequence }), ...this.deltas(resume.sequence), this.status()];
-    const all = [...this.state].map(kvOf);
-    return [welcome({}), ...this.#snapshot(all), this.status()];
+  respond(): ServerMessage[] {
+    const opening = welcome({ epoch: this.epoch, sequence: this.head });
+    return [opening, ...this.#snapshot([...this.state].map(kvOf)), this.status()];
   }
 
   deltas(from: number): ServerMessage[] {
@@ -141,7 +129,7 @@ class ModelClient {
     this.#session.start();
     assert.ok(hello?.type === "hello");
     this.#server = server;
-    this.#inFlight = server.respond(hello);
+    this.#inFlight = server.respond();
     this.#sentSequence = server.head;
   }
 

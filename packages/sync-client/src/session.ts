@@ -28,7 +28,7 @@ const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 /** Far more KVs than the move of one workload needs. */
 const MAX_REGROUPING_KVS = 1024;
 
-/** The client's position in a server's stream, used to resume after a disconnect. */
+/** The client's position in a server's stream. */
 interface StreamPosition {
   readonly epoch: string;
   readonly sequence: number;
@@ -38,10 +38,7 @@ interface StreamPosition {
 export interface SessionStream {
   readonly buffer: DedupeBuffer;
   readonly acks: AckTracker;
-  /**
-   * The position in the update stream to resume from after a reconnect. Undefined before the first snapshot and while a
-   * snapshot is being received.
-   */
+  /** Undefined before the first snapshot and while a snapshot is being received. */
   position: StreamPosition | undefined;
   /** The scope to request. Undefined for the full stream. */
   scope?: ScopeRequest | undefined;
@@ -76,8 +73,7 @@ type Phase = "handshake" | "snapshot" | "streaming";
  * Throws SYNC_CLIENT_PROTOCOL for a protocol violation and SYNC_CLIENT_REJECTED for a reject message.
  *
  * ```
- *  hello -> handshake ------welcome snapshot-------> snapshot --snapshot-end--> streaming
- *               \------------welcome deltas---------------------------------------^  delta n+1.., status, ping
+ *  hello -> handshake --welcome--> snapshot --snapshot-end--> streaming: delta n+1.., status, ping
  * ```
  */
 export class Session {
@@ -113,7 +109,7 @@ export class Session {
       syncer,
       info,
       clientId,
-      ...(position !== undefined && { resume: position }),
+      ...(position !== undefined && { epoch: position.epoch }),
       ...(revision !== undefined && { revision }),
       ...(programVersion !== undefined && { programVersion }),
       ...(scope !== undefined && { scope }),
@@ -125,7 +121,8 @@ export class Session {
   /** Sends the stream's scope request if it has changed and this connection is scoped. */
   sendScope(): void {
     const { scope } = this.#stream;
-    if (this.#welcome?.scoped !== true || scope === undefined || isDeepStrictEqual(scope, this.#sentScope)) return;
+    if (this.#welcome === undefined || this.#sentScope === undefined) return;
+    if (scope === undefined || isDeepStrictEqual(scope, this.#sentScope)) return;
     this.#sentScope = scope;
     this.#options.send({ type: "scope", scope });
   }
@@ -170,34 +167,23 @@ export class Session {
 
   #onWelcome(welcome: Welcome): void {
     const { stream, syncer } = this.#options;
-    const { version, epoch, sequence, scoped = false } = welcome;
+    const { version, epoch } = welcome;
     if (version < MIN_PROTOCOL_VERSION || version > PROTOCOL_VERSION)
       throw protocolError(
         `Server uses protocol version ${version}, but this client requires version ${MIN_PROTOCOL_VERSION} to ${PROTOCOL_VERSION}`,
       );
     if (welcome.syncer !== syncer) throw protocolError(`Server selected syncer ${welcome.syncer}, expected ${syncer}`);
-    if (scoped && this.#sentScope === undefined)
-      throw protocolError("Server sent a scoped stream, but the client requested the full stream");
-    if (welcome.resume === "deltas") {
-      if (scoped || stream.buffer.isScoped)
-        throw protocolError("Server resumed to or from a scoped stream, expected a snapshot");
-      const { position } = stream;
-      if (position?.epoch !== epoch || position.sequence !== sequence)
-        throw protocolError(`Server resumed at sequence ${sequence}, expected ${position?.sequence ?? "a snapshot"}`);
-      this.#options.onBeforeWelcome(welcome);
-      this.#phase = "streaming";
-    } else {
-      this.#options.onBeforeWelcome(welcome);
-      stream.position = undefined;
-      stream.buffer.startSnapshot(scoped);
-      this.#phase = "snapshot";
-    }
+    this.#options.onBeforeWelcome(welcome);
+    const isScoped = this.#sentScope !== undefined;
+    stream.position = undefined;
+    stream.buffer.startSnapshot(isScoped);
+    this.#phase = "snapshot";
     this.#welcome = welcome;
-    this.#expectsAddresses = scoped;
+    this.#expectsAddresses = isScoped;
     this.#staleSinceMs = welcome.staleSinceMs;
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
-    // The server tracks acks per connection, so repeat the last ack after a resume.
+    // The server tracks acks per connection, so repeat the last ack after a reconnect to the same server.
     const ack = stream.acks.message();
     if (ack !== undefined) this.#options.send(ack);
     this.sendScope();

@@ -17,8 +17,6 @@ export class StateTracker {
   readonly #options: Pick<SyncClientOptions, "clock" | "onStateChange">;
   readonly #counts: Mutable<Omit<SyncClientCounts, keyof ExternalState>> = {
     connects: 0,
-    snapshots: 0,
-    resumes: 0,
     moves: 0,
     failures: 0,
     receivedKVs: 0,
@@ -51,13 +49,11 @@ export class StateTracker {
     if (this.#state.phase !== before) this.#options.onStateChange?.(this.read());
   }
 
-  recordWelcome(server: ServerAddress, { resume, serverName, staleSinceMs }: Welcome, isMove: boolean): void {
+  recordWelcome(server: ServerAddress, { serverName, staleSinceMs }: Welcome, isMove: boolean): void {
     this.#counts.connects++;
     if (isMove) this.#counts.moves++;
-    if (resume === "deltas") this.#counts.resumes++;
-    else this.#counts.snapshots++;
     this.#state = { ...this.#state, staleSinceMs, upstreamAgeMs: undefined };
-    this.set({ phase: resume === "deltas" ? "streaming" : "snapshot", server, serverName });
+    this.set({ phase: "snapshot", server, serverName });
   }
 
   recordMessage(message: ServerMessage): void {

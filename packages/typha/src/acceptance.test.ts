@@ -35,7 +35,6 @@ function createCache(maxBatch: number): {
     nowMs: 0,
     maxBatch,
     yieldToEventLoop,
-    retainBytes: 1e9,
     encodeFrame: (message) => {
       const frame = Buffer.alloc(4);
       frame.writeUInt32BE(messages.push(message) - 1);

@@ -185,28 +185,6 @@ test("createTypha() serves each client the syncer type in its hello, all on one 
   );
 });
 
-test("createTypha() sends only deltas to a resuming client", async (t) => {
-  const { directory, port } = await start(t);
-  const first = dial(port, clientTls("client-cn"), testHello("node-1"));
-  await first.when((message) => message.type === "status" && message.status === "in-sync");
-  const last = first.messages.findLast((message) => "sequence" in message);
-  const sequence = last !== undefined && "sequence" in last ? last.sequence : 0;
-  first.socket.terminate();
-  await first.closed;
-  writeFileSync(join(directory, "b.yaml"), POLICY("second", 2));
-  const second = dial(port, clientTls("client-cn"), {
-    ...testHello("node-1"),
-    resume: { epoch: "epoch-1", sequence },
-  });
-  await second.when((message) => message.type === "delta" && message.kvs.some((kv) => kv.path.endsWith("/second")));
-  assert.equal((await second.next("welcome")).resume, "deltas");
-  const kvs = second.messages.flatMap((message) => ("kvs" in message ? message.kvs : []));
-  assert.deepEqual(
-    kvs.map((kv) => kv.path),
-    ["/calico/v1/policy/GlobalNetworkPolicy//second"],
-  );
-});
-
 test("createTypha() is live but not ready, with a reason, while the datastore cannot be opened", async (t) => {
   let attempts = 0;
   const { port, adminPort, health, logger } = await start(t, {

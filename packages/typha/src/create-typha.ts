@@ -212,7 +212,6 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
         maxMessageKVs: Math.max(1, config.ServerMaxMessageSize),
         churnIntervalMs: Math.max(1, config.ServerMinBatchingAgeThresholdSecs * 1000),
-        retainBytes: config.ResumeMaxBytes,
       }),
   );
   registerKindMetrics(metrics, pipelines);

@@ -1,8 +1,7 @@
 /**
- * Replays the recorded session of each protocol version into the current client and server. A session has three
- * connections: the first receives a full snapshot, the second only the deltas that it missed, and the third a scoped
- * stream from another server (in version 1, a partial snapshot). See "Versions" in proto/README.md for how to record
- * a new version.
+ * Replays the recorded session of each supported protocol version into the current client and server. A session has
+ * three connections: a full stream, a reconnect to the same server, and a scoped stream from another server. See
+ * "Versions" in proto/README.md for how to record a new version.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -14,8 +13,8 @@ import { parseKey, type Update, validateV1, valueFromPlain } from "@bulrush/mode
 import {
   decodeClientMessage,
   decodeServerMessage,
-  type Hello,
   type KV,
+  MIN_PROTOCOL_VERSION,
   PROTOCOL_VERSION,
   type ServerMessage,
 } from "@bulrush/proto";
@@ -153,29 +152,29 @@ function normalize(frames: readonly string[]): unknown {
 const sessionFile = (version: string): URL => new URL(`${version}/session.json`, VERSIONS);
 const readSession = (version: string) => JSON.parse(readFileSync(sessionFile(version), "utf8")) as Connection[];
 
-test("the current protocol version has a recording of every way to start a stream", async () => {
+test("exactly the supported protocol versions have a recording", async () => {
   const version = String(PROTOCOL_VERSION);
   if (process.env["BULRUSH_REWRITE"] === "1" && !existsSync(sessionFile(version))) {
     const batches = readBatches(version);
     const session = await runClient(batches, async (index, hello) => (await runServer(batches, index, [hello])).frames);
     writeFileSync(sessionFile(version), `${JSON.stringify(session, null, 2)}\n`);
   }
-  assert.partialDeepStrictEqual(
-    readSession(version).map(({ server: [welcome = ""] }) => decodeServerMessage(bytesOf(welcome))),
-    [{ resume: "snapshot" }, { resume: "deltas" }, { scoped: true }].map((start) => ({
-      version: PROTOCOL_VERSION,
-      ...start,
-    })),
+  const versions = readdirSync(VERSIONS)
+    .map(Number)
+    .sort((a, b) => a - b);
+  const supported = Array.from(
+    { length: PROTOCOL_VERSION - MIN_PROTOCOL_VERSION + 1 },
+    (_, i) => MIN_PROTOCOL_VERSION + i,
   );
+  assert.deepEqual(versions, supported);
 });
 
 for (const version of readdirSync(VERSIONS)) {
   test(`the client follows a recorded server of protocol version ${version}`, async () => {
     const session = readSession(version);
-    // A version 1 server sends a partial snapshot only in response to digests, which clients no longer send.
-    await runClient(readBatches(version).slice(0, version === "1" ? MOVED : undefined), async (index, hello) => {
+    await runClient(readBatches(version), async (index, hello) => {
       const { client, server } = must(session[index], "a recorded connection");
-      const { digests: _, ...recorded } = decodeClientMessage(bytesOf(must(client[0], "the recorded hello"))) as Hello;
+      const recorded = decodeClientMessage(bytesOf(must(client[0], "the recorded hello")));
       assert.partialDeepStrictEqual(decodeClientMessage(bytesOf(hello)), { ...recorded, version: PROTOCOL_VERSION });
       return server;
     });
@@ -184,13 +183,7 @@ for (const version of readdirSync(VERSIONS)) {
   test(`the server serves a recorded client of protocol version ${version}`, async () => {
     for (const [index, { client, server }] of readSession(version).entries()) {
       const { frames, progress } = await runServer(readBatches(version), index, client);
-      if (version === "1" && index === MOVED) {
-        assert.partialDeepStrictEqual(decodeServerMessage(bytesOf(frames[0] ?? "")), {
-          version: 1,
-          resume: "snapshot",
-        });
-        assert.deepEqual(stateAfter(kvsOf(frames)), stateAfter(readBatches(version).flat()));
-      } else assert.deepEqual(normalize(frames), normalize(server));
+      assert.deepEqual(normalize(frames), normalize(server));
       assert.partialDeepStrictEqual(progress, { appliedSequence: index + 1, protection: PROTECTION });
     }
   });

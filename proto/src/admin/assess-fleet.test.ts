@@ -19,7 +19,6 @@ function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientVie
     clientId: hostname,
     peer: "p",
     connectedAt: NOW,
-    startedWith: "snapshot",
     inSnapshot: false,
     serverSequence: 1,
     sentSequence: 1,

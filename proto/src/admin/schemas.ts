@@ -64,10 +64,6 @@ export const client = v.object({
   clientId: doc(v.string(), "Stable across reconnects of one process."),
   peer: doc(v.string(), "Remote address and port."),
   connectedAt: timestamp,
-  startedWith: doc(
-    v.nullable(v.picklist(["deltas", "buckets", "snapshot"])),
-    "How the initial state was sent. Null before the welcome. Only older replicas report buckets.",
-  ),
   inSnapshot: doc(v.boolean(), "The client is still receiving its snapshot."),
   serverSequence: doc(count, "Newest sequence in the cache."),
   sentSequence: doc(count, "Last sequence written to the socket."),
@@ -111,7 +107,6 @@ const cache = v.object({
   changedAt: doc(timestamp, "Time of the newest breadcrumb."),
   upstreamAgeMs: doc(count, "The largest upstreamAgeMs of all kinds."),
   flushWindowMs: doc(v.number(), "How long changes are currently batched."),
-  retained: doc(v.object({ breadcrumbs: count, oldestSequence: count, bytes: count }), "The resume buffer."),
   updates: doc(count, "Updates since startup."),
   skipped: doc(count, "No-op updates since startup."),
   snapshotsGenerated: count,

@@ -1,31 +1,37 @@
-/** One BGP session of a node. */
-export interface ReportedSession {
-  /** The peer's IP address. */
-  readonly address: string;
-  /** The origin of the session, such as `mesh` or `BGPPeer rack-1`. */
-  readonly source: string;
-  /** The state of RFC 4271, such as `Established` or `Active`, or another word if BIRD has none. */
-  readonly state: string;
-  /** The last error of a session that is down, or "". */
-  readonly error: string;
-}
-
-/** The sessions and problems that `bulrush-bgp` reports for its node. */
-export interface BgpState {
-  readonly sessions: readonly ReportedSession[];
-  /** Sentences that name the object at fault but not this node, so that equal problems of many nodes can be combined. */
-  readonly problems: readonly string[];
-}
-
-/** A {@link BgpState} that fits in a client frame. The counts include what the lists omit. */
-export interface BgpReport extends BgpState {
-  readonly sessionCount: number;
-  readonly establishedCount: number;
-  readonly problemCount: number;
-}
+import * as v from "valibot";
+import type { Infer } from "../admin/schemas.ts";
+import { ascii, list, uint } from "./schema.ts";
 
 /** The lengths of a report's lists, and of its texts in ASCII characters. */
-export const BGP_REPORT_LIMITS = { sessions: 32, sessionField: 128, problems: 10, problem: 800 } as const;
+const BGP_REPORT_LIMITS = { sessions: 32, sessionField: 128, problems: 10, problem: 800 } as const;
+
+const sessionField = ascii(BGP_REPORT_LIMITS.sessionField);
+const session = v.object({
+  /** The peer's IP address. */
+  address: sessionField,
+  /** The origin of the session, such as `mesh` or `BGPPeer rack-1`. */
+  source: sessionField,
+  /** The state of RFC 4271, such as `Established` or `Active`, or another word if BIRD has none. */
+  state: sessionField,
+  /** The last error of a session that is down, or "". */
+  error: sessionField,
+});
+/** One BGP session of a node. */
+type ReportedSession = Infer<typeof session>;
+
+export const bgp = v.object({
+  sessions: list(session, BGP_REPORT_LIMITS.sessions),
+  /** Sentences that name the object at fault but not this node, so that equal problems of many nodes can be combined. */
+  problems: list(ascii(BGP_REPORT_LIMITS.problem), BGP_REPORT_LIMITS.problems),
+  sessionCount: uint(1_000_000),
+  establishedCount: uint(1_000_000),
+  problemCount: uint(1_000_000),
+});
+/** A {@link BgpState} that fits in a client frame. The counts include what the lists omit. */
+export type BgpReport = Infer<typeof bgp>;
+
+/** The sessions and problems that `bulrush-bgp` reports for its node. */
+export type BgpState = Pick<BgpReport, "sessions" | "problems">;
 
 /** The `info` in the hello of `bulrush-bgp`. */
 export const BGP_INFO = "bulrush-bgp";

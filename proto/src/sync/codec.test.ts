@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { constants, zstdCompressSync } from "node:zlib";
 import fc from "fast-check";
-import { pack } from "msgpackr";
 import { catchProto } from "../testing/catch-proto.ts";
 import { decodeClientMessage, decodeMessage, decodeServerMessage, encodeMessage } from "./codec.ts";
 import { ProtoError, type ProtoErrorCode } from "./errors.ts";
+import type { KV } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
-import type { Delta, KV, SyncMessage } from "./message.ts";
+import { type Delta, PROTOCOL_VERSION, type SyncMessage } from "./message.ts";
+import { packBody } from "./msgpack.ts";
 
 const LIMITS: DecodeLimits = { ...SERVER_MESSAGE_LIMITS, from: "either" };
 const ACK_BODY = [0x92, 0x03, 0x05];
@@ -18,7 +19,7 @@ function plain(body: readonly number[] | Uint8Array): Buffer {
 
 /** Encodes an array of fields as a frame without validating it. */
 function uncheckedFrame(fields: readonly unknown[]): Buffer {
-  return plain(pack(fields));
+  return plain(packBody(fields));
 }
 
 function zstd(body: Uint8Array, params: Record<number, number> = { [constants.ZSTD_c_checksumFlag]: 1 }): Buffer {
@@ -33,6 +34,7 @@ function kvOf(value: unknown, path = "/calico/v1/config/x"): KV {
   return { path, value, revision: "1", updateType: "updated" };
 }
 
+const HELLO = [1, PROTOCOL_VERSION];
 const kv = ["/calico/v1/config/x", "value", "1", 2];
 const peers = Array.from({ length: 65 }, () => "a:1");
 
@@ -73,40 +75,43 @@ const BAD_FRAMES: readonly (readonly [string, Buffer, ProtoErrorCode, string?])[
   ["NaN timestamp", uncheckedFrame([2, Number.NaN]), "PROTO_BAD_FIELD", "pong.pingSentAtMs"],
   ["infinite timestamp", uncheckedFrame([2, Number.POSITIVE_INFINITY]), "PROTO_BAD_FIELD", "pong.pingSentAtMs"],
   ["hello with version -1", uncheckedFrame([1, -1, "h", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.version"],
-  ["hello without host", uncheckedFrame([1, 1, "", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.hostname"],
+  ["hello without host", uncheckedFrame([...HELLO, "", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.hostname"],
   [
     "hello with a long host",
-    uncheckedFrame([1, 1, "h".repeat(254), "felix", "", "c"]),
+    uncheckedFrame([...HELLO, "h".repeat(254), "felix", "", "c"]),
     "PROTO_BAD_FIELD",
     "hello.hostname",
   ],
-  ["hello with an unknown syncer", uncheckedFrame([1, 1, "h", "cats", "", "c"]), "PROTO_BAD_FIELD", "hello.syncer"],
-  ["hello with long info", uncheckedFrame([1, 1, "h", "bgp", "i".repeat(513), "c"]), "PROTO_BAD_FIELD", "hello.info"],
-  ["hello without client id", uncheckedFrame([1, 1, "h", "felix", ""]), "PROTO_BAD_FIELD", "hello.clientId"],
-  ["resume as text", uncheckedFrame([1, 1, "h", "felix", "", "c", "e"]), "PROTO_BAD_FIELD", "hello.resume"],
+  ["hello with an unknown syncer", uncheckedFrame([...HELLO, "h", "cats", "", "c"]), "PROTO_BAD_FIELD", "hello.syncer"],
   [
-    "resume without sequence",
-    uncheckedFrame([1, 1, "h", "felix", "", "c", ["e"]]),
+    "hello with long info",
+    uncheckedFrame([...HELLO, "h", "bgp", "i".repeat(513), "c"]),
     "PROTO_BAD_FIELD",
-    "hello.resume.sequence",
+    "hello.info",
   ],
-  ["33 namespaces", uncheckedFrame([6, [false, Array(33).fill("a")]]), "PROTO_TOO_BIG", "scope.scope.namespaces"],
+  ["hello without client id", uncheckedFrame([...HELLO, "h", "felix", ""]), "PROTO_BAD_FIELD", "hello.clientId"],
+  ["hello of version 2", uncheckedFrame([1, 2, "h", "felix", "", "c", ["e", 1]]), "PROTO_UNSUPPORTED_VERSION"],
+  ["hello of a later version with other fields", uncheckedFrame([1, 9999, true]), "PROTO_UNSUPPORTED_VERSION"],
+  ["welcome of version 2", uncheckedFrame([16, 2, "e", "felix", "snapshot", 1, "k", ""]), "PROTO_UNSUPPORTED_VERSION"],
+  ["scope as text", uncheckedFrame([6, "all"]), "PROTO_BAD_FIELD", "scope.scope"],
+  ["scope as array", uncheckedFrame([6, [true, []]]), "PROTO_BAD_FIELD", "scope.scope.allPeers"],
+  ["scope as map", uncheckedFrame([6, new Map([["allPeers", true]])]), "PROTO_BAD_FIELD", "scope.scope.allPeers"],
+  ["257 lookups", uncheckedFrame([7, 1, Array(257).fill(0)]), "PROTO_TOO_BIG", "name-request.lookups"],
+  [
+    "address with a control character",
+    uncheckedFrame([19, 1, 2, [], 0, [{ address: "\n", isOwned: true }]]),
+    "PROTO_BAD_FIELD",
+    "delta.addresses[0].address",
+  ],
   [
     "address without ownership",
-    uncheckedFrame([19, 1, 2, [], 0, [["10.0.0.1"]]]),
+    uncheckedFrame([19, 1, 2, [], 0, [{ address: "10.0.0.1" }]]),
     "PROTO_BAD_FIELD",
     "delta.addresses[0].isOwned",
-  ],
-  [
-    "a partial snapshot of version 1",
-    uncheckedFrame([16, 1, "e", "felix", "buckets", 1, "k", "", [0]]),
-    "PROTO_BAD_FIELD",
-    "welcome.resume",
   ],
   ["unknown status", uncheckedFrame([20, 1, "fine"]), "PROTO_BAD_FIELD", "status.status"],
   ["reject code as number", uncheckedFrame([22, 1, "", 0, []]), "PROTO_BAD_FIELD", "reject.code"],
   ["peer as number", uncheckedFrame([22, "internal", "", 0, ["a:1", 2]]), "PROTO_BAD_FIELD", "reject.peers[1]"],
-  ["65 peers", uncheckedFrame([23, "internal", "", 0, peers]), "PROTO_TOO_BIG", "goodbye.peers"],
   ["KVs as text", uncheckedFrame([17, "kvs"]), "PROTO_BAD_FIELD", "snapshot.kvs"],
   ["KV as text", uncheckedFrame([17, [kv, "kv"]]), "PROTO_BAD_FIELD", "snapshot.kvs[1]"],
   ["KV with an empty path", uncheckedFrame([17, [["", ...kv.slice(1)]]]), "PROTO_BAD_FIELD", "snapshot.kvs[0].path"],
@@ -198,8 +203,7 @@ test("decodeClientMessage() accepts the largest hello and rejects an oversized f
     syncer: "tunnel-ip-allocation",
     info: "ü".repeat(512),
     clientId: "c".repeat(64),
-    resume: { epoch: "e".repeat(64), sequence: Number.MAX_SAFE_INTEGER },
-    digests: Buffer.alloc(1024 * 16, 0xff).toString("base64"),
+    epoch: "e".repeat(64),
     revision: Number.MAX_SAFE_INTEGER,
   };
   assert.deepEqual(decodeClientMessage(encodeMessage(hello)), hello);
@@ -241,10 +245,28 @@ test("encodeMessage() enforces the decoder's limits on KV count and frame size",
   assert.equal(catchProto(() => encodeString(longest + 1)).code, "PROTO_TOO_BIG");
 });
 
-test("encodeMessage() truncates an overlong reason and peer list", () => {
+test("both the encoder and the decoder truncate an overlong reason and peer list", () => {
   const reject = { type: "reject", code: "identity", reason: "x".repeat(2000), retryAfterMs: 0, peers } as const;
   const expected = { ...reject, reason: "x".repeat(1024), peers: peers.slice(0, 64) };
-  assert.deepEqual(decodeServerMessage(encodeMessage(reject)), expected);
+  assert.deepEqual(encodeMessage(reject), encodeMessage(expected));
+  assert.deepEqual(decodeServerMessage(uncheckedFrame([22, "identity", reject.reason, 0, peers])), expected);
+});
+
+test("decodeMessage() ignores unknown fields, and reads an unknown code as internal", () => {
+  const scope = { allPeers: true, namespaces: [] };
+  assert.deepEqual(decodeClientMessage(uncheckedFrame([6, { ...scope, more: 1 }, "more"])), { type: "scope", scope });
+  assert.partialDeepStrictEqual(decodeServerMessage(uncheckedFrame([23, "new", "", 0, []])), { code: "internal" });
+});
+
+test("encodeMessage() sends no property that the schema lacks", () => {
+  const scope = { allPeers: true, namespaces: [] };
+  const wider = { ...scope, local: "x" };
+  assert.deepEqual(encodeMessage({ type: "scope", scope: wider }), encodeMessage({ type: "scope", scope }));
+});
+
+test("an error says what a field should be, and does not quote a long value", () => {
+  const { message } = catchProto(() => decodeClientMessage(uncheckedFrame([...HELLO, "h".repeat(9000)])));
+  assert.equal(message, "Field hello.hostname is a string of 9000 characters, expected a string of length 1 to 253");
 });
 
 test("field names that are special to JavaScript or msgpackr do not affect other values", () => {

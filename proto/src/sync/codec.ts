@@ -1,11 +1,11 @@
-import { ProtoError } from "./errors.ts";
-import { decodeFields, encodeFields } from "./field.ts";
+import * as v from "valibot";
+import { must } from "@bulrush/base";
+import { badField, ProtoError, tooManyItems } from "./errors.ts";
 import { readFrameBody, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
-import { checkKVCount } from "./kv.ts";
+import { decodeKVs, encodeKVs } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
-import type { ClientMessage, ServerMessage, SyncMessage } from "./message.ts";
+import { type ClientMessage, MESSAGES, PROTOCOL_VERSION, type ServerMessage, type SyncMessage } from "./message.ts";
 import { packBody, unpackBody } from "./msgpack.ts";
-import { MESSAGE_TABLES, type MessageTable } from "./tables.ts";
 import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
 /**
@@ -13,7 +13,7 @@ import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
  *
  * ```
  *  frame     = codec byte (0 plain, 1 zstd) | body
- *  body      = MessagePack array: message number, then the fields by position
+ *  body      = MessagePack array: message number, then the fields in the order of their schema
  *  websocket = header (2, 4 or 10 bytes) | frame
  * ```
  */
@@ -22,16 +22,22 @@ export interface EncodeOptions {
   readonly compressFromBytes?: number;
 }
 
-type AnyTable = MessageTable<SyncMessage>;
-
-const TABLES_BY_TYPE = MESSAGE_TABLES as unknown as Readonly<Record<string, AnyTable>>;
-const TABLES_BY_ID = new Map<unknown, AnyTable & { readonly type: string }>(
-  Object.entries(TABLES_BY_TYPE).map(([type, table]) => [table.id, { ...table, type }]),
+const LAYOUTS = Object.entries(MESSAGES).flatMap(([from, messages]) =>
+  Object.entries(messages).map(([id, schema]) => {
+    const { type, ...fields } = schema.entries;
+    return { id: Number(id), from, type: type.literal, names: Object.keys(fields), schema: schema as v.GenericSchema };
+  }),
 );
+const LAYOUTS_BY_TYPE = new Map(LAYOUTS.map((layout) => [layout.type, layout]));
+const LAYOUTS_BY_ID = new Map(LAYOUTS.map((layout) => [layout.id as unknown, layout]));
+
+/** Valibot's own messages would quote the whole of a hostile value. */
+const DECODE_CONFIG: v.Config<v.GenericIssue> = { abortEarly: true, message: ({ expected }) => String(expected) };
 
 /**
  * Encodes a message into a new Buffer, ready for `ws.send`. KVs are validated because they come from the datastore, and
- * an undecodable KV would repeatedly disconnect every client. Other fields are trusted.
+ * an undecodable KV would repeatedly disconnect every client. Other fields are trusted: their schema only
+ * truncates them and drops unknown properties.
  *
  * @throws ProtoError if a KV is invalid or the frame exceeds SERVER_MESSAGE_LIMITS.
  */
@@ -48,9 +54,12 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
 }
 
 function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
-  const table = TABLES_BY_TYPE[message.type] as AnyTable;
-  if ("kvs" in message) checkKVCount(message.kvs, SERVER_MESSAGE_LIMITS.maxKVs, `${message.type}.kvs`);
-  const packed = packBody(encodeFields(table.fields, message, [table.id]));
+  const { id, names, schema } = must(LAYOUTS_BY_TYPE.get(message.type), "the layout of a message");
+  // Frames of KVs alone are the hot path, and have nothing to truncate.
+  const hasOnlyKVs = "kvs" in message && !("addresses" in message);
+  const fields = (hasOnlyKVs ? message : v.safeParse(schema, message).output) as Record<string, unknown>;
+  const kvs = "kvs" in message && encodeKVs(message.kvs, `${message.type}.kvs`);
+  const packed = packBody([id, ...names.map((name) => (name === "kvs" ? kvs : (fields[name] ?? null)))]);
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
     throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
@@ -75,22 +84,41 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
 }
 
 /**
- * Decodes a frame and validates every field. Unknown trailing fields are ignored. The result shares no memory with
+ * Decodes a frame and validates every field. Unknown fields are ignored. The result shares no memory with
  * `frame`. Throws {@link ProtoError}.
  */
 export function decodeMessage(frame: Uint8Array, limits: DecodeLimits): SyncMessage {
   const raw = unpackBody(readFrameBody(frame, limits), limits.maxBodyBytes);
   if (!Array.isArray(raw)) throw new ProtoError("PROTO_MALFORMED", "The message body is not an array");
   const items = raw as readonly unknown[];
-  const table = TABLES_BY_ID.get(items[0]);
-  if (table === undefined)
+  const layout = LAYOUTS_BY_ID.get(items[0]);
+  if (layout === undefined)
     throw new ProtoError("PROTO_UNKNOWN_TYPE", `Unknown message number ${formatMessageId(items[0])}`);
-  if (limits.from !== "either" && table.from !== limits.from)
-    throw new ProtoError("PROTO_WRONG_DIRECTION", `A ${limits.from} must not send ${table.type} messages`);
-  const kvIndex = Object.keys(table.fields).indexOf("kvs");
-  if (kvIndex >= 0) checkKVCount(items[1 + kvIndex], limits.maxKVs, `${table.type}.kvs`);
-  const fields = decodeFields(table.fields, items, 1, `${table.type}.`);
-  return { type: table.type, ...fields } as SyncMessage;
+  const { type, from, names, schema } = layout;
+  if (limits.from !== "either" && from !== limits.from)
+    throw new ProtoError("PROTO_WRONG_DIRECTION", `A ${limits.from} must not send ${type} messages`);
+  const fields: Record<string, unknown> = { type };
+  for (const [index, name] of names.entries()) {
+    const value = items[1 + index] ?? undefined;
+    if (value !== undefined) fields[name] = name === "kvs" ? decodeKVs(value, `${type}.kvs`, limits.maxKVs) : value;
+  }
+  const result = v.safeParse(schema, fields, DECODE_CONFIG);
+  if (result.success) return result.output as SyncMessage;
+  // Another version may have other fields, so the version is the cause to report.
+  const { version } = fields;
+  if (v.is(MESSAGES.client[1].entries.version, version) && version !== PROTOCOL_VERSION)
+    throw new ProtoError(
+      "PROTO_UNSUPPORTED_VERSION",
+      `The ${from}'s protocol version ${version} is not compatible with version ${PROTOCOL_VERSION}; upgrade the older side`,
+    );
+  throw fieldError(type, result.issues[0]);
+}
+
+function fieldError(type: string, { path, input, message, requirement }: v.GenericIssue): ProtoError {
+  const field =
+    type + (path ?? []).map(({ key }) => (typeof key === "number" ? `[${key}]` : `.${String(key)}`)).join("");
+  if (Array.isArray(input) && typeof requirement === "number") return tooManyItems(field, input.length, requirement);
+  return badField(field, message, input);
 }
 
 /** Decodes a frame received from a client. Throws {@link ProtoError}. */

@@ -10,6 +10,7 @@ export const PROTO_ERROR_CODES = {
   PROTO_UNKNOWN_TYPE: "The message number is unknown",
   PROTO_WRONG_DIRECTION: "A client sent a server message, or a server sent a client message",
   PROTO_BAD_FIELD: "A field is missing, of the wrong type or out of bounds; `data.field` names it",
+  PROTO_UNSUPPORTED_VERSION: "A hello or welcome has another protocol version, and its fields cannot be read",
 } as const;
 
 /** A stable error code. Match on codes rather than on message text. */
@@ -27,4 +28,23 @@ export class ProtoError extends CodedError {
   ) {
     super(message, { code, op: "Decode sync message", ...options });
   }
+}
+
+/** Returns the PROTO_BAD_FIELD error for the value `raw`. The message never quotes a long value. */
+export function badField(field: string, expected: string, raw: unknown): ProtoError {
+  const problem = raw === undefined || raw === null ? "missing" : `${describe(raw)}, expected ${expected}`;
+  return new ProtoError("PROTO_BAD_FIELD", `Field ${field} is ${problem}`, { data: { field } });
+}
+
+/** Returns the PROTO_TOO_BIG error for a list of `length` items. */
+export function tooManyItems(field: string, length: number, limit: number): ProtoError {
+  return new ProtoError("PROTO_TOO_BIG", `Field ${field} has ${length} items, exceeding the limit of ${limit}`, {
+    data: { field, limit },
+  });
+}
+
+function describe(raw: unknown): string {
+  if (typeof raw === "string") return raw.length > 40 ? `a string of ${raw.length} characters` : JSON.stringify(raw);
+  if (typeof raw === "number" || typeof raw === "boolean" || typeof raw === "bigint") return String(raw);
+  return Array.isArray(raw) ? "an array" : "a map or record";
 }

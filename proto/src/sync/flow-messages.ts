@@ -1,5 +1,7 @@
-/** The messages of the flow record, from protocol version 2 on. Each side sends a reply only when it is asked. */
-import type { NameLookup } from "../flows/names.ts";
+/** The messages of the flow record. Each side sends a reply only when it is asked. */
+import * as v from "valibot";
+import type { Infer } from "../admin/schemas.ts";
+import { ascii, list, milliseconds, text, truncated, uint } from "./schema.ts";
 
 /** Limits of the flow messages. Sizes are in bytes. */
 export const FLOW_LIMITS = {
@@ -13,34 +15,47 @@ export const FLOW_LIMITS = {
   answer: 16 * 1024 * 1024,
 } as const;
 
-/** A lookup with ages instead of times, so that the clocks of client and server need not agree. */
-export type AgedLookup = Omit<NameLookup, "fromMs" | "toMs"> & { readonly fromAgeMs: number; readonly toAgeMs: number };
+const agedLookup = v.object({
+  address: ascii(45),
+  fromAgeMs: milliseconds,
+  toAgeMs: milliseconds,
+  pod: v.exactOptional(truncated(text(0, 512), 512)),
+  service: v.exactOptional(v.object({ protocol: ascii(16), port: uint(65_535) })),
+});
+/** A `NameLookup` with ages instead of times, so that the clocks of client and server need not agree. */
+export type AgedLookup = Infer<typeof agedLookup>;
 
-export interface NameRequest {
-  readonly type: "name-request";
-  readonly id: number;
-  readonly lookups: readonly AgedLookup[];
-}
+export const nameRequest = v.object({
+  type: v.literal("name-request"),
+  /** Chosen by the client, which waits for the reply before it sends another request. */
+  id: uint(),
+  lookups: list(agedLookup, FLOW_LIMITS.lookups),
+});
+export type NameRequest = Infer<typeof nameRequest>;
 
-export interface NameReply {
-  readonly type: "name-reply";
-  readonly id: number;
+export const nameReply = v.object({
+  type: v.literal("name-reply"),
+  id: uint(),
   /** For the first lookups of the request, each `FlowName` as JSON, or "" if it has not settled. */
-  readonly names: readonly string[];
-}
+  names: list(text(0, FLOW_LIMITS.line), FLOW_LIMITS.lookups),
+});
+export type NameReply = Infer<typeof nameReply>;
 
-/** Asks for one page of the answer to a query. */
-export interface FlowRequest {
-  readonly type: "flow-request";
-  readonly id: number;
+export const flowRequest = v.object({
+  type: v.literal("flow-request"),
+  id: uint(),
   /** A `FlowQuery` as JSON, in the request for the first page only. */
-  readonly query?: string;
-}
+  query: v.exactOptional(text(0, FLOW_LIMITS.line)),
+});
+/** Asks for one page of the answer to a query. */
+export type FlowRequest = Infer<typeof flowRequest>;
 
-export interface FlowPage {
-  readonly type: "flow-page";
-  readonly id: number;
+export const flowPage = v.object({
+  type: v.literal("flow-page"),
+  /** That of the request. The server ignores a page that it does not await. */
+  id: uint(),
   /** The next part of the answer, in the format of `recordLines`. A line may continue on the next page. */
-  readonly text: string;
-  readonly isLast: boolean;
-}
+  text: text(0, FLOW_LIMITS.page),
+  isLast: v.boolean(),
+});
+export type FlowPage = Infer<typeof flowPage>;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
+import { EXAMPLE_MESSAGES } from "../testing/example-messages.ts";
 import { decodeMessage, encodeMessage } from "./codec.ts";
 import { ProtoError } from "./errors.ts";
 import { type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
@@ -13,13 +13,10 @@ const RUNS = IS_LONG ? 100_000 : 5_000;
 /** The heap growth in bytes allowed while decoding the mutated frames. */
 const MAX_HEAP_GROWTH = 64 * 1024 * 1024;
 
-const GOLDEN_DIRECTORY = new URL("../../testdata/golden/", import.meta.url);
-const FRAMES: readonly Buffer[] = readdirSync(GOLDEN_DIRECTORY).map((file) =>
-  Buffer.from(
-    readFileSync(new URL(file, GOLDEN_DIRECTORY), "utf8").replaceAll(/#.*$/gm, "").replaceAll(/\s/g, ""),
-    "hex",
-  ),
-);
+const FRAMES: readonly Buffer[] = Object.values(EXAMPLE_MESSAGES).flatMap((message) => [
+  encodeMessage(message),
+  encodeMessage(message, { compressFromBytes: 0 }),
+]);
 
 /** MessagePack tokens that start containers, long values, extensions and records. */
 const START_TOKENS = [

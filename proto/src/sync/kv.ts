@@ -1,8 +1,18 @@
 import type { UpdateType } from "@bulrush/model";
-import { ProtoError } from "./errors.ts";
-import { badField, type FieldType } from "./field.ts";
-import type { KV } from "./message.ts";
+import { badField, tooManyItems } from "./errors.ts";
+import { SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import { isResourcePath, resourceFromWire, resourceToWire } from "./resource-maps.ts";
+
+/** A key-value pair. The value is shared and must not be modified. */
+export interface KV {
+  /** The key, serialized by `formatKey`. */
+  readonly path: string;
+  /** The value, or undefined if the key was deleted. */
+  readonly value: unknown;
+  /** The opaque datastore revision. */
+  readonly revision: string;
+  readonly updateType: UpdateType;
+}
 
 /** Update types, indexed by their number on the wire. */
 const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "deleted"];
@@ -10,26 +20,17 @@ const UPDATE_TYPES: readonly UpdateType[] = ["unknown", "new", "updated", "delet
 const MAX_PATH = 2048;
 const MAX_REVISION = 256;
 
-/**
- * Encodes each KV as `[path, value, revision, update type]`. The KV count is checked separately against DecodeLimits,
- * because the limit depends on the receiver.
- */
-export const kvList: FieldType<readonly KV[]> = {
-  spec: "array of [path: string of length 1 to 2048; value: nil for a deleted key; revision: string of length 0 to 256; update type: integer, 0 unknown 1 new 2 updated 3 deleted]",
-  optional: false,
-  encode: (kvs) => kvs.map(encodeKV),
-  decode(raw, field) {
-    if (!Array.isArray(raw)) throw badField(field, "an array", raw);
-    return raw.map((item: unknown, index) => decodeKV(item, field, index));
-  },
-};
+/** Encodes each KV as `[path, value, revision, update type]`. Throws a ProtoError if a client would reject the list. */
+export function encodeKVs(kvs: readonly KV[], field: string): unknown[] {
+  if (kvs.length > SERVER_MESSAGE_LIMITS.maxKVs) throw tooManyItems(field, kvs.length, SERVER_MESSAGE_LIMITS.maxKVs);
+  return kvs.map(encodeKV);
+}
 
-/** Throws PROTO_TOO_BIG if a message's KV list has more than `maxKVs` items. */
-export function checkKVCount(raw: unknown, maxKVs: number, field: string): void {
-  if (Array.isArray(raw) && raw.length > maxKVs)
-    throw new ProtoError("PROTO_TOO_BIG", `Field ${field} has ${raw.length} KVs, exceeding the limit of ${maxKVs}`, {
-      data: { field, limit: maxKVs },
-    });
+/** Decodes and checks a list of at most `maxKVs` KVs. Throws PROTO_BAD_FIELD or PROTO_TOO_BIG, which name `field`. */
+export function decodeKVs(raw: unknown, field: string, maxKVs: number): KV[] {
+  if (!Array.isArray(raw)) throw badField(field, "an array", raw);
+  if (raw.length > maxKVs) throw tooManyItems(field, raw.length, maxKVs);
+  return raw.map((item: unknown, index) => decodeKV(item, field, index));
 }
 
 /** Converts a KV to its wire array. Throws for a path or revision that {@link decodeKV} would reject. */

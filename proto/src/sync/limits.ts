@@ -21,7 +21,7 @@ export function maxContainers(maxBodyBytes: number): number {
   return 4096 + Math.floor(maxBodyBytes / 4);
 }
 
-/** Size limits for messages from clients. The hello of a version 1 client takes up to 22 KiB. */
+/** Size limits for messages from clients. */
 export const CLIENT_MESSAGE_LIMITS: DecodeLimits = {
   from: "client",
   maxFrameBytes: 32 * 1024,

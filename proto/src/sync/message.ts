@@ -1,21 +1,25 @@
-import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from "@bulrush/model";
-import type { FlowPage, FlowRequest, NameReply, NameRequest } from "./flow-messages.ts";
-import type { ProtectionReport } from "./protection-report.ts";
-import type { FlowReport, NodeReport } from "./reports.ts";
+import * as v from "valibot";
+import { SYNCER_TYPES, type SyncerType } from "@bulrush/model";
+import type { Infer } from "../admin/schemas.ts";
+import { flowPage, flowRequest, nameReply, nameRequest } from "./flow-messages.ts";
+import type { KV } from "./kv.ts";
+import { protection } from "./protection-report.ts";
+import { nodeReport } from "./reports.ts";
+import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./schema.ts";
 
 /**
- * The URL path of the sync protocol. This file defines the in-memory form of the messages; proto/README.md is the
- * language-neutral specification.
+ * The URL path of the sync protocol. This file defines the messages, each with its fields in wire order.
+ * proto/README.md specifies their encoding and order.
  *
  * ```
  *  client                                    server
- *    | hello {epoch?, sequence?, scope?}  --->  |   or reject {code, reason, retryAfterMs, peers}, close
- *    |  <-----------  welcome {epoch, sequence, resume}
- *    |  <-----------  snapshot chunk*, snapshot-end  (resume = "snapshot": the KVs of exactly that sequence)
+ *    | hello {epoch?, revision?, scope?}  --->  |   or reject {code, reason, retryAfterMs, peers}, close
+ *    |  <-----------  welcome {epoch, sequence}
+ *    |  <-----------  snapshot chunk*, snapshot-end  (the KVs of exactly that sequence)
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
  *    |  scope (if the stream is scoped)  ->
- *    |  node-report (if the welcome accepts reports)  ->
+ *    |  node-report  ->
  *    |  name-request  ->  <-- name-reply      <-- flow-request  flow-page  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
@@ -25,32 +29,16 @@ export const SYNC_PATH = "/v1/sync";
 export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
-/** Increment when a message or a value changes shape after a release. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 2;
+/** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */
+export const PROTOCOL_VERSION = 3;
 /** The oldest protocol version that clients and servers still support. */
-export const MIN_PROTOCOL_VERSION = 1;
+export const MIN_PROTOCOL_VERSION = 3;
 /** The maximum length of `ScopeRequest.namespaces`. */
 export const MAX_SCOPE_NAMESPACES = 32;
 /** The maximum length of `Delta.addresses`. */
 export const MAX_ADDRESS_CHANGES = 10_000;
 
 export { SYNCER_TYPES, type SyncerType };
-
-export type SyncMessage = ClientMessage | ServerMessage;
-/** A message from a client. The hello is sent first and only once. */
-export type ClientMessage = Hello | Pong | Ack | NodeReport | FlowReport | ScopeUpdate | NameRequest | FlowPage;
-/** A message from a server. The first message is a welcome or a reject. */
-export type ServerMessage =
-  | Welcome
-  | SnapshotChunk
-  | SnapshotEnd
-  | Delta
-  | Status
-  | Ping
-  | Reject
-  | Goodbye
-  | NameReply
-  | FlowRequest;
 
 /**
  * The `info` of an agent in shadow mode. Such an agent enforces nothing, never sends an ack, and may share its hostname
@@ -63,174 +51,161 @@ export function isToolClient({ info, hostname }: Pick<Hello, "info" | "hostname"
   return info.startsWith("bulrushctl") || hostname.includes("/");
 }
 
-/** The first message that a client sends on a connection. */
-export interface Hello {
-  readonly type: "hello";
-  /** The highest protocol version that the client supports. */
-  readonly version: number;
-  readonly hostname: string;
-  readonly syncer: SyncerType;
+const syncer = v.picklist(SYNCER_TYPES);
+/** The codec converts and checks KVs itself, because they are the bulk of the traffic. See kv.ts. */
+const kvs: v.GenericSchema<readonly KV[]> = v.custom(Array.isArray, "an array");
+
+const scopeRequest = v.object({
+  /** Requests every peer group, because the agent's local settings have RouteSource=WorkloadIPs. */
+  allPeers: v.boolean(),
+  /** The namespaces of the node's static pods. Only the first MAX_SCOPE_NAMESPACES are sent. */
+  namespaces: truncated(list(truncated(text(0, 253), 253), MAX_SCOPE_NAMESPACES), MAX_SCOPE_NAMESPACES),
+});
+/** Additions to the scope that the server derives for a node from the datastore. */
+export type ScopeRequest = Infer<typeof scopeRequest>;
+
+const hello = v.object({
+  type: v.literal("hello"),
+  /** The highest protocol version that the client supports. It is the first field in every version. */
+  version: uint(65_535),
+  /** The name of the client's Node. */
+  hostname: text(1, 253),
+  syncer,
   /** The client's program name and mode. */
-  readonly info: string;
+  info: text(0, 512),
   /** A random per-process ID that distinguishes a reconnect from a second agent with the same hostname. */
-  readonly clientId: string;
-  /** The client's stream position: the epoch of its last server and the last sequence number it received. */
-  readonly resume?: { readonly epoch: string; readonly sequence: number };
-  /** Sent only by version 1 clients that have state. The content is ignored. */
-  readonly digests?: string;
+  clientId: text(1, 64),
+  /** The epoch of the server whose complete snapshot the client has. That server cannot be behind the client. */
+  epoch: v.exactOptional(text(1, 64)),
   /**
    * The highest numeric datastore revision that the client has received. A server that has not reached this revision
    * must not cause the client to delete keys. A client with state always sends it, as 0 if it knows none.
    */
-  readonly revision?: number;
+  revision: v.exactOptional(uint()),
   /** The version of the client's program, such as "0.1.0". */
-  readonly programVersion?: string;
-  /** Requests only the keys that the node `hostname.split("/")[0]` needs. A version 1 server ignores it. */
-  readonly scope?: ScopeRequest;
+  programVersion: v.exactOptional(ascii(64)),
+  /** Requests only the `felix` keys that the node `hostname.split("/")[0]` needs. */
+  scope: v.exactOptional(scopeRequest),
   /**
    * The time up to which the client has received address changes, in Unix milliseconds by the servers' clocks. The
    * server replays later changes after the snapshot. Absent if the client has no state.
    */
-  readonly addressesSinceMs?: number;
-}
-
-/** Additions to the scope that the server derives for a node from the datastore. */
-export interface ScopeRequest {
-  /** Requests every peer group, because the agent's local settings have RouteSource=WorkloadIPs. */
-  readonly allPeers: boolean;
-  /** The namespaces of the node's static pods. Only the first MAX_SCOPE_NAMESPACES are sent. */
-  readonly namespaces: readonly string[];
-}
+  addressesSinceMs: v.exactOptional(milliseconds),
+});
+/** The first message that a client sends on a connection. */
+export type Hello = Infer<typeof hello>;
 
 /** Replaces the scope request of the hello. Sent only on a scoped stream. */
-export interface ScopeUpdate {
-  readonly type: "scope";
-  readonly scope: ScopeRequest;
-}
+const scopeUpdate = v.object({ type: v.literal("scope"), scope: scopeRequest });
 
-/** Reports that a workload anywhere in the cluster gained or lost an IP address. */
-export interface AddressChange {
+const addressChange = v.object({
   /** The canonical address, without a prefix length, or `ANY_ADDRESS`. */
-  readonly address: string;
+  address: ascii(45),
   /** Whether a workload has the address now. */
-  readonly isOwned: boolean;
+  isOwned: v.boolean(),
   /** The node of the workload that lost the address; "" if unknown or several. Absent if it was only assigned. */
-  readonly releasedBy?: string;
-}
+  releasedBy: v.exactOptional(truncated(text(0, 253), 253)),
+});
+/** Reports that a workload anywhere in the cluster gained or lost an IP address. */
+export type AddressChange = Infer<typeof addressChange>;
 
-/** The server's response when it accepts a hello. */
-export interface Welcome {
-  readonly type: "welcome";
-  /** The lower of the client's and the server's protocol versions. */
-  readonly version: number;
+const welcome = v.object({
+  type: v.literal("welcome"),
+  /** The lower of the client's and the server's protocol versions. It is the first field in every version. */
+  version: uint(65_535),
   /** A random ID of the server's cache instance. Sequence numbers are comparable only within an epoch. */
-  readonly epoch: string;
-  readonly syncer: SyncerType;
-  /**
-   * How the server brings the client up to date:
-   * - "deltas": sends only the changes after the client's sequence number.
-   * - "snapshot": sends a snapshot. A scoped stream always starts this way.
-   */
-  readonly resume: "deltas" | "snapshot";
-  /** The sequence number of the snapshot, or the sequence number after which the deltas start. */
-  readonly sequence: number;
-  readonly connectionId: string;
-  readonly serverName: string;
-  /** Keeps the wire position of a version 1 field. */
-  readonly reserved?: never;
+  epoch: text(1, 64),
+  syncer,
+  /** The sequence number of the snapshot that follows. */
+  sequence: uint(),
+  /** Identifies the connection in logs. */
+  connectionId: text(1, 64),
+  serverName: truncated(text(0, 253), 253),
+  /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
+  pingIntervalMs: milliseconds,
   /**
    * If the server is stale, the time of its last datastore response in Unix milliseconds. A client with newer state can
    * disconnect before it applies any data.
    */
-  readonly staleSinceMs?: number;
-  /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
-  readonly pingIntervalMs?: number;
-  /** Whether the client may send node reports. */
-  readonly acceptsReports?: boolean;
-  /** Whether the stream is limited to the scope that the hello requested. */
-  readonly scoped?: boolean;
-}
+  staleSinceMs: v.exactOptional(milliseconds),
+});
+/** The server's response when it accepts a hello. */
+export type Welcome = Infer<typeof welcome>;
 
-/** A key-value pair. The value is shared and must not be modified. */
-export interface KV {
-  /** The key, serialized by `formatKey`. */
-  readonly path: string;
-  /** The value, or undefined if the key was deleted. */
-  readonly value: unknown;
-  /** The opaque datastore revision. */
-  readonly revision: string;
-  readonly updateType: UpdateType;
-}
-
+const snapshotChunk = v.object({ type: v.literal("snapshot"), kvs });
 /** A chunk of a snapshot. Keys are in no particular order, and repeat only in a scoped stream. */
-export interface SnapshotChunk {
-  readonly type: "snapshot";
-  readonly kvs: readonly KV[];
-}
+export type SnapshotChunk = Infer<typeof snapshotChunk>;
 
-/** Ends a snapshot: every key that exists at `sequence` was sent. */
-export interface SnapshotEnd {
-  readonly type: "snapshot-end";
-  readonly sequence: number;
-  readonly count: number;
-}
+const snapshotEnd = v.object({ type: v.literal("snapshot-end"), sequence: uint(), count: uint() });
+/** Ends a snapshot: every key that exists at `sequence` was sent. `count` is the number of KVs in all chunks. */
+export type SnapshotEnd = Infer<typeof snapshotEnd>;
 
+const delta = v.object({
+  type: v.literal("delta"),
+  fromSequence: uint(),
+  sequence: uint(),
+  kvs,
+  /** The time at which the server's syncer received the newest change in the delta, in Unix milliseconds. */
+  seenAtMs: milliseconds,
+  /** Only in a scoped stream. They take effect after `kvs`. */
+  addresses: v.exactOptional(list(addressChange, MAX_ADDRESS_CHANGES)),
+});
 /**
  * The changes from sequence number `fromSequence + 1` through `sequence`, in order. A scoped stream skips sequence
  * numbers that do not affect it. If it splits a change, `sequence` equals `fromSequence` in all but the last part.
  */
-export interface Delta {
-  readonly type: "delta";
-  readonly fromSequence: number;
-  readonly sequence: number;
-  readonly kvs: readonly KV[];
-  /** The time at which the server's syncer received the newest change in the delta, in Unix milliseconds. */
-  readonly seenAtMs: number;
-  /** Only in a scoped stream. At most MAX_ADDRESS_CHANGES, which take effect after `kvs`. */
-  readonly addresses?: readonly AddressChange[];
-}
+export type Delta = Infer<typeof delta>;
 
+const status = v.object({
+  type: v.literal("status"),
+  sequence: uint(),
+  status: v.picklist(["wait-for-ready", "resync", "in-sync"]),
+});
 /** The server's sync status as of `sequence`. Sent after all KVs up to that sequence number. */
-export interface Status {
-  readonly type: "status";
-  readonly sequence: number;
-  readonly status: SyncStatus;
-}
+export type Status = Infer<typeof status>;
 
-/** The server's keepalive message. The server waits for the pong before it sends another ping. */
-export interface Ping {
-  readonly type: "ping";
+const ping = v.object({
+  type: v.literal("ping"),
   /** The send time in Unix milliseconds, by the server's clock. */
-  readonly sentAtMs: number;
+  sentAtMs: milliseconds,
   /** Milliseconds since the last datastore response for the least recently updated resource kind. */
-  readonly upstreamAgeMs: number;
+  upstreamAgeMs: milliseconds,
   /** The server's latest sequence number. */
-  readonly sequence: number;
+  sequence: uint(),
   /** If the server is stale, the time of its last datastore response in Unix milliseconds. */
-  readonly staleSinceMs?: number;
-}
+  staleSinceMs: v.exactOptional(milliseconds),
+});
+/** The server's keepalive message. The server waits for the pong before it sends another ping. */
+export type Ping = Infer<typeof ping>;
 
-export interface Pong {
-  readonly type: "pong";
-  /** Echoes the ping's `sentAtMs`. */
-  readonly pingSentAtMs: number;
-}
+/** Echoes the ping's `sentAtMs`. */
+const pong = v.object({ type: v.literal("pong"), pingSentAtMs: milliseconds });
 
-/** Confirms that the client has applied all updates up to `sequence`. For an agent, they are in the kernel. */
-export interface Ack {
-  readonly type: "ack";
-  readonly sequence: number;
-  /** True if the node has deleted the flows of every released address that it received before reaching `sequence`. */
-  readonly isClean?: boolean;
+const ack = v.object({
+  type: v.literal("ack"),
+  sequence: uint(),
   /**
    * Whether policy is enforced for the node's pods, as of `sequence` or later. The agent repeats its last ack when this
    * report changes.
    */
-  readonly protection?: ProtectionReport;
-}
+  protection: v.exactOptional(protection),
+  /** True if the node has deleted the flows of every released address that it received before reaching `sequence`. */
+  isClean: v.exactOptional(v.boolean()),
+});
+/** Confirms that the client has applied all updates up to `sequence`. For an agent, they are in the kernel. */
+export type Ack = Infer<typeof ack>;
+
+const closeDetails = {
+  /** A human-readable explanation. */
+  reason: truncated(text(0, 1024), 1024),
+  /** The minimum delay before the client reconnects to this server. */
+  retryAfterMs: milliseconds,
+  /** Alternative servers as "host:port". May be empty. */
+  peers: truncated(list(text(1, 300), 64), 64),
+};
 
 /** Reasons to reject a client. Fixed per protocol version; clients treat unknown codes as "internal". */
-export const REJECT_CODES = [
+const REJECT_CODES = [
   "bad-hello",
   "handshake-timeout",
   "identity",
@@ -246,19 +221,12 @@ export const REJECT_CODES = [
 ] as const;
 export type RejectCode = (typeof REJECT_CODES)[number];
 
-/** Sent instead of a welcome when the server rejects a client. */
-export interface Reject {
-  readonly type: "reject";
-  readonly code: RejectCode;
-  readonly reason: string;
-  /** The minimum delay before the client reconnects to this server. */
-  readonly retryAfterMs: number;
-  /** Alternative servers as "host:port". May be empty. */
-  readonly peers: readonly string[];
-}
+const reject = v.object({ type: v.literal("reject"), code: openEnum(REJECT_CODES, "internal"), ...closeDetails });
+/** Sent instead of a welcome when the server rejects a client. Clients of every version can read it. */
+export type Reject = Infer<typeof reject>;
 
 /** Reasons to end an established stream. Fixed per protocol version; clients treat unknown codes as "internal". */
-export const GOODBYE_CODES = [
+const GOODBYE_CODES = [
   "draining",
   "rebalancing",
   "fell-behind",
@@ -272,8 +240,29 @@ export const GOODBYE_CODES = [
 ] as const;
 export type GoodbyeCode = (typeof GOODBYE_CODES)[number];
 
+const goodbye = v.object({ type: v.literal("goodbye"), code: openEnum(GOODBYE_CODES, "internal"), ...closeDetails });
 /** The message with which the server ends an established sync stream. */
-export interface Goodbye extends Omit<Reject, "type" | "code"> {
-  readonly type: "goodbye";
-  readonly code: GoodbyeCode;
-}
+export type Goodbye = Infer<typeof goodbye>;
+
+/** The messages of each side, by their number on the wire. Never reuse a number for another message. */
+export const MESSAGES = {
+  client: { 1: hello, 2: pong, 3: ack, 4: nodeReport, 6: scopeUpdate, 7: nameRequest, 8: flowPage },
+  server: {
+    16: welcome,
+    17: snapshotChunk,
+    18: snapshotEnd,
+    19: delta,
+    20: status,
+    21: ping,
+    22: reject,
+    23: goodbye,
+    24: nameReply,
+    25: flowRequest,
+  },
+};
+
+/** A message from a client. The hello is sent first and only once. */
+export type ClientMessage = Infer<(typeof MESSAGES.client)[keyof typeof MESSAGES.client]>;
+/** A message from a server. The first message is a welcome or a reject. */
+export type ServerMessage = Infer<(typeof MESSAGES.server)[keyof typeof MESSAGES.server]>;
+export type SyncMessage = ClientMessage | ServerMessage;

@@ -1,27 +1,32 @@
+import * as v from "valibot";
 import { pluralize, printable } from "@bulrush/base";
-
-/** A condition that leaves pod traffic on a node unprotected or cut off. Newer agents may send new kinds. */
-export interface ReportedProblem {
-  readonly kind: string;
-  readonly subject: string;
-  readonly message: string;
-  readonly remedy: string;
-}
-
-/** Reports whether policy is enforced for a node's pods. The agent sends this report with each ack. */
-export interface ProtectionReport {
-  /** Number of running local pods, protected or not. */
-  readonly workloads: number;
-  readonly problems: readonly ReportedProblem[];
-  /** Number of problems that did not fit in `problems`. */
-  readonly omitted: number;
-}
+import type { Infer } from "../admin/schemas.ts";
+import { list, text, uint } from "./schema.ts";
 
 /**
  * Size limits of a node's protection report: the number of problems, and each field's length in UTF-16 code units. They
  * ensure that every report fits in a client frame.
  */
 export const REPORT_LIMITS = { problems: 5, kind: 64, subject: 320, message: 800, remedy: 800 } as const;
+
+export const reportedProblem = v.object({
+  kind: text(0, REPORT_LIMITS.kind),
+  subject: text(0, REPORT_LIMITS.subject),
+  message: text(0, REPORT_LIMITS.message),
+  remedy: text(0, REPORT_LIMITS.remedy),
+});
+/** A condition that leaves pod traffic on a node unprotected or cut off. Newer agents may send new kinds. */
+export type ReportedProblem = Infer<typeof reportedProblem>;
+
+export const protection = v.object({
+  /** Number of running local pods, protected or not. */
+  workloads: uint(),
+  problems: list(reportedProblem, REPORT_LIMITS.problems),
+  /** Number of problems that did not fit in `problems`. */
+  omitted: uint(),
+});
+/** Reports whether policy is enforced for a node's pods. The agent sends this report with each ack. */
+export type ProtectionReport = Infer<typeof protection>;
 
 /** Truncates a node's problems to {@link REPORT_LIMITS}, keeping the first of each kind ahead of the rest. */
 export function protectionReport({ workloads, problems }: Omit<ProtectionReport, "omitted">): ProtectionReport {

@@ -43,7 +43,7 @@ const shared = {
 };
 
 function startLightClient(name: string): LightClient {
-  const client = new LightClient({ ...shared, name, syncer: "felix", isCold: false, scoped: true });
+  const client = new LightClient({ ...shared, name, syncer: "felix", scoped: true });
   client.start();
   setInterval(() => {
     client.tick(Date.now(), true);

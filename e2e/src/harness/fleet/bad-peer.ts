@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { connect as tlsConnect } from "node:tls";
-import { encodeMessage } from "@bulrush/proto";
+import { encodeMessage, PROTOCOL_VERSION } from "@bulrush/proto";
 import type { TLSMaterial } from "@bulrush/sync-client";
 import { upgradeRequest } from "../../load/dialer.ts";
 import { maskedFrame, OPCODE_PING } from "../../load/frame-reader.ts";
@@ -23,7 +23,7 @@ export function connectBadPeer(misbehavior: Misbehavior, port: number, tls: TLSM
   if (misbehavior === "silent") return socket;
   const hello = encodeMessage({
     type: "hello",
-    version: 1,
+    version: PROTOCOL_VERSION,
     hostname: name,
     syncer: "felix",
     info: "bad",

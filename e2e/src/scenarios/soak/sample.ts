@@ -13,16 +13,10 @@ export interface SoakRow extends Partial<KernelObjects> {
   readonly streams?: number;
   /** Send backlog, measured in stream sequence numbers and summed over all clients (Typha only). */
   readonly queued?: number;
-  /** Size of the resume buffers for reconnecting clients, in KiB (Typha only). */
-  readonly retainedKB?: number;
 }
 
 interface ClientsResponse {
   readonly clients: readonly { readonly serverSequence: number; readonly sentSequence: number }[];
-}
-
-interface CachesResponse {
-  readonly caches: readonly { readonly retained: { readonly bytes: number } }[];
 }
 
 /**
@@ -56,12 +50,10 @@ function sampleProcess({ name, program }: NodeProcess): SoakRow {
 export async function sampleCluster(fixture: ClusterFixture): Promise<SoakRow[]> {
   const typhas = fixture.typhas.map(async (typha): Promise<SoakRow> => {
     const { clients } = (await fixture.queryTypha(typha, "/api/v1/clients")) as ClientsResponse;
-    const { caches } = (await fixture.queryTypha(typha, "/api/v1/caches")) as CachesResponse;
     return {
       ...sampleProcess(typha),
       streams: clients.length,
       queued: clients.reduce((sum, { serverSequence, sentSequence }) => sum + serverSequence - sentSequence, 0),
-      retainedKB: Math.round(caches.reduce((sum, { retained }) => sum + retained.bytes, 0) / 1024),
     };
   });
   const agents = fixture.agents.map(
@@ -77,7 +69,6 @@ const COLUMNS = [
   "threads",
   "streams",
   "queued",
-  "retainedKB",
   "chains",
   "rules",
   "sets",

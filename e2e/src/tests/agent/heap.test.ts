@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { must } from "@bulrush/base";
+import { must, systemClock } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
-import { applyDefaults, type Resource } from "@bulrush/model";
-import { tlsFromParameters } from "@bulrush/sync-client";
+import { applyDefaults, type Resource, SYNCER_TYPES } from "@bulrush/model";
+import { createSyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
-import { waitFor } from "@bulrush/testkit";
+import { testRandom, waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { fetchClients } from "../../harness/endpoints.ts";
 import { HeapSnapshot, snapshotEnv } from "../../harness/heap/heap-snapshot.ts";
@@ -69,8 +69,7 @@ labTests(import.meta.filename, () => {
     writeManifest(file, baseline(0));
     const cluster = await LabCluster.create({ workDir: WORK_DIR, manifestDir });
     t.after(() => cluster.stop());
-    // The resume buffer holds past changes by design, up to this size.
-    cluster.startTypha({ ...snapshotEnv(join(WORK_DIR, "typha")), TYPHA_RESUMEMAXBYTES: "0" });
+    cluster.startTypha(snapshotEnv(join(WORK_DIR, "typha")));
     cluster.reconcile(baseline(0), []);
     const agent = cluster.startAgent(LOCAL_NODE, {
       ...snapshotEnv(join(WORK_DIR, "agent")),
@@ -116,6 +115,17 @@ labTests(import.meta.filename, () => {
       const { namespace } = must(cluster.network.host(LOCAL_NODE), LOCAL_NODE);
       return [...pages, (await getInside(namespace, 9091, "/metrics")).text].join("\n");
     };
+    /** The snapshot that Typha reuses for new clients holds later changes by design. A client with state replaces it. */
+    const renewCachedSnapshots = async (): Promise<void> => {
+      for (const syncer of SYNCER_TYPES) {
+        const callbacks = { onUpdates() {}, onStatusUpdated() {} };
+        const options = { servers: [server], tls, syncer, hostname: "test/renew", info: "test", callbacks };
+        const client = createSyncClient({ ...options, clock: systemClock(), random: testRandom });
+        client.restore({ kvs: [{ path: "/calico/v1/config/x", value: "x", revision: "0" }], atMs: 0 });
+        client.start();
+        await waitFor("a new snapshot", () => client.state().status === "in-sync").finally(() => client.stop());
+      }
+    };
     const churn = async (round: number): Promise<void> => {
       const groups = (first: number, version: number): Resource[] =>
         Array.from({ length: 2 * GROUPS }, (_, i) => uniqueObjects(round, first + i, version)).flat();
@@ -134,6 +144,7 @@ labTests(import.meta.filename, () => {
         assert.doesNotMatch(await reports(), markerOf(round)),
       );
       await apply([]);
+      await renewCachedSnapshots();
     };
     const snapshot = (socket: string) => HeapSnapshot.take(join(WORK_DIR, socket), BOUNDED);
 

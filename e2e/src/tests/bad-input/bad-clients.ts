@@ -1,4 +1,4 @@
-import { CLIENT_MESSAGE_LIMITS, encodeMessage, type Hello } from "@bulrush/proto";
+import { CLIENT_MESSAGE_LIMITS, encodeMessage, type Hello, PROTOCOL_VERSION } from "@bulrush/proto";
 import type { Identity } from "@bulrush/testkit";
 import { clientFrame, RawClient, textFrame, upgradeRequest } from "./raw-client.ts";
 
@@ -24,7 +24,7 @@ export interface BadClient {
 
 const HELLO: Hello = {
   type: "hello",
-  version: 1,
+  version: PROTOCOL_VERSION,
   hostname: "intruder",
   syncer: "felix",
   info: "raw",

@@ -2,6 +2,7 @@ import {
   encodeMessage,
   frameMessage,
   type KV,
+  PROTOCOL_VERSION,
   type ServerMessage,
   type SnapshotEnd,
   type Status,
@@ -23,10 +24,10 @@ const EPOCH = "fake-epoch";
 function welcome(overrides: Partial<Welcome> = {}): Welcome {
   return {
     type: "welcome",
-    version: 1,
+    version: PROTOCOL_VERSION,
     epoch: EPOCH,
     syncer: "felix",
-    resume: "snapshot",
+    pingIntervalMs: 10_000,
     sequence: 10,
     connectionId: "fake",
     serverName: "fake",
@@ -140,10 +141,10 @@ export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
       behavior: sendAndClose(delta(1, 2, deletes)),
     },
     {
-      name: "a resume that the client did not request",
+      name: "an unsupported protocol version",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /resumed .*, expected a snapshot/,
-      behavior: sendAndClose(welcome({ resume: "deltas" }), delta(10, 11, deletes)),
+      reason: /protocol version 2, but this client requires/,
+      behavior: sendAndClose(welcome({ version: 2 }), END, delta(10, 11, deletes)),
     },
     {
       name: "an incomplete snapshot",
@@ -152,10 +153,10 @@ export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
       behavior: sendAndClose(welcome(), { ...END, count: 7 }, { ...RESYNC, status: "in-sync" }),
     },
     {
-      name: "a sequence gap between deltas",
+      name: "a delta that goes back",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /12 to 13, but the client is at 10/,
-      behavior: sendAndClose(welcome(), END, RESYNC, delta(12, 13, deletes)),
+      reason: /8 to 13, but the client is at 10/,
+      behavior: sendAndClose(welcome(), END, RESYNC, delta(8, 13, deletes)),
     },
     {
       name: "a status that is ahead of its KVs",
@@ -164,9 +165,9 @@ export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
       behavior: sendAndClose(welcome(), END, { type: "status", sequence: 99, status: "in-sync" }),
     },
     {
-      name: "deletes of all keys before in-sync",
+      name: "an empty snapshot before in-sync",
       code: "SYNC_CLIENT_CLOSED",
-      behavior: sendAndClose(welcome(), END, { ...RESYNC, status: "wait-for-ready" }, RESYNC, delta(10, 11, deletes)),
+      behavior: sendAndClose(welcome(), END, { ...RESYNC, status: "wait-for-ready" }, RESYNC),
     },
     {
       name: "invalid policy values",

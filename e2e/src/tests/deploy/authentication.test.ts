@@ -1,7 +1,6 @@
 /** Node identity and admin API authorization, with a real API server, real Typha processes and the chart's RBAC. */
 import assert from "node:assert/strict";
 import { sign } from "node:crypto";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
@@ -9,7 +8,6 @@ import { after, before, describe, test, type TestContext } from "node:test";
 import { must } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { runCli } from "@bulrush/ctl/testing";
-import { decodeServerMessage, encodeMessage, type ServerMessage } from "@bulrush/proto";
 import { type FlowRecord, peerName, type RecordedFlow } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import type { SyncClient } from "@bulrush/sync-client";
@@ -20,8 +18,6 @@ import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
-import { Dialer, upgradeRequest } from "../../load/dialer.ts";
-import { FrameReader, maskedFrame } from "../../load/frame-reader.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 import { DEPLOY, parseObjects } from "./chart.ts";
 
@@ -52,8 +48,8 @@ async function startTypha(kubeconfig: string, site: string): Promise<typeof firs
 }
 
 /** Requests a token. If `isBound`, it is bound to a pod on node elm, as the kubelet's tokens are. */
-async function token(account: string, audience: string, isBound = true, pod = account): Promise<string> {
-  const boundObjectRef = isBound ? { apiVersion: "v1", kind: "Pod", name: pod } : undefined;
+async function token(account: string, audience: string, isBound = true): Promise<string> {
+  const boundObjectRef = isBound ? { apiVersion: "v1", kind: "Pod", name: account } : undefined;
   const path = `/api/v1/namespaces/kube-system/serviceaccounts/${account}/token`;
   const { body } = await kube.admin.request("POST", path, { spec: { audiences: [audience], boundObjectRef } });
   return (body as { status: { token: string } }).status.token;
@@ -79,24 +75,6 @@ async function connect(hostname: string, bearer: string | undefined, { port } = 
   if (result === "accepted") clients.push(client);
   else await client.stop();
   return result ?? "";
-}
-
-/** Asks for the full stream with protocol version 1. Returns "welcome", or the reason for the rejection. */
-async function helloWithVersion1(bearer: string): Promise<string> {
-  const address = { host: "127.0.0.1", port: second.port };
-  const socket = new Dialer({ ...certificates.client, serverCN: SERVER_NAME }).dial(address, () => {});
-  socket.write(upgradeRequest(address).replace("Host:", `Authorization: Bearer ${bearer}\r\nHost:`));
-  await once(socket, "data");
-  const hello = { type: "hello", version: 1, hostname: "elm", syncer: "felix", info: "", clientId: "old" } as const;
-  socket.write(maskedFrame(encodeMessage(hello)));
-  const reader = new FrameReader();
-  let message: ServerMessage | undefined;
-  for await (const chunk of socket) {
-    reader.push(chunk as Buffer, (_, frame) => void (message ??= decodeServerMessage(frame)));
-    if (message !== undefined) break;
-  }
-  assert.ok(message, "Typha closed the connection without an answer");
-  return message.type === "reject" ? message.reason : message.type;
 }
 
 async function status(bearer: string | undefined, url = `${first.admin}/api/v1/status`): Promise<number> {
@@ -190,20 +168,6 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
     const env = agentTlsEnv(certificates.client);
     const { code, err } = await runCli(args, "", { ...env, FELIX_TYPHATOKENFILE: tokenFile });
     assert.equal(code, 0, err);
-  });
-
-  test("only the agent pod of an older release may use protocol version 1", async () => {
-    const containers = [{ name: "agent", image: "agent", env: [{ name: "BULRUSH_SCOPED_AGENT", value: "true" }] }];
-    const spec = { nodeName: "elm", serviceAccountName: "bulrush-agent", containers };
-    await kube.admin.create({
-      apiVersion: "v1",
-      kind: "Pod",
-      metadata: { name: "new", namespace: "kube-system" },
-      spec,
-    });
-    assert.equal(await helloWithVersion1(await token("bulrush-agent", "bulrush-typha")), "welcome");
-    const current = await token("bulrush-agent", "bulrush-typha", true, "new");
-    assert.match(await helloWithVersion1(current), /its pod sets BULRUSH_SCOPED_AGENT/);
   });
 
   test("any replica verifies the flows of a node's finished pod, and none that the node invents", async (t) => {

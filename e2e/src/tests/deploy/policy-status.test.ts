@@ -349,9 +349,7 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
     const names = Array.from({ length: SIMULATED_NODES }, (_, i) => `node-${i}`);
     await Promise.all(names.map(addNode));
     for (const [i, name] of names.entries()) {
-      clients.push(
-        new LightClient({ ...shared, name, firstServer: i, syncer: "felix", random: testRandom, isCold: false }),
-      );
+      clients.push(new LightClient({ ...shared, name, firstServer: i, syncer: "felix", random: testRandom }));
       clients[i]?.start();
     }
     await waitFor("the simulated agents are in sync", () => clients.every(({ isInSync }) => isInSync), WAIT);

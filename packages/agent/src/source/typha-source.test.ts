@@ -48,7 +48,7 @@ async function run(
     const addresses = [{ address: "10.0.0.1", isOwned: false, releasedBy: "n" }];
     const names = { epoch: "e", connectionId: "c", serverName: "t", syncer: "felix" } as const;
     peer.send(
-      { type: "welcome", ...names, version: 2, scoped: true, resume: "snapshot", sequence: 1, pingIntervalMs: 60_000 },
+      { type: "welcome", ...names, version: hello.version, sequence: 1, pingIntervalMs: 60_000 },
       { type: "snapshot-end", sequence: 1, count: 0 },
       { type: "status", sequence: 1, status: "in-sync" },
       { type: "delta", fromSequence: 1, sequence: 2, kvs: [], seenAtMs, addresses },

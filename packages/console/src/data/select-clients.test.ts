@@ -13,7 +13,6 @@ function client(hostname: string, overrides: Partial<FleetClient> = {}): FleetCl
     clientId: hostname,
     peer: "10.0.0.1:1",
     connectedAt: "2026-01-01T00:00:00.000Z",
-    startedWith: "snapshot",
     inSnapshot: false,
     serverSequence: 10,
     sentSequence: 10,

@@ -1,6 +1,6 @@
 import type { CachesView, CacheView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
-import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
+import { formatCount, formatDuration } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";
 import { Pending } from "../components/pending.tsx";
 import { Stats } from "../components/stats.tsx";
@@ -20,7 +20,7 @@ export function StreamsPage(): JSX.Element {
 }
 
 function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
-  const { propagation, retained, kinds } = cache;
+  const { propagation, kinds } = cache;
   const numeric = ["Keys", "Invalid", "Last response"];
   return (
     <section>
@@ -40,11 +40,6 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
                 : `p90 ${formatDuration(propagation.p90Ms)}, p99 ${formatDuration(propagation.p99Ms)}, max ${formatDuration(propagation.maxMs)}`,
           },
           { name: "Flush window", value: formatDuration(cache.flushWindowMs) },
-          {
-            name: "Resume buffer",
-            value: formatBytes(retained.bytes),
-            note: `${formatCount(retained.breadcrumbs)} breadcrumbs from sequence ${formatCount(retained.oldestSequence)}`,
-          },
           {
             name: "Updates",
             value: formatCount(cache.updates),

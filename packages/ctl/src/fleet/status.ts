@@ -192,16 +192,11 @@ async function printClients(clients: FleetClientsView["clients"], out: Output): 
     client.typha,
     client.info,
     client.connectedAt,
-    client.inSnapshot ? "(snapshot in progress)" : (client.startedWith ?? "-"),
-    String(client.sentSequence),
+    client.inSnapshot ? "(snapshot in progress)" : String(client.sentSequence),
     ...(client.appliedSequence === null
       ? ["-", `${client.lagMs} ms`]
       : [String(client.appliedSequence), `${client.unappliedMs} ms`]),
   ]);
   await out.write("\n");
-  await printRows(
-    out,
-    ["NODE", "SYNCER", "TYPHA", "PROGRAM", "CONNECTED", "INITIAL SYNC", "SENT", "APPLIED", "LAG"],
-    rows,
-  );
+  await printRows(out, ["NODE", "SYNCER", "TYPHA", "PROGRAM", "CONNECTED", "SENT", "APPLIED", "LAG"], rows);
 }

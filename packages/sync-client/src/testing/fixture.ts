@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { KV, ServerMessage, Welcome } from "@bulrush/proto";
+import { type KV, PROTOCOL_VERSION, type ServerMessage, type Welcome } from "@bulrush/proto";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { createSyncClient } from "../client.ts";
 import type { RestoredState, SyncClient, SyncClientOptions } from "../options.ts";
@@ -58,13 +58,13 @@ export async function acceptReconnect(fixture: Fixture, server: ScriptedServer):
 export function welcome(overrides: Partial<Welcome> = {}): Welcome {
   return {
     type: "welcome",
-    version: 1,
+    version: PROTOCOL_VERSION,
     epoch: "e1",
     syncer: "felix",
-    resume: "snapshot",
     sequence: 10,
     connectionId: "k",
     serverName: "typha-1",
+    pingIntervalMs: 100,
     ...overrides,
   };
 }

@@ -135,7 +135,6 @@ function clientView(
     clientId: hello.clientId,
     peer: session.transport.peer,
     connectedAt: new Date(session.connectedAtMs).toISOString(),
-    startedWith: progress.startedWith ?? null,
     inSnapshot: progress.inSnapshot,
     serverSequence: cache.head.sequence,
     sentSequence: progress.sentSequence,
@@ -161,7 +160,7 @@ function clientView(
 
 function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView {
   const { cache } = pipeline;
-  const { head, history, counters } = cache;
+  const { head, counters } = cache;
   return {
     syncer: cache.syncer,
     epoch: cache.epoch,
@@ -171,7 +170,6 @@ function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView 
     changedAt: new Date(head.timestampMs).toISOString(),
     upstreamAgeMs: Math.round(pipeline.upstreamAgeMs()),
     flushWindowMs: pipeline.flushWindowMs,
-    retained: { breadcrumbs: history.count, oldestSequence: history.oldestSequence, bytes: history.bytes },
     updates: counters.updates,
     skipped: counters.skipped,
     snapshotsGenerated: counters.snapshots.generated,

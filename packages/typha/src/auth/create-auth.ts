@@ -33,7 +33,7 @@ export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInClu
     /** Sends a request to the API server, over the transport that `close` closes. */
     fetch: fetch as KubeFetch,
     identifyNode:
-      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, fetch, agentUser, header),
+      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agentUser, header),
     reviewer,
     authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, reviewer, clock, namespace }) : undefined,
     start(stopping: AbortSignal): void {

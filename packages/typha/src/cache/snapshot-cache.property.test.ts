@@ -30,7 +30,6 @@ const publishInput = fc.record({
 });
 const settings = fc.record({
   maxBatch: fc.constantFrom(1, 2, 100),
-  retainBytes: fc.constantFrom(0, 10_000, 1e9),
   reuseBytes: fc.constantFrom(0, 5000, 1e9),
   chunkBytes: fc.constantFrom(1, 300, 1e9),
 });
@@ -59,7 +58,7 @@ function decodeKVs(frames: readonly Buffer[]): KV[] {
   return frames.map((frame) => decodeServerMessage(frame)).flatMap((message) => ("kvs" in message ? message.kvs : []));
 }
 
-test("the snapshot of every retained breadcrumb equals a replay of the updates up to it", () => {
+test("the snapshot of every breadcrumb equals a replay of the updates up to it", () => {
   fc.assert(
     fc.property(settings, fc.array(publishInput), (options, inputs) => {
       const cache = createCache(options);
@@ -77,11 +76,9 @@ test("the snapshot of every retained breadcrumb equals a replay of the updates u
         }
       }
 
-      // Also check the update batches that the cache has evicted from its history. A slow client may still read them.
       let applied = 0;
       for (let crumb: Breadcrumb | undefined = start.next; crumb !== undefined; crumb = crumb.next) {
         const { sequence, snapshot, deltas, frame } = crumb;
-        assert.equal(cache.at(sequence), sequence >= cache.history.oldestSequence ? crumb : undefined);
         const kvs = changes.slice(applied, applied + deltas.length);
         const delta = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: 0 };
         assert.deepEqual(decodeServerMessage(frame), delta);
@@ -93,7 +90,6 @@ test("the snapshot of every retained breadcrumb equals a replay of the updates u
         for (const path of PATHS) assert.equal(snapshot.get(path)?.value, expected.get(path));
       }
       assert.equal(applied, changes.length);
-      assert.ok(cache.history.bytes <= options.retainBytes);
     }),
     { numRuns },
   );

@@ -130,17 +130,43 @@ test("requests that wait together share one encoding while the head moves", asyn
   assert.partialDeepStrictEqual(cache.counters.snapshots, { generated: 1, reused: 49 });
 });
 
-test("retains history from the first in-sync on, counting the uncompressed size of replaced values", () => {
-  const cache = createCache({ retainBytes: 1_050_000, encodeFrame: encodeSharedFrame });
-  publish(cache, manyKeys(300, "1"));
-  assert.deepEqual(cache.history, { count: 1, oldestSequence: 3, bytes: 0 });
-  for (let i = 0; i < 30; i++) publish(cache, { large: `${"x".repeat(100_000)}${i}` });
-  assert.equal(cache.history.count, 11, "The head, and ten breadcrumbs with an old value each");
+test("the backlog of a slow client counts the uncompressed size of replaced values", () => {
+  const cache = createCache({ encodeFrame: encodeSharedFrame });
+  publish(cache, { large: "x".repeat(100_000) });
+  const { offsetBytes } = cache.head;
+  for (let i = 0; i < 10; i++) publish(cache, { large: `${"x".repeat(100_000)}${i}` });
+  assert.equal(Math.floor((cache.head.offsetBytes - offsetBytes) / 100_000), 10);
 });
 
-test("the heap grows by no more than the retention budget under sustained updates", async () => {
-  const retainBytes = 8_000_000;
-  const cache = createCache({ retainBytes, encodeFrame: encodeSharedFrame });
+test("keeps the times of the last 4,096 breadcrumbs, and takes no latency sample from the initial sync", () => {
+  const cache = createCache({});
+  const { times } = cache;
+  const change = (n: number, status: "resync" | "in-sync"): void =>
+    void cache.publish({ updates: [settingUpdate(`x=${n}@${n}`)], status, nowMs: 10 * n + 5, seenAtMs: 10 * n });
+  change(1, "resync");
+  change(2, "in-sync");
+  assert.deepEqual(
+    [0, 1, 2, 3].map((n) => times.seenAtMs(n)),
+    [undefined, undefined, 20, undefined],
+  );
+  assert.deepEqual(
+    [1, 2, 3].map((n) => times.publishedAtMs(n)),
+    [15, 25, undefined],
+  );
+  for (let n = 3; n <= 5000; n++) change(n, "in-sync");
+  cache.publish({ updates: [], status: "resync", nowMs: 60_000 });
+  assert.deepEqual(
+    [905, 906, 5000, 5001].map((n) => times.seenAtMs(n)),
+    [undefined, 9060, 50_000, undefined],
+  );
+  assert.deepEqual(
+    [1, 906, 5001, 5002].map((n) => times.publishedAtMs(n)),
+    [9065, 9065, 60_000, undefined],
+  );
+});
+
+test("the heap does not grow under sustained updates that no client has yet to read", async () => {
+  const cache = createCache({ encodeFrame: encodeSharedFrame });
   const update = (round: number): void => {
     publish(cache, manyKeys(1000, { nets: [`10.0.${round}.0/24`], labels: new Map([["round", `r-${round}`]]) }));
   };
@@ -154,6 +180,5 @@ test("the heap grows by no more than the retention budget under sustained update
   const before = await liveBytes();
   for (let round = 1; round <= 30; round++) update(round);
   const growth = (await liveBytes()) - before;
-  assert.ok(growth < retainBytes, `The heap grew by ${growth} bytes`);
-  assert.ok(cache.history.bytes > 0.9 * retainBytes);
+  assert.ok(growth < cache.head.offsetBytes / 10, `The heap grew by ${growth} bytes`);
 });

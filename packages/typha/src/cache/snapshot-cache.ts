@@ -1,6 +1,7 @@
 import type { SyncStatus, Update } from "@bulrush/model";
 import { ProtoError, type SyncerType } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
+import { ChangeTimes } from "./change-times.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Snapshot } from "./snapshot.ts";
 import {
@@ -19,8 +20,6 @@ export interface SnapshotCacheOptions extends SnapshotEncoderOptions {
   readonly nowMs: number;
   /** Maximum number of deltas per breadcrumb. Default 100. */
   readonly maxBatch?: number;
-  /** Memory budget of the breadcrumbs that are retained for resuming clients. Default 64 MiB. */
-  readonly retainBytes?: number;
   /**
    * Reports an update that was dropped because clients could not decode it. The key keeps its previous state. This
    * indicates a bug, because conversion replaces such values with their fail-closed form.
@@ -57,28 +56,25 @@ const MAX_BATCH_BYTES = 4 * 1024 * 1024;
  * supplies the current time and the functions that encode frames and yield to the event loop.
  *
  * ```
- *             oldest                                head <-- publish()
+ *          slowest client                           head <-- publish()
  *          +-----------+  next  +-----------+  next  +-----------+
  *          | deltas    | -----> | deltas    | -----> | deltas    |    one shared frame each
  *          | snapshot  |        | snapshot  |        | snapshot  |    encoded on demand
  *          +-----+-----+        +-----+-----+        +-----+-----+
  *                +------------ shared trie nodes ----------+
  * ```
- * The cache does not track clients. A breadcrumb is garbage collected once it is evicted and all clients have passed
- * it.
- *
- * Invariant: `#retained` contains exactly the breadcrumbs from `#oldest` to `#head`.
+ * The cache does not track clients. A breadcrumb is garbage collected once all clients have passed it, unless it
+ * follows the snapshot that is reused for new clients.
  */
 export class SnapshotCache {
   readonly syncer: SyncerType;
   readonly epoch: string;
   /** Running totals for metrics. Only the cache modifies them. */
   readonly counters: { updates: number; skipped: number; readonly snapshots: Readonly<SnapshotCounters> };
+  readonly times: ChangeTimes = new ChangeTimes();
   readonly #options: SnapshotCacheOptions;
   readonly #encoder: SnapshotEncoder;
   readonly #listeners = new Set<(head: Breadcrumb) => void>();
-  readonly #retained = new Map<number, Breadcrumb>();
-  #oldest: Breadcrumb;
   #head: Omit<Breadcrumb, "next"> & { next: Breadcrumb | undefined };
   #wasInSync = false;
 
@@ -99,8 +95,6 @@ export class SnapshotCache {
       seenAtMs: options.nowMs,
       offsetBytes: 0,
     };
-    this.#oldest = this.#head;
-    this.#retained.set(0, this.#head);
   }
 
   /** The newest breadcrumb. */
@@ -111,22 +105,6 @@ export class SnapshotCache {
   /** Whether the stream has been in sync at least once. */
   get wasInSync(): boolean {
     return this.#wasInSync;
-  }
-
-  /**
-   * Statistics of the recent update batches (breadcrumbs) that are kept so that reconnecting clients can catch up.
-   * `bytes` estimates the memory that the batches use in addition to the current snapshot.
-   */
-  get history(): { readonly count: number; readonly oldestSequence: number; readonly bytes: number } {
-    const { sequence, offsetBytes } = this.#oldest;
-    return { count: this.#retained.size, oldestSequence: sequence, bytes: this.#head.offsetBytes - offsetBytes };
-  }
-
-  /**
-   * Returns the breadcrumb with this sequence number, or undefined if it is not retained. The head is always retained.
-   */
-  at(sequence: number): Breadcrumb | undefined {
-    return this.#retained.get(sequence);
   }
 
   /**
@@ -196,17 +174,10 @@ export class SnapshotCache {
   }
 
   #append(crumb: Breadcrumb): void {
-    // Keep no update history until the cache has been in sync once. During the initial sync, the history would only
-    // fill its memory budget with incomplete snapshots.
-    const budgetBytes = this.#wasInSync ? (this.#options.retainBytes ?? 64 * 1024 * 1024) : 0;
     this.#head.next = crumb;
     this.#head = crumb;
     this.#wasInSync ||= crumb.status === "in-sync";
-    this.#retained.set(crumb.sequence, crumb);
-    while (this.#oldest.next !== undefined && crumb.offsetBytes - this.#oldest.offsetBytes > budgetBytes) {
-      this.#retained.delete(this.#oldest.sequence);
-      this.#oldest = this.#oldest.next;
-    }
+    this.times.add(crumb, !this.#wasInSync);
     this.#encoder.expire();
   }
 }

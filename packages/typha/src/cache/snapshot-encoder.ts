@@ -4,7 +4,7 @@ import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
 import { entriesOf, split, type TrieNode } from "./trie.ts";
 
-export const DEFAULT_REUSE_BYTES: number = 2 * 1024 * 1024;
+const DEFAULT_REUSE_BYTES = 2 * 1024 * 1024;
 
 export interface SnapshotEncoderOptions {
   readonly encodeFrame: FrameEncoder;

@@ -127,18 +127,6 @@ const ROWS: readonly Row[] = [
     "NoClientCert",
   ],
   ["SnapshotCacheMaxBatchSize", COUNT, 100],
-  [
-    "ResumeMaxBytes",
-    {
-      valid: [
-        ["0", 0],
-        ["1048576", 1_048_576],
-      ],
-      invalid: ["-1", "64MiB"],
-      none: 0,
-    },
-    8_388_608,
-  ],
   ["ServerMaxMessageSize", COUNT, 100],
   ["ServerMaxFallBehindSecs", SECONDS, 300],
   ["ServerNewClientFallBehindGracePeriod", SECONDS, 300],

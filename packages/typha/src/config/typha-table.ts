@@ -47,11 +47,6 @@ export const TYPHA_TABLE = {
     default: 100,
     doc: "Maximum number of KVs per breadcrumb, up to `ServerMaxMessageSize`.",
   },
-  ResumeMaxBytes: {
-    type: int({ min: 0 }),
-    default: 8 * 1024 * 1024,
-    doc: "Size of the resume buffer per syncer type, in bytes. It retains recent changes for reconnecting clients of a full stream.",
-  },
   ServerMaxMessageSize: {
     type: int({ min: 1 }),
     default: 100,

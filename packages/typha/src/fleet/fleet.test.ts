@@ -171,9 +171,6 @@ test("a flow query counts each node of every replica once, and states what is mi
   for (const { port } of [own, own, other]) await startAgent(t, port, "a", { queryFlows });
   await startAgent(t, other.port, "b", { queryFlows });
   await startAgent(t, other.port, "broken", { queryFlows: () => Promise.reject(new Error("Disk error")) });
-  const old = dial(own.port, clientTls("client-cn"), { ...testHello("old"), version: 1 });
-  await old.next("welcome");
-  old.send({ type: "flow-report" });
 
   const { nodes, flows, gaps } = await own.flows();
   assert.deepEqual([nodes, flows.length], [2, 500]);
@@ -182,8 +179,7 @@ test("a flow query counts each node of every replica once, and states what is mi
     .map(({ node, message }) => `${node}: ${message}`)
     .sort()
     .join("\n");
-  assert.match(text, /^: Cannot read Typha .*\nabsent: .*not connected.*\nbroken: Disk error\nold: .*older release.*$/);
-  assert.ok(!old.messages.some(({ type }) => type === "flow-request" || type === "goodbye"));
+  assert.match(text, /^: Cannot read Typha .*\nabsent: .*not connected.*\nbroken: Disk error$/);
   assert.deepEqual(
     new Set((await own.flows({ node: "b" })).flows.map(({ node, count }) => `${node} ${count}`)),
     new Set(["b 1"]),

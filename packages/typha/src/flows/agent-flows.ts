@@ -87,7 +87,6 @@ export class AgentFlows {
   async #readAgent(session: ClientSession | undefined, query: string, sink: RecordSink, signal: AbortSignal) {
     const { clock, names, nextTurn } = this.#options;
     if (session === undefined) throw new Error("the agent has disconnected");
-    if (session.hello?.version === 1) throw new Error("the agent is of an older release; upgrade it");
     const reporter = reporterOf(session);
     const earliestMs = Math.floor(clock.nowMs()) - MAX_HISTORY_MS;
     const checked: RecordSink = {

@@ -55,18 +55,6 @@ export function createPipelineMetrics(
     help: "Updates whose value could not be encoded for clients",
     labels,
   });
-  metrics.gaugeFamilyFrom(
-    {
-      name: "bulrush_typha_retained_breadcrumbs",
-      help: "Breadcrumbs in the resume buffer for reconnecting clients",
-      labels,
-    },
-    perCache(({ history }) => history.count),
-  );
-  metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_retained_bytes", help: "Estimated memory of the resume buffer in bytes", labels },
-    perCache(({ history }) => history.bytes),
-  );
   return (syncer) => {
     invalid.with({ syncer }).inc(0);
     const sizes = batch.with({ syncer });

@@ -7,7 +7,6 @@ import type { Logger } from "@bulrush/service";
 import { AddressHistory } from "@bulrush/verdict/history";
 import { encodeSharedFrame } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
-import { DEFAULT_REUSE_BYTES } from "../cache/snapshot-encoder.ts";
 import { FeaturesInUse } from "./features-in-use.ts";
 import { ScopedStreams } from "../scope/scoped-streams.ts";
 import type { ServedStream } from "../server/sync-server.ts";
@@ -31,10 +30,6 @@ export interface PipelineOptions {
   readonly maxMessageKVs: number;
   /** Time for which sustained pod churn is batched. Must be positive. */
   readonly churnIntervalMs: number;
-  /**
-   * Memory budget for the recent breadcrumbs that are kept so that reconnecting clients can resume without a snapshot.
-   */
-  readonly retainBytes: number;
 }
 
 /**
@@ -84,9 +79,6 @@ export class Pipeline {
       yieldToEventLoop,
       nowMs: clock.nowMs(),
       maxBatch,
-      retainBytes: options.retainBytes,
-      // A reusable snapshot keeps every later change in memory, so it must respect the same limit.
-      reuseBytes: Math.min(DEFAULT_REUSE_BYTES, options.retainBytes),
       onUnsendable: (path, reason) => {
         metrics.onInvalid();
         logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });

@@ -93,8 +93,8 @@ function start(
     return settle();
   };
   const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<NodeTransport> => {
-    const checkOlderAgent = async () => (name === "old" ? undefined : "its pod is upgraded");
-    const node = Object.assign(new NodeTransport(name), { node: name, checkOlderAgent });
+    // The client "tool" has no node identity, as with a Typha that does not require it.
+    const node = Object.assign(new NodeTransport(name), { node: name === "tool" ? undefined : name });
     server.accept(node);
     node.send({ ...testHello(name), ...hello });
     await settle();
@@ -272,15 +272,15 @@ test("sends every peer once the datastore routes by workload address", async () 
   assert.equal(d.peers.length, 4);
 });
 
-test("refuses the full stream to an authenticated node, unless its pod is from a release without scopes", async () => {
+test("refuses the full stream to an authenticated node, whatever its protocol version", async () => {
   const typha = start(CLUSTER.map(set));
   assert.match(
     (await typha.connect("a", {})).takeReceived().join(),
     /^reject identity: Node a may read only its own scope/,
   );
-  assert.equal((await typha.connect("old", { version: 1 })).held("WorkloadEndpoint").size, 4);
-  for (const hello of [{ version: 1 }, { version: 1, scope: SCOPE }])
-    assert.match((await typha.connect("a", hello)).takeReceived().join(), /^reject identity: .*its pod is upgraded/);
+  assert.equal((await typha.connect("tool", {})).held("WorkloadEndpoint").size, 4);
+  for (const version of [1, 2, 9999])
+    assert.match((await typha.connect("a", { version })).takeReceived().join(), /^reject /);
 });
 
 test("refuses a node that opens its scope too often, and no other node", async () => {
@@ -389,7 +389,7 @@ test("slow, stalled and reconnecting nodes get deltas in order, and reach the cu
 test("limits the KVs per delta, and advances a node's position only with the last part of a change", async () => {
   const peers = Array.from({ length: 8 }, (_, i) => pod(`p${i}`, "c", `app${i}`, `10.0.4.${i}`));
   const { connect, publish } = start([...CLUSTER, ...peers].map(set), {}, 3);
-  const [scoped, full] = [await connect("a"), await connect("old", { version: 1 })];
+  const [scoped, full] = [await connect("a"), await connect("tool", {})];
   const deltasOf = ({ messages }: NodeTransport) =>
     messages.filter((each) => each.type === "delta").filter(({ kvs }) => kvs.length > 0);
   await publish(set(admit("db", "has(app)")));

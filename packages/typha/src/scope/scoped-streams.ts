@@ -143,7 +143,7 @@ export class ScopedStreams {
       ...broadcastFrames({ fromSequence: sequence, sequence, seenAtMs }, [], missed),
       encodeSharedFrame({ type: "status", sequence, status }),
     ]);
-    return { resume: "snapshot", sequence, frames, cursor };
+    return { sequence, frames, cursor };
   }
 
   #connect(node: string): Client {

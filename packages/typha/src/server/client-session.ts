@@ -347,11 +347,6 @@ export class ClientSession {
   async #open(hello: Hello, cache: SnapshotCache): Promise<void> {
     this.#state = { type: "opening" };
     try {
-      if (hello.version === 1 && hello.syncer === "felix" && this.transport.checkOlderAgent !== undefined) {
-        const problem = await this.transport.checkOlderAgent();
-        if (problem !== undefined)
-          return this.reject("identity", `This node may not use protocol version 1: ${problem}`);
-      }
       const opening = await this.#context.open(hello, cache, () => this.state !== "opening");
       if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
       this.#state = { type: "streaming" };
@@ -387,6 +382,7 @@ export class ClientSession {
     const reason = messageOf(error).slice(0, 500);
     const tooBig = hasCode(error, "PROTO_TOO_BIG");
     if (this.state === "streaming") this.goodbye(tooBig ? "message-too-big" : "bad-message", reason);
+    else if (hasCode(error, "PROTO_UNSUPPORTED_VERSION")) this.reject("unsupported-version", reason);
     else if (error instanceof ProtoError && error.data["field"] === "hello.syncer")
       this.reject("unknown-syncer", reason);
     else this.reject(tooBig ? "message-too-big" : "bad-message", reason);

@@ -6,7 +6,6 @@ import {
   type ProtectionReport,
   type ScopeRequest,
   type SyncerType,
-  type Welcome,
 } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { LagMonitor } from "./lag-monitor.ts";
@@ -56,8 +55,6 @@ export interface StreamProgress {
   /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
-  /** How the stream started (deltas or snapshot). Undefined before the welcome and after `stop()`. */
-  readonly startedWith: Welcome["resume"] | undefined;
   readonly inSnapshot: boolean;
 }
 
@@ -65,13 +62,11 @@ type State = { readonly type: "opening" | "stopped" } | SendingSnapshot | Sendin
 
 interface SendingSnapshot {
   readonly type: "snapshot";
-  readonly resume: Welcome["resume"];
   readonly cursor: Cursor;
 }
 
 interface SendingDeltas {
   readonly type: "deltas";
-  readonly resume: Welcome["resume"];
   readonly cursor: Cursor;
   readonly sinceMs: number;
   /** A ping stays `due` while the socket is busy; the pong timeout starts only when it is `sent`. */
@@ -132,7 +127,7 @@ export class ClientStream {
   }
 
   /** Sends the `welcome` message to the client and starts streaming updates. Call once. */
-  begin({ resume, sequence, frames, cursor }: Opening, connectionId: string, version: number): void {
+  begin({ sequence, frames, cursor }: Opening, connectionId: string, version: number): void {
     const { epoch, syncer } = this.#cache;
     const { serverName, pingIntervalMs } = this.#context.settings;
     const staleSinceMs = this.#context.staleSinceMs(syncer);
@@ -141,18 +136,15 @@ export class ClientStream {
       version,
       epoch,
       syncer,
-      resume,
       sequence,
       connectionId,
       serverName,
       pingIntervalMs,
-      acceptsReports: true,
-      ...(cursor.setScope && { scoped: true }),
       ...(staleSinceMs !== undefined && { staleSinceMs }),
     });
     cursor.start([welcome, ...frames]);
-    this.#state = { type: "snapshot", resume, cursor };
-    this.#metrics.started(resume);
+    this.#state = { type: "snapshot", cursor };
+    this.#metrics.started.inc();
     this.pump();
   }
 
@@ -204,9 +196,9 @@ export class ClientStream {
     const previous = this.#lastAck?.sequence ?? ack.sequence;
     this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
     const covered = this.#cursor?.onAck(ack.sequence, ack.isClean) ?? 0;
-    const crumb = covered > previous ? this.#cache.at(covered) : undefined;
-    if (crumb !== undefined && crumb.deltas.length > 0) {
-      const latencyMs = Math.max(0, this.#context.clock.nowMs() - crumb.seenAtMs);
+    const seenAtMs = covered > previous ? this.#cache.times.seenAtMs(covered) : undefined;
+    if (seenAtMs !== undefined) {
+      const latencyMs = Math.max(0, this.#context.clock.nowMs() - seenAtMs);
       this.#metrics.propagationSeconds.observe(latencyMs / 1000);
       this.#context.propagation(this.#cache.syncer).add(latencyMs);
     }
@@ -243,7 +235,6 @@ export class ClientStream {
       protection: this.#lastAck?.protection,
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
-      startedWith: "resume" in state ? state.resume : undefined,
       inSnapshot: state.type === "opening" || state.type === "snapshot",
     };
   }
@@ -271,10 +262,10 @@ export class ClientStream {
     if ("cursor" in state && this.#hasPendingFrames(state)) defer(() => this.pump());
   };
 
-  #startDeltas({ resume, cursor }: SendingSnapshot): void {
+  #startDeltas({ cursor }: SendingSnapshot): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (resume === "snapshot") this.#metrics.snapshotSendSeconds.observe((nowMs - this.#createdAtMs) / 1000);
-    this.#state = { type: "deltas", resume, cursor, sinceMs: nowMs, ping: this.#pingAfter(nowMs) };
+    this.#metrics.snapshotSendSeconds.observe((nowMs - this.#createdAtMs) / 1000);
+    this.#state = { type: "deltas", cursor, sinceMs: nowMs, ping: this.#pingAfter(nowMs) };
   }
 
   #hasPendingFrames(state: SendingSnapshot | SendingDeltas): boolean {

@@ -16,17 +16,17 @@ const SETTLE_TURNS = 100;
 
 /**
  * One step of a generated test. `publish` increments the key `version` and sets the sync status. `connect` adds a
- * client that is new, sends its last sequence number, has restored state, or comes from another server.
+ * client that is new, returns to this server, has restored state, or comes from another server.
  * `behind` is the number of publishes that the client has missed.
  */
 type Step =
   | { readonly publish: SyncStatus }
-  | { readonly connect: "new" | "sequence" | "restored" | "other-epoch"; readonly behind: number }
+  | { readonly connect: "new" | "same-epoch" | "restored" | "other-epoch"; readonly behind: number }
   | { readonly turns: number };
 
 const STEP: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ publish: fc.constantFrom("in-sync", "resync") }),
-  fc.record({ connect: fc.constantFrom("new", "sequence", "restored", "other-epoch"), behind: fc.nat(4) }),
+  fc.record({ connect: fc.constantFrom("new", "same-epoch", "restored", "other-epoch"), behind: fc.nat(4) }),
   fc.record({ turns: fc.nat(12) }),
 );
 
@@ -45,9 +45,9 @@ async function run(steps: readonly Step[]): Promise<void> {
       const clientVersion = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
       const hello: Partial<Hello> = {
         new: {},
-        sequence: { resume: { epoch: cache.epoch, sequence: clientVersion } },
+        "same-epoch": { epoch: cache.epoch },
         restored: { revision: 0 },
-        "other-epoch": { resume: { epoch: "other", sequence: clientVersion } },
+        "other-epoch": { epoch: "other" },
       }[step.connect];
       const name = `client-${clients.length}`;
       const transport = new FakeTransport(name);
@@ -82,10 +82,10 @@ const NEW: Step = { connect: "new", behind: 0 };
 
 const CASES: Readonly<Record<string, readonly Step[]>> = {
   "a cached snapshot": [NEW, SETTLE, IN_SYNC, SETTLE, NEW],
-  "a resume by sequence": [IN_SYNC, SETTLE, { connect: "sequence", behind: 1 }],
+  "a reconnect": [NEW, SETTLE, IN_SYNC, SETTLE, { connect: "same-epoch", behind: 1 }],
   "a client with restored state": [NEW, SETTLE, IN_SYNC, { connect: "restored", behind: 1 }],
   "replayed status changes": [RESYNC, NEW, SETTLE, IN_SYNC, RESYNC, IN_SYNC, SETTLE, NEW],
-  "a burst of changes": [IN_SYNC, IN_SYNC, IN_SYNC, { connect: "sequence", behind: 3 }],
+  "a burst of changes": [IN_SYNC, IN_SYNC, IN_SYNC, { connect: "same-epoch", behind: 3 }],
   "a move from another server": [NEW, SETTLE, IN_SYNC, { connect: "other-epoch", behind: 0 }],
 };
 

@@ -15,16 +15,13 @@ test("openFullStream() never sends an outdated snapshot to a client from another
     encodeFrame: encodeText,
     yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
   });
-  const open = async (clientState: Partial<Hello>): Promise<readonly [resume: string, sequence: number]> => {
-    const { resume, sequence } = await openFullStream({ ...testHello("a"), ...clientState } as Hello, cache);
-    return [resume, sequence];
-  };
+  const open = async (clientState: Partial<Hello>): Promise<number> =>
+    (await openFullStream({ ...testHello("a"), ...clientState }, cache)).sequence;
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 0 });
-  assert.deepEqual(await open({}), ["snapshot", 1]);
+  assert.equal(await open({}), 1);
   // The cached snapshot predates setting "y". A client that already has "y" must not receive that snapshot, because it
   // would delete and then recreate the setting.
   cache.publish({ updates: [settingUpdate("y=1@2")], nowMs: 0 });
-  assert.deepEqual(await open({}), ["snapshot", 1], "a client without state receives the cached snapshot");
-  const resume = { epoch: "of another server", sequence: 7 };
-  assert.deepEqual(await open({ resume, revision: 2 }), ["snapshot", 2]);
+  assert.equal(await open({}), 1, "a client without state receives the cached snapshot");
+  assert.equal(await open({ epoch: "of another server", revision: 2 }), 2);
 });

@@ -1,4 +1,4 @@
-import { SYNCER_TYPES, type SyncerType, type Welcome } from "@bulrush/proto";
+import { SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import type { Counter, Gauge, Metrics, Observer } from "@bulrush/service";
 
 /** Metrics of the client streams of one syncer type. */
@@ -12,8 +12,7 @@ export interface StreamMetrics {
   readonly kvsPerMessage: Observer;
   readonly fanOutSeconds: Observer;
   readonly propagationSeconds: Observer;
-  /** Counts a new stream by how it started: with deltas or a snapshot. */
-  started(resume: Welcome["resume"]): void;
+  readonly started: Counter;
 }
 
 export interface ServerMetrics {
@@ -75,8 +74,8 @@ export function createServerMetrics(metrics: Metrics): ServerMetrics {
   });
   const started = metrics.counterFamily({
     name: "bulrush_typha_streams_started",
-    help: "Streams started, by initial sync method (deltas or snapshot)",
-    labels: ["syncer", "resume"] as const,
+    help: "Streams started",
+    labels,
   });
   const streams = new Map(
     SYNCER_TYPES.map((syncer): [SyncerType, StreamMetrics] => [
@@ -91,7 +90,7 @@ export function createServerMetrics(metrics: Metrics): ServerMetrics {
         kvsPerMessage: kvs.with({ syncer }),
         fanOutSeconds: fanOut.with({ syncer }),
         propagationSeconds: propagation.with({ syncer }),
-        started: (resume) => started.with({ syncer, resume }).inc(),
+        started: started.with({ syncer }),
       },
     ]),
   );

@@ -51,7 +51,7 @@ export class StreamCursor implements Cursor {
   #crumb: Breadcrumb;
   #sentStatus: SyncStatus | undefined;
 
-  /** @param crumb The breadcrumb of the client's snapshot or resume position. */
+  /** @param crumb The breadcrumb of the client's snapshot. */
   constructor(cache: SnapshotCache, crumb: Breadcrumb) {
     this.#cache = cache;
     this.#crumb = crumb;
@@ -91,9 +91,8 @@ export class StreamCursor implements Cursor {
     return acked;
   }
 
-  /** If the next change has left the resume buffer, the oldest retained change gives a lower bound. */
   unappliedSinceMs(acked: number): number | undefined {
-    return this.#cache.at(Math.max(acked + 1, this.#cache.history.oldestSequence))?.timestampMs;
+    return this.#cache.times.publishedAtMs(acked + 1);
   }
 
   read(): Buffer[] {

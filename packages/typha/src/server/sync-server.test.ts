@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { encodeMessage, frameMessage, type Hello } from "@bulrush/proto";
+import { encodeMessage, frameMessage, type Hello, PROTOCOL_VERSION } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
@@ -44,7 +44,6 @@ class Fixture {
       encodeFrame: frameMessage,
       yieldToEventLoop: settle,
       reuseBytes: 0,
-      retainBytes: 5000,
     });
     this.server = this.#serve({});
   }
@@ -183,16 +182,15 @@ function parseSettings(args: readonly string[]): Partial<SyncServerSettings> {
 
 function helloOf(name: string, args: readonly string[]): Hello {
   const entries = new Map(args.map((arg): [string, string] => [arg.split("=")[0] ?? "", arg.split("=")[1] ?? ""]));
-  const [epoch, sequence] = (entries.get("resume") ?? "").split("/");
   return {
     type: "hello",
-    version: Number(entries.get("version") ?? 1),
+    version: Number(entries.get("version") ?? PROTOCOL_VERSION),
     hostname: entries.get("hostname") ?? name,
     syncer: (entries.get("syncer") ?? "felix") as Hello["syncer"],
     info: "test",
     clientId: entries.get("id") ?? name,
-    ...(epoch && { resume: { epoch, sequence: Number(sequence) } }),
-    ...(entries.has("holds") && { digests: "opaque" }),
+    ...(entries.has("epoch") && { epoch: entries.get("epoch") ?? "" }),
+    ...(entries.has("scoped") && { scope: { allPeers: false, namespaces: [] } }),
     ...(entries.has("revision") && { revision: Number(entries.get("revision")) }),
   };
 }
@@ -201,6 +199,8 @@ const HELLO = encodeMessage(helloOf("x", []));
 const RAW: Readonly<Record<string, [bytes: Uint8Array, binary?: boolean]>> = {
   nothing: [Buffer.alloc(0)],
   truncated: [HELLO.subarray(0, HELLO.length - 3)],
+  // The hello [1, 2, "x", "felix", "", "c", ["e", 1]], whose last field has another type in the current version.
+  "other-version": [Buffer.from("00970102a178a566656c6978a0a16392a16501", "hex")],
   garbage: [Buffer.from("ffffffffff", "hex")],
   text: [Buffer.from("hello"), false],
   "server-message": [encodeMessage({ type: "status", sequence: 1, status: "in-sync" })],

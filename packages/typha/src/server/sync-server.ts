@@ -170,9 +170,9 @@ export class SyncServer {
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
       open: (hello, cache, isAbandoned) => {
-        const { addressesSinceMs, hostname, scope, syncer, version } = hello;
+        const { addressesSinceMs, hostname, scope, syncer } = hello;
         const scopes = this.#streams.get(syncer)?.scopes;
-        if (scopes === undefined || scope === undefined || version === 1) return openFullStream(hello, cache);
+        if (scopes === undefined || scope === undefined) return openFullStream(hello, cache);
         return scopes.open(hostname.split("/", 1)[0] ?? "", scope, isAbandoned, addressesSinceMs);
       },
       retryHints: (code) => this.#retryHints(code),
@@ -296,6 +296,9 @@ export class SyncServer {
 
   #admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined {
     if (this.#drain !== undefined) return { code: "shutting-down", reason: "The server is shutting down" };
+    const hasScopes = this.#streams.get(hello.syncer)?.scopes !== undefined;
+    if (hello.scope !== undefined && !hasScopes)
+      return { code: "bad-hello", reason: `The ${hello.syncer} stream has no scopes` };
     const { hostname } = hello;
     const { node } = session.transport;
     const owner = ownerOf(session.transport);
@@ -307,7 +310,7 @@ export class SyncServer {
           code: "identity",
           reason: `The client's hostname must be ${node}, the node that its token is bound to`,
         };
-      if (hello.version > 1 && hello.scope === undefined && this.#streams.get(hello.syncer)?.scopes !== undefined)
+      if (hello.scope === undefined && hasScopes)
         return { code: "identity", reason: `Node ${node} may read only its own scope of the ${hello.syncer} stream` };
       if (this.#slots.countOf(owner) >= MAX_STREAMS_PER_NODE)
         return { code: "too-many-connections", reason: `Node ${node} already has ${MAX_STREAMS_PER_NODE} connections` };

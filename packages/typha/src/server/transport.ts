@@ -26,8 +26,6 @@ export interface Transport {
   readonly peer: string;
   /** The client's authenticated node name, or undefined if node identity verification is disabled. */
   readonly node?: string | undefined;
-  /** Present with `node`. Returns a reason unless the client's pod is from a release without scopes. Never rejects. */
-  readonly checkOlderAgent?: (() => Promise<string | undefined>) | undefined;
   /** The client's certificate, or undefined without TLS. */
   readonly certificate?: CertificateExpiry | undefined;
   start(handlers: TransportHandlers): void;

@@ -30,7 +30,7 @@ class SyncSocket extends WebSocket {
   }
 }
 
-type Client = Pick<Transport, "peer" | "node" | "checkOlderAgent" | "certificate">;
+type Client = Pick<Transport, "peer" | "node" | "certificate">;
 type UpgradeResult = { readonly transport: Transport } | { readonly problem: string };
 
 /** Returns a handler for HTTP `upgrade` events. If it reports a problem, it has already sent an HTTP error. */
@@ -88,17 +88,15 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
 class WebsocketTransport implements Transport {
   readonly peer: string;
   readonly node: string | undefined;
-  readonly checkOlderAgent: Client["checkOlderAgent"];
   readonly certificate: Client["certificate"];
   readonly #websocket: SyncSocket;
   readonly #socket: Duplex;
 
-  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, checkOlderAgent, certificate }: Client) {
+  constructor(websocket: SyncSocket, socket: Duplex, { peer, node, certificate }: Client) {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
     this.node = node;
-    this.checkOlderAgent = checkOlderAgent;
     this.certificate = certificate;
     // Errors need no cleanup of their own, because a close event follows every error.
     websocket.on("error", () => {});

@@ -127,9 +127,7 @@ export function splitFrames(bytes: Buffer): Buffer[] {
 function formatReceived(message: ServerMessage): string {
   switch (message.type) {
     case "welcome":
-      return `welcome ${message.resume} from ${message.sequence}, epoch ${message.epoch}, ${message.syncer}${
-        message.scoped === true ? ", scoped" : ""
-      }${message.staleSinceMs === undefined ? "" : `, stale since ${message.staleSinceMs}`}${
+      return `welcome snapshot from ${message.sequence}, epoch ${message.epoch}, ${message.syncer}${message.staleSinceMs === undefined ? "" : `, stale since ${message.staleSinceMs}`}${
         message.pingIntervalMs === DEFAULT_SERVER_SETTINGS.pingIntervalMs
           ? ""
           : `, a ping each ${message.pingIntervalMs} ms`

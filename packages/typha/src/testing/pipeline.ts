@@ -17,7 +17,6 @@ export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline
     maxBatch: 100,
     maxMessageKVs: 100,
     churnIntervalMs: 50,
-    retainBytes: 1 << 20,
     ...overrides,
   });
 }

@@ -103,7 +103,6 @@ resources:
 {{ include "bulrush.agent.nodeEnv" . }}
 - {name: FELIX_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: FELIX_TYPHAK8SSERVICENAME, value: calico-typha}
-- {name: BULRUSH_SCOPED_AGENT, value: "true"}
 - {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
 {{ include "bulrush.clientTlsEnv" . }}
 {{- if not .Values.agent.flowLogs }}
