@@ -121,8 +121,9 @@ for (const [network, resources, usePodCIDR] of [
   ["pod CIDRs of another overlay", [A, WEB, ...B], false],
   ["Calico IPAM", [A, WEB, ...B, POOL, block("10.0.1.0/26", "a", 2)], false],
 ] as const) {
-  const victimsKeys = (all: readonly Resource[]) =>
-    decide(all, usePodCIDR).updates.filter(({ path }) => updatesOf(resources, usePodCIDR).some((u) => u.path === path));
+  const paths = new Set(updatesOf(resources, usePodCIDR).map(({ path }) => path));
+  const victimsKeys = ({ updates }: ReturnType<typeof decide>) => updates.filter(({ path }) => paths.has(path));
+  const undisturbed = victimsKeys(decide(resources, usePodCIDR));
 
   test(`a node's claims change nothing for the owner, with ${network}`, () => {
     for (const address of ["10.0.1.5", "10.0.1.0", "10.0.1.9", "192.0.2.1"]) {
@@ -134,7 +135,7 @@ for (const [network, resources, usePodCIDR] of [
       ];
       for (const attack of attacks) {
         const result = decide([...resources, ...attack], usePodCIDR);
-        assert.deepEqual(victimsKeys([...resources, ...attack]), victimsKeys(resources));
+        assert.deepEqual(victimsKeys(result), undisturbed);
         assert.equal(result.mentions("x", `"${address}`), false, JSON.stringify(attack));
         assert.equal(result.conflicts.length, 1, JSON.stringify(attack));
         assert.match(result.conflicts[0] ?? "", new RegExp(`^error: (Node x|Pod shop/evil): .* ${address} `));
@@ -145,16 +146,18 @@ for (const [network, resources, usePodCIDR] of [
   test(`a block that a node creates outside the pools takes no address, with ${network}`, () => {
     for (const address of ["10.0.1.5", "192.0.2.1"]) {
       const all = [...resources, attacker({ set: { IPv4VXLANTunnelAddr: address } }), block(`${address}/32`, "x", 3)];
-      assert.deepEqual(victimsKeys(all), victimsKeys(resources));
-      assert.equal(decide(all, usePodCIDR).mentions("x", address), false);
+      const result = decide(all, usePodCIDR);
+      assert.deepEqual(victimsKeys(result), undisturbed);
+      assert.equal(result.mentions("x", address), false);
     }
   });
 
   test(`a node's status takes no address that a pod or tunnel uses, with ${network}`, () => {
     for (const address of ["10.0.1.5", "10.0.1.0"]) {
       const all = [...resources, attacker({ addresses: [address] })];
-      assert.deepEqual(victimsKeys(all), victimsKeys(resources));
-      assert.equal(decide(all, usePodCIDR).mentions("x", address), false);
+      const result = decide(all, usePodCIDR);
+      assert.deepEqual(victimsKeys(result), undisturbed);
+      assert.equal(result.mentions("x", address), false);
     }
   });
 }

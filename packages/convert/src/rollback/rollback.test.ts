@@ -4,7 +4,7 @@ import { must } from "@bulrush/base";
 import { applyDefaults, type Policy, type Resource, servicesNamedBy, stateInEffect, validateV1 } from "@bulrush/model";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
-import { checkRollback } from "./annotations.ts";
+import { checkRollback, mapVersions, withRollback } from "./annotations.ts";
 
 const DEADLINE = "2030-01-01T00:05:00Z";
 const DEADLINE_MS = Date.UTC(2030, 0, 1, 0, 5);
@@ -109,11 +109,61 @@ test("the previous spec cannot use a tier or a performance hint that admission d
     [errors, inEffect?.tier, inEffect?.performance_hints],
     [["bulrush.io/previous-spec"], "default", undefined],
   );
+  const revertsTo = (tier: string) =>
+    convert(policy({ ...calicoSpec(443), tier: "team" }, DEADLINE, { ...calicoSpec(80), tier }), AFTER).inEffect?.tier;
+  assert.deepEqual(["team", "default", "team2", "tea", "default2"].map(revertsTo), [
+    "team",
+    "default",
+    "team",
+    "team",
+    "team",
+  ]);
 });
 
-test("a top-level field named rollback is not used", () => {
-  const forged = { ...policy(calicoSpec(443)), rollback: { deadlineMs: 1, previous: calicoSpec(80) } };
-  assert.equal(convert(forged, AFTER).written.rollback, undefined);
+test("withRollback() writes and removes both annotations, and keeps the others", () => {
+  const withNote = (resource: Resource): Resource => ({
+    ...resource,
+    metadata: { ...resource.metadata, annotations: { ...resource.metadata.annotations, note: "a" } },
+  });
+  const pending = withNote(policy(calicoSpec(443), LATER, calicoSpec(1)));
+  for (const [rollback, expected] of [
+    [{ deadlineMs: DEADLINE_MS, previous: calicoSpec(80) }, policy(calicoSpec(443), DEADLINE, calicoSpec(80))],
+    [{ deadlineMs: DEADLINE_MS }, policy(calicoSpec(443), DEADLINE)],
+    [undefined, policy(calicoSpec(443))],
+  ] as const)
+    assert.deepEqual(withRollback(pending, rollback), withNote(expected));
+  assert.deepEqual(withRollback(policy({}, DEADLINE), undefined).metadata, { name: "default" });
+});
+
+test("mapVersions() changes the previous spec too, unless it is malformed", () => {
+  const addOrder = (version: Resource): Resource => ({ ...version, spec: { ...(version.spec as object), order: 1 } });
+  const tier = { tier: "a" };
+  assert.deepEqual(mapVersions(policy({}, LATER, tier), addOrder), policy({ order: 1 }, LATER, { ...tier, order: 1 }));
+  assert.deepEqual(mapVersions(policy({}, LATER, "{"), addOrder), policy({ order: 1 }, LATER, "{"));
+});
+
+test("a staged policy never reverts, and a reverted creation leaves no key", () => {
+  const staged = { ...policy(calicoSpec(443), DEADLINE, calicoSpec(80)), kind: "StagedNetworkPolicy" };
+  assert.equal(convert(staged, AFTER).written.rollback, undefined);
+  const { updates } = convertResources([applyDefaults(policy({}, DEADLINE))]);
+  assert.equal(stateInEffect(updates, AFTER).length, stateInEffect(updates, BEFORE).length - 1);
+});
+
+test("the errors of both versions are reported, each once", () => {
+  const invalid = { selector: "a = 'b'" };
+  assert.deepEqual(convert(policy(invalid, DEADLINE, calicoSpec(80)), 0).errors, ["selector"]);
+  const pending = policy(calicoSpec(443), DEADLINE, calicoSpec(80));
+  const mislabeled = { ...pending, metadata: { ...pending.metadata, labels: { "not a key": "a" } } };
+  assert.equal(convert(mislabeled, 0).errors.length, 1);
+  assert.equal(convert(policy(calicoSpec(443), "soon"), 1).inEffect, undefined, "a creation with a malformed deadline");
+});
+
+test("no kind of policy can forge a rollback with a top-level field", () => {
+  for (const [apiVersion, kind, spec] of KINDS)
+    for (const written of [spec(443), { ...spec(443), unknown: 1 }]) {
+      const forged = { ...policy(written), apiVersion, kind, rollback: { deadlineMs: 1, previous: spec(80) } };
+      assert.equal(convert(forged, AFTER).written.rollback, undefined, kind);
+    }
 });
 
 test("an agent that finds one version invalid keeps the other, and the deadline", () => {

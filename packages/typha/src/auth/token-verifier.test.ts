@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { KubeError } from "@bulrush/kube";
 import { ManualClock } from "@bulrush/testkit";
 import { TokenVerifier } from "./token-verifier.ts";
 
@@ -53,4 +54,41 @@ test("an outage does not revive a token that had already expired", async () => {
   isUp = false;
   await clock.advance(86_400_000);
   await assert.rejects(verifier.verify(token, "typha"), /"exp"/);
+});
+
+test("a refusal by the API server is no outage, and extends no token", async () => {
+  const { key, token } = await issue("a");
+  for (const status of [403, 404, 500]) {
+    const clock = new ManualClock(0);
+    const verifier = new TokenVerifier(async ({ path }) => {
+      if (path.endsWith("/jwks")) return { keys: [key] };
+      throw new KubeError("KUBE_FAILED", "Get", "refused", { data: { status } });
+    }, clock);
+    await verifier.verify(token, "typha");
+    await clock.advance(7_200_000);
+    await (status === 500 ? verifier.verify(token, "typha") : assert.rejects(verifier.verify(token, "typha"), /"exp"/));
+  }
+});
+
+test("a key that the cluster has withdrawn stops working within a minute", async (t) => {
+  const { key, token } = await issue("a");
+  const [clock, stopping] = [new ManualClock(0), new AbortController()];
+  t.after(() => stopping.abort());
+  let keys = [key];
+  const verifier = new TokenVerifier(async () => ({ keys }), clock);
+  void verifier.run(stopping.signal);
+  await verifier.verify(token, "typha");
+  keys = [];
+  await clock.advance(59_999);
+  await verifier.verify(token, "typha");
+  await clock.advance(1);
+  await assert.rejects(verifier.verify(token, "typha"), /no applicable key/);
+});
+
+test("says so if the keys cannot be loaded", async () => {
+  const verifier = new TokenVerifier(() => Promise.reject(new Error("down")), new ManualClock(0));
+  await assert.rejects(
+    verifier.verify((await issue("a")).token, "typha"),
+    /cannot load the cluster's signing keys: down/,
+  );
 });

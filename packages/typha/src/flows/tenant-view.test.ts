@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type FlowQuery, matchesQuery, peerName } from "@bulrush/proto/flows";
 import { testFlow, testPeer, testRecord } from "@bulrush/proto/testing";
 import type { FlowAccess } from "./flow-access.ts";
-import { queryAs } from "./tenant-view.ts";
+import { queryAs, visibleFlows } from "./tenant-view.ts";
 
 const WEB = testPeer("shop/web");
 const NAMES = {
@@ -39,9 +39,70 @@ test("a tenant sees the flows of its own pods, and no name in another namespace"
   assert.doesNotMatch(JSON.stringify(record), /secret/);
 });
 
+test("of the pods in other namespaces, a tenant sees only the cluster's DNS server", () => {
+  for (const [id, labels, isShown] of [
+    ["kube-system/coredns", { "k8s-app": "kube-dns" }, true],
+    ["bank/coredns", { "k8s-app": "kube-dns" }, false],
+    ["kube-system2/coredns", { "k8s-app": "kube-dns" }, false],
+    ["kube-system/autoscaler", { "k8s-app": "kube-dns-autoscaler" }, false],
+    ["kube-system/coredns", { app: "kube-dns" }, false],
+    ["shop/db", {}, true],
+    ["shop2/db", {}, false],
+    ["sho/db", {}, false],
+  ] as const) {
+    const peer = { ...testPeer(id), labels };
+    const expected = isShown ? peer : { kind: "hidden", name: "", namespace: peer.namespace, address: "" };
+    const flows = [testFlow(WEB, peer), testFlow(peer, WEB, { direction: "ingress" })];
+    const [egress, ingress] = visibleFlows(flows, new Set(["shop"]));
+    assert.deepEqual([egress?.destination, ingress?.source], [expected, expected], id);
+  }
+});
+
+test("a flow names a Service or domain only if the tenant may know the Service and the destination", () => {
+  for (const [name, destination, isShown] of [
+    [undefined, "203.0.113.1", true],
+    ["shop/db", "shop/db", true],
+    ["default/kubernetes", "192.0.2.1", true],
+    ["kube-system/kube-dns", "192.0.2.1", true],
+    ["default/kubernetes2", "192.0.2.1", false],
+    ["shop2/db", "shop/db", false],
+    ["bank/shop", "shop/db", false],
+    ["shop/db", "bank/db", false],
+    [undefined, "bank/db", false],
+  ] as const) {
+    const flow = testFlow(WEB, testPeer(destination), {
+      domain: "a.example",
+      ...(name && { service: { name, address: "10.96.0.1" } }),
+    });
+    const [seen] = visibleFlows([flow], new Set(["shop"]));
+    const expected = isShown ? [name, "a.example"] : [undefined, undefined];
+    assert.deepEqual([seen?.service?.name, seen?.domain], expected, `${name} at ${destination}`);
+  }
+});
+
+test("a user who may read all flows gets them unchanged, and a ServiceAccount gets those of its namespace", async () => {
+  const admin = { ...ACCESS, canRead: async () => true };
+  assert.deepEqual((await queryAs({ username: "admin" }, {}, admin, async () => {})).flows, FLOWS);
+  const account = { username: "system:serviceaccount:shop:default" };
+  assert.deepEqual(await queryAs(account, {}, ACCESS, async () => {}), await read({}));
+});
+
 test("a filter does not reveal whether a hidden name exists", async () => {
   for (const workload of ["secret-1", "bank/secret-1", "secret.bank.svc"])
     assert.deepEqual(await read({ workload, limit: 0 }), await read({ workload: "absent", limit: 0 }));
+});
+
+test("a small limit does not reveal by truncation how many hidden flows match", async () => {
+  const limited: FlowAccess = {
+    ...ACCESS,
+    async query(query) {
+      const matching = FLOWS.filter((flow) => matchesQuery(flow, query));
+      const gaps = matching.length > (query.limit ?? Infinity) ? [{ ...GAP, kind: "truncated" } as const] : [];
+      return { ...testRecord(matching.slice(0, query.limit)), gaps };
+    },
+  };
+  const guess = (workload: string) => queryAs({ username: "alice" }, { workload, limit: 1 }, limited, async () => {});
+  assert.deepEqual(await guess("bank/secret-1"), await guess("bank/absent"));
 });
 
 test("a query without namespaces is refused if there are too many to authorize", async () => {

@@ -34,11 +34,13 @@ export function dial(
   tls: ConnectionOptions | undefined,
   hello?: Hello,
   localAddress = "127.0.0.1",
+  headers: Readonly<Record<string, string>> = {},
 ): TestClient {
   const scheme = tls === undefined ? "ws" : "wss";
   const socket = new WebSocket(`${scheme}://127.0.0.1:${port}${SYNC_PATH}`, SYNC_SUBPROTOCOL, {
     perMessageDeflate: false,
     localAddress,
+    headers,
     ...tls,
   });
   const messages: ServerMessage[] = [];

@@ -130,6 +130,42 @@ test("says that the record is incomplete, but not for an old gap alone", async (
   assert.deepEqual(await warn(null, allow({}), gap("not-recording")), []);
 });
 
+test("a namespaced write queries only its namespace, and learns nothing from the gaps of another", async (t) => {
+  for (const [written, namespace, isReported] of [
+    [allow({}), "shop", true],
+    [allow({}), "shop2", false],
+    [object("GlobalNetworkPolicy", "g", { ingress: [{ action: "Allow" }] }), "shop2", true],
+  ] as const) {
+    const gap = { kind: "truncated", namespace, node: "a", fromMs: 1, toMs: 2, message: "" } as const;
+    const query = t.mock.fn<FlowAccess["query"]>(async () => ({ ...RECORD, gaps: [gap] }));
+    assert.equal(/incomplete/.test((await warn(null, written, { query })).join()), isReported, namespace);
+    const own = written.metadata.namespace;
+    assert.deepEqual(query.mock.calls[0]?.arguments[0], { verdict: "allow", ...(own && { namespaces: [own] }) });
+  }
+});
+
+test("asks about at most 16 other namespaces, names the readable peers, and lists five connections", async () => {
+  const peers = Array.from({ length: 20 }, (_, i) => testPeer(`ns${i}/web`));
+  const asked = new Set<string | undefined>();
+  const warnings = await warn(null, DENY, {
+    query: async () =>
+      testRecord(
+        peers.map((peer, i) =>
+          testFlow(peer, DB, { direction: "ingress", ...(i !== 1 && { protocol: "udp", answered: 0 }) }),
+        ),
+      ),
+    canRead: async (_, namespace) => asked.add(namespace) && ["shop", "ns1"].includes(namespace ?? ""),
+  });
+  assert.equal([...asked].filter((namespace) => namespace !== undefined).length, 16);
+  assert.deepEqual([warnings.length, warnings[0]], [6, breaks("ns1/web")]);
+  assert.match(warnings[1] ?? "", /ns\d+\/\* .* never answered/);
+  assert.match(warnings[5] ?? "", /15 more recorded connections/);
+});
+
+test("does not take a record that no node contributed to for one without connections", async () => {
+  await assert.rejects(warn(null, DENY, { query: async () => ({ ...testRecord([]), nodes: 0 }) }), /No node answered/);
+});
+
 test("gives up within 500 ms if the API server does not answer", async () => {
   const clock = new ManualClock();
   const result = assert.rejects(warn(null, DENY, { clock, canRead: () => new Promise(() => {}) }));

@@ -64,6 +64,45 @@ test("refuses an invalid object with the field and the reason, but not its delet
   assert.equal(admit(withMetadata(invalid, { labels: { a: "b" } }), invalid).allowed, true);
 });
 
+test("only an object that is already invalid may stay invalid, also while it is being deleted", () => {
+  const terminating = { deletionTimestamp: "2030-01-01T00:00:00Z", finalizers: ["a/b"] };
+  const [valid, invalid, otherInvalid] = [{ selector: "has(a)" }, { selecter: "has(a)" }, { selecter: "has(b)" }];
+  const badLabel = { labels: { "not a key": "b" } };
+  for (const [name, oldSpec, spec, oldMetadata, metadata, isAllowed] of [
+    ["a valid edit during deletion", valid, {}, terminating, terminating, true],
+    ["an invalid spec during deletion", valid, invalid, terminating, terminating, false],
+    ["an invalid label during deletion", valid, valid, terminating, { ...terminating, ...badLabel }, false],
+    ["an invalid label on an unchanged spec", valid, valid, {}, badLabel, false],
+    ["another invalid spec", invalid, otherInvalid, {}, {}, false],
+    ["another invalid spec during deletion", invalid, otherInvalid, terminating, terminating, true],
+    ["a creation with a deletion time", undefined, invalid, {}, terminating, false],
+  ] as const) {
+    const old = oldSpec ? object("GlobalNetworkPolicy", "g", oldSpec, oldMetadata) : null;
+    assert.equal(admit(object("GlobalNetworkPolicy", "g", spec, metadata), old).allowed, isAllowed, name);
+  }
+});
+
+test("refuses a misspelled field that only kubectl's annotation still has, when the annotation changes", () => {
+  const applied = (spec: object, apiVersion = "networking.k8s.io/v1", text?: string): Resource => {
+    const header = { apiVersion, kind: "NetworkPolicy", metadata: { name: "p", namespace: "a" } };
+    const annotations = {
+      "kubectl.kubernetes.io/last-applied-configuration": text ?? JSON.stringify({ ...header, spec }),
+    };
+    return withMetadata({ ...header, spec: {} }, { annotations });
+  };
+  const [correct, misspelled] = [applied({ ingress: [] }), applied({ ingres: [] })];
+  for (const old of [null, correct])
+    assert.match(admit(misspelled, old).status?.message ?? "", /^spec.ingres: Unknown/);
+  for (const [written, old] of [
+    [correct, null],
+    [applied({ ingress: 1 }), null],
+    [applied({}, undefined, "{"), null],
+    [applied({ ingres: [] }, "projectcalico.org/v3"), null],
+    [withMetadata(misspelled, { labels: { a: "b" } }), misspelled],
+  ] as const)
+    assert.equal(admit(written, old).status, undefined);
+});
+
 test("refuses a previous spec that is not the version being replaced, also on an invalid policy", () => {
   for (const spec of [{ selector: "has(a)" }, { selecter: "has(a)" }]) {
     const stored = object("GlobalNetworkPolicy", "g", spec);
@@ -120,6 +159,25 @@ test("warns about what the stored objects show", () => {
   }
   const pool = object("IPPool", "pool", { cidr: "10.0.0.0/16" });
   assert.deepEqual(admit(withMetadata(pool, { labels: { a: "b" } }), pool, stored).warnings, []);
+});
+
+test("does not lint a policy that is too large for the quadratic checks, but still validates it", () => {
+  const cluster = clusterOf([pod("a/web", "web")]);
+  const policy = (length: number, fields: object = {}): Resource => {
+    const nets = Array.from({ length }, (_, i) => `10.0.${i >> 8}.${i & 255}/32`);
+    const ingress = [{ action: "Allow", source: { nets } }];
+    return object("NetworkPolicy", "a/p", { selector: "app == 'wbe'", ingress, ...fields });
+  };
+  assert.match([...(admit(policy(1), null, cluster).unmatched?.values() ?? [])].join(), /app == 'wbe'/);
+  assert.deepEqual(admit(policy(2500), null, cluster), { uid: "1", allowed: true, warnings: [] });
+  assert.equal(admit(policy(2500, { ordre: 1 }), null, cluster).allowed, false);
+});
+
+test("a warning alone does not make a stored object count as invalid", () => {
+  const terminating = { deletionTimestamp: "2030-01-01T00:00:00Z" };
+  const warned = object("FelixConfiguration", "default", { bpfEnabled: true }, terminating);
+  assert.deepEqual([admit(warned).allowed, admit(warned).warnings.length > 0], [true, true]);
+  assert.equal(admit(withMetadata(warned, { labels: { "not a key": "a" } }), warned).allowed, false);
 });
 
 test("follows the changes of the stream", () => {

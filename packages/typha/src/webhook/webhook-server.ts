@@ -17,7 +17,7 @@ import { StoredIndex } from "./stored-index.ts";
 export interface WebhookOptions {
   readonly config: TyphaConfig;
   /** The pipeline of the Felix stream. */
-  readonly pipeline: Pipeline;
+  readonly pipeline: Pick<Pipeline, "cache" | "ledger">;
   readonly flows: FlowAccess;
   readonly budget?: Budget | undefined;
   readonly clock: Clock;

@@ -1,0 +1,131 @@
+/** Checks the precedence table of docs/reference/address-ownership.md, for every pair of its rows. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Update } from "@bulrush/model";
+import type { Use } from "./claims.ts";
+import { type Claim, contest, type Outcome, rankOf } from "./precedence.ts";
+
+interface Situation {
+  readonly use: Use;
+  /** The node to which the address is allocated, seen from the claimant. */
+  readonly allocation: "own" | "none" | "foreign";
+  readonly isInPodCidr?: boolean;
+  readonly isInNodeSubnet?: boolean;
+  readonly isInUnmanagedPool?: boolean;
+}
+
+const ANYWHERE = ["own", "none", "foreign"] as const;
+const NOT_FOREIGN = ["own", "none"] as const;
+const row = (use: Use, allocations: readonly Situation["allocation"][], facts: Partial<Situation> = {}): Situation[] =>
+  allocations.map((allocation) => ({ use, allocation, ...facts }));
+
+/** The claims that count, from the strongest to the weakest. */
+const TABLE: readonly (readonly Situation[])[] = [
+  row("node", ["own", "foreign"], { isInNodeSubnet: true }),
+  row("node-annotation", ["own", "foreign"], { isInNodeSubnet: true }),
+  [...row("tunnel", ["own"]), ...row("tunnel", ["own"], { isInUnmanagedPool: true, isInNodeSubnet: true })],
+  [...row("pod", ["own"]), ...row("pod", ["own"], { isInNodeSubnet: true })],
+  [...row("node", NOT_FOREIGN), ...row("node", ["none"], { isInNodeSubnet: true })],
+  [...row("pod", ["none"]), ...row("pod", ["none"], { isInUnmanagedPool: true })],
+  row("terminating-pod", NOT_FOREIGN),
+  row("declared", ANYWHERE),
+  row("tunnel", ["none"], { isInUnmanagedPool: true }),
+  [...row("node-secondary", NOT_FOREIGN), ...row("node-annotation", NOT_FOREIGN)],
+  row("gateway", ["own"]),
+  [...row("pod-annotation", NOT_FOREIGN), ...row("early", NOT_FOREIGN, { isInPodCidr: true })],
+  row("node", ["foreign"]),
+];
+
+const IGNORED: readonly Situation[] = [
+  ...(["pod", "terminating-pod", "pod-annotation", "early", "tunnel", "gateway", "node-secondary"] as const).flatMap(
+    (use) => row(use, ["foreign"], { isInPodCidr: true, isInNodeSubnet: true, isInUnmanagedPool: true }),
+  ),
+  ...row("node-annotation", ["foreign"]),
+  ...row("tunnel", ["none"]),
+  ...row("gateway", ["none"]),
+  ...row("early", NOT_FOREIGN),
+];
+
+function claimOf(situation: Situation, node: string, createdAtMs = 0, text = "10.0.0.1/32"): Claim {
+  const { use, allocation, isInPodCidr = false, isInNodeSubnet = false, isInUnmanagedPool = false } = situation;
+  const claim: Claim = {
+    claimant: { update: {} as Update, node, owner: node, createdAtMs, claims: [] },
+    use,
+    text,
+    rank: undefined,
+    allocatedTo: { own: node, none: undefined, foreign: `${node}0` }[allocation],
+    isInPodCidr,
+    outcome: "granted",
+    rival: undefined,
+  };
+  claim.rank = rankOf(claim, { isInNodeSubnet: () => isInNodeSubnet, isInUnmanagedPool: () => isInUnmanagedPool });
+  return claim;
+}
+
+function outcomesOf(...claims: Claim[]): Outcome[] {
+  contest(claims, (claim, outcome) => (claim.outcome = outcome));
+  return claims.map(({ outcome }) => outcome);
+}
+
+const aloneOutcome = ({ use, allocation }: Situation): Outcome =>
+  allocation === "foreign" && use !== "declared" ? "tolerated" : "granted";
+
+test("a claim wins against every older claim in a lower row", () => {
+  for (const [index, situations] of TABLE.entries())
+    for (const strong of situations) {
+      assert.deepEqual(outcomesOf(claimOf(strong, "n1")), [aloneOutcome(strong)], JSON.stringify(strong));
+      for (const weak of TABLE.slice(index + 1).flat())
+        assert.deepEqual(
+          outcomesOf(claimOf(weak, "n2", 1), claimOf(strong, "n1", 2)),
+          [weak.use === "declared" ? "granted" : "lost", aloneOutcome(strong)],
+          JSON.stringify([weak, strong]),
+        );
+    }
+});
+
+test("a claim that is not in the table gets no address, even alone, and takes none", () => {
+  for (const situation of IGNORED) {
+    const expected = situation.allocation === "foreign" ? "foreign" : "unallocated";
+    assert.deepEqual(outcomesOf(claimOf(situation, "n1")), [expected], JSON.stringify(situation));
+    const weakest = claimOf({ use: "pod-annotation", allocation: "none" }, "n2", 1);
+    assert.deepEqual(outcomesOf(claimOf(situation, "n1"), weakest), [expected, "granted"], JSON.stringify(situation));
+  }
+});
+
+test("of equal claims, nodes share an address, the older pod or tunnel wins, and annotations both lose", () => {
+  for (const [use, byAge, atSameAge] of [
+    ["node", ["shared", "shared"], "shared"],
+    ["node-secondary", ["shared", "shared"], "shared"],
+    ["node-annotation", ["shared", "shared"], "shared"],
+    ["declared", ["granted", "granted"], "granted"],
+    ["pod", ["lost", "granted"], "tied"],
+    ["terminating-pod", ["lost", "granted"], "tied"],
+    ["tunnel", ["lost", "granted"], "tied"],
+    ["pod-annotation", ["tied", "tied"], "tied"],
+    ["early", ["tied", "tied"], "tied"],
+  ] as const) {
+    const situation = { use, allocation: "none", isInPodCidr: true, isInUnmanagedPool: true } as const;
+    const against = (createdAtMs: number) =>
+      outcomesOf(claimOf(situation, "n1", createdAtMs), claimOf(situation, "n10", 1));
+    assert.deepEqual([against(2), against(1)], [byAge, [atSameAge, atSameAge]], use);
+  }
+});
+
+test("only the unspecified, multicast and broadcast addresses are invalid", () => {
+  for (const [use, valid, invalid] of [
+    [
+      "node",
+      ["223.255.255.255/32", "23.0.0.1/32", "10.224.0.1/32", "10.0.0.0/32", "::1/128", "ff::1/128", "fd00::/128"],
+      ["0.0.0.0/32", "224.0.0.0/32", "239.255.255.255/32", "255.255.255.255/32", "::/128", "ff02::1/128"],
+    ],
+    [
+      "mac",
+      ["00:00:00:00:00:01", "fe:ff:ff:ff:ff:ff"],
+      ["00:00:00:00:00:00", "01:00:5e:00:00:01", "ff:ff:ff:ff:ff:ff"],
+    ],
+  ] as const)
+    for (const text of [...valid, ...invalid]) {
+      const expected = invalid.some((each) => each === text) ? "invalid" : "granted";
+      assert.deepEqual(outcomesOf(claimOf({ use, allocation: "none" }, "n1", 0, text)), [expected], text);
+    }
+});
