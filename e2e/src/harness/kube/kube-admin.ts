@@ -31,6 +31,8 @@ export interface KubeAdminOptions {
   readonly url: string;
   readonly caPem: string;
   readonly token: string;
+  /** Added to every request. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** An error response from the API server. `status` is the HTTP status code. */
@@ -72,10 +74,18 @@ export class KubeAdmin {
   readonly #transport: KubeTransport;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 32 });
   readonly #resources = new Map<string, ApiResource>();
+  readonly #options: KubeAdminOptions;
 
-  constructor({ url, caPem, token }: KubeAdminOptions) {
-    const credentials = { server: url, ca: caPem, headers: { authorization: `Bearer ${token}` }, agent: this.#agent };
+  constructor(options: KubeAdminOptions) {
+    this.#options = options;
+    const headers = { authorization: `Bearer ${options.token}`, ...options.headers };
+    const credentials = { server: options.url, ca: options.caPem, headers, agent: this.#agent };
     this.#transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, systemClock());
+  }
+
+  /** Returns a client that also sends these headers, such as `Impersonate-User`. The caller must close it. */
+  withHeaders(headers: Readonly<Record<string, string>>): KubeAdmin {
+    return new KubeAdmin({ ...this.#options, headers });
   }
 
   /** Sends an HTTP request to the API server. Rejects only if there is no response, not on an error status. */

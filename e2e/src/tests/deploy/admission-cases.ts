@@ -1,0 +1,282 @@
+/**
+ * Writes that the shipped admission policies must admit or refuse. `scripts/admission-policies.test.ts` evaluates them
+ * with a CEL library, and `admission-cases.test.ts` sends the same writes to a real API server.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { parse } from "yaml";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { REPOSITORY } from "../../harness/paths.ts";
+
+/** An RBAC rule. Without `namespace`, it applies in the whole cluster. */
+export interface Grant {
+  readonly group: string;
+  readonly resource: string;
+  readonly verb?: string;
+  readonly name?: string;
+  readonly namespace?: string;
+}
+
+export interface User {
+  readonly username: string;
+  readonly groups?: readonly string[];
+  /** The node that the user's token is bound to. */
+  readonly node?: string;
+  readonly grants: readonly Grant[];
+}
+
+/** A creation of `object`, or else a JSON merge patch or a deletion of it. */
+export interface Write {
+  readonly operation: "CREATE" | "UPDATE" | "DELETE";
+  readonly object: KubeObject;
+  readonly patch?: object;
+  readonly subresource?: "status";
+}
+
+/** Without `refusal`, the write must be admitted. */
+type Case = readonly [user: User, write: Write, refusal?: RegExp];
+
+export const NODE_NAME_KEY = "authentication.kubernetes.io/node-name";
+export const NAMESPACES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  guest: {},
+  edge: { "bulrush.io/address-requests": "allowed" },
+  almost: { "bulrush.io/address-requests": "allowed-soon" },
+};
+
+const read = (path: string): string => readFileSync(join(REPOSITORY, "deploy", path), "utf8");
+
+/** Returns the objects of the plain manifests whose kind matches, except the long policies for unknown fields. */
+export function shippedObjects(kind: RegExp): KubeObject[] {
+  return ["bulrush.yaml", "admission.yaml"]
+    .flatMap((file) => read(`manifests/${file}`).split(/^---$/m))
+    .filter((text) => kind.test(/^kind: (\w+)/m.exec(text)?.[1] ?? "") && !text.includes("admission/fields.yaml"))
+    .map((text) => parse(text) as KubeObject);
+}
+
+/** Returns the policies of {@link shippedObjects} and the chart's policy for BGP roles, each with its binding. */
+export function shippedPolicies(): KubeObject[] {
+  // The plain manifests have no BGP mode. This policy's spec has no template actions, so it needs no Helm.
+  const name = "bulrush-bgp-role";
+  const [, text] =
+    /"bulrush-bgp-role"\) \}\}([^]*?)\{\{- end/.exec(read("helm/bulrush/templates/admission/bgp.yaml")) ?? [];
+  assert.ok(text !== undefined && !text.includes("{{"), `Cannot read ${name} from the chart`);
+  const header = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name } };
+  return [
+    ...shippedObjects(/^ValidatingAdmissionPolicy/),
+    { ...header, kind: "ValidatingAdmissionPolicy", ...(parse(text) as object) },
+    { ...header, kind: "ValidatingAdmissionPolicyBinding", spec: { policyName: name, validationActions: ["Deny"] } },
+  ];
+}
+
+const CALICO = "projectcalico.org";
+const GROUPS = [CALICO, `crd.${CALICO}`] as const;
+const versionOf = (group: string): string => `${group}/${group === CALICO ? "v3" : "v1"}`;
+
+const create = (object: KubeObject): Write => ({ operation: "CREATE", object });
+const remove = (object: KubeObject): Write => ({ operation: "DELETE", object });
+const patch = (object: KubeObject, change: object): Write => ({ operation: "UPDATE", object, patch: change });
+const patchStatus = (object: KubeObject, change: object): Write => ({
+  ...patch(object, change),
+  subresource: "status",
+});
+const annotate = (key: string, value: string | null): object => ({ metadata: { annotations: { [key]: value } } });
+
+const everythingIn = (namespace: string): Grant => ({ group: "*", resource: "*", namespace });
+const tenant = (username: string, ...grants: Grant[]): User => ({
+  username,
+  grants: [...Object.keys(NAMESPACES).map(everythingIn), ...grants],
+});
+const TENANT = tenant("tenant");
+const NODE_GRANTS = ["nodes", "nodes/status", "pods/status"].map((resource) => ({ group: "", resource }));
+const UNBOUND_AGENT: User = {
+  username: "system:serviceaccount:kube-system:bulrush-agent",
+  grants: [
+    ...NODE_GRANTS,
+    ...GROUPS.flatMap((group) =>
+      ["ipamblocks", "ipamhandles", "blockaffinities"].map((resource) => ({ group, resource })),
+    ),
+  ],
+};
+const AGENT: User = { ...UNBOUND_AGENT, node: "n1" };
+
+function pod(annotations: object = {}, namespace = "guest", nodeName = "n1"): KubeObject {
+  const spec = { nodeName, containers: [{ name: "c", image: "none" }] };
+  return { apiVersion: "v1", kind: "Pod", metadata: { name: "p", namespace, labels: { a: "b" }, annotations }, spec };
+}
+
+const node = (name: string, annotations: object = { note: "a" }): KubeObject => ({
+  apiVersion: "v1",
+  kind: "Node",
+  metadata: { name, labels: { a: "b" }, annotations },
+  status: {},
+});
+
+const CNI = "cni.projectcalico.org/";
+const EARLY = "bulrush.io/pod-ips";
+const POD_IP = { status: { podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }] } };
+/** It may patch all pods, as a CNI plugin may, but it creates them from a tenant's template. */
+const CONTROLLER: User = { username: "controller", grants: [{ group: "", resource: "pods" }] };
+
+export const POD_ADDRESS_CASES: readonly Case[] = [
+  ...[`${CNI}podIP`, `${CNI}podIPs`, `${CNI}containerID`, "vpc.amazonaws.com/pod-ips"].flatMap((key): Case[] => [
+    [TENANT, create(pod({ [key]: "10.0.0.1" })), /Only the CNI plugin/],
+    [TENANT, create(pod({ [key]: "10.0.0.1" }, "edge")), /Only the CNI plugin/],
+    [CONTROLLER, create(pod({ [key]: "10.0.0.1" })), /Only the CNI plugin/],
+    [TENANT, patch(pod(), annotate(key, "10.0.0.1")), /Only the CNI plugin/],
+    [TENANT, patchStatus(pod({ [key]: "10.0.0.1" }), annotate(key, "10.0.0.10")), /Only the CNI plugin/],
+    [TENANT, patch(pod({ [key]: "10.0.0.1" }), annotate(key, null)), /Only the CNI plugin/],
+    [TENANT, patch(pod({ [key]: "10.0.0.1" }), annotate(`${key}2`, "10.0.0.1"))],
+    [CONTROLLER, patch(pod(), annotate(key, "10.0.0.1"))],
+  ]),
+  ...["floatingIPs", "allowedSourcePrefixes", "ipAddrsNoIpam"].flatMap((name) =>
+    Object.keys(NAMESPACES).map((namespace): Case => {
+      const write = create(pod({ [CNI + name]: '["10.0.0.1"]' }, namespace));
+      return namespace === "edge" ? [TENANT, write] : [TENANT, write, /requires the Namespace label/];
+    }),
+  ),
+  [TENANT, create(pod({ [EARLY]: "10.0.0.1" })), /Only the Bulrush agent/],
+  [
+    { ...tenant("system:serviceaccount:guest:bulrush-agent"), node: "n1" },
+    patchStatus(pod(), annotate(EARLY, "10.0.0.1")),
+    /Only the Bulrush agent/,
+  ],
+  [TENANT, patchStatus(pod(), POD_IP), /Only the kubelet/],
+  [{ ...TENANT, groups: ["system:nodes2"] }, patchStatus(pod(), POD_IP), /Only the kubelet/],
+  [{ ...TENANT, groups: ["system:nodes"] }, patchStatus(pod(), POD_IP)],
+];
+
+export const TIER_CASES: readonly Case[] = GROUPS.flatMap((group) =>
+  (
+    [
+      ["NetworkPolicy", "networkpolicies", "guest"],
+      ["StagedNetworkPolicy", "stagednetworkpolicies", "guest"],
+      ["GlobalNetworkPolicy", "globalnetworkpolicies", undefined],
+      ["StagedGlobalNetworkPolicy", "stagedglobalnetworkpolicies", undefined],
+    ] as const
+  ).flatMap(([kind, plural, namespace]): Case[] => {
+    const metadata = { name: "p", ...(namespace && { namespace }) };
+    const policy = (tier: string): KubeObject => ({ apiVersion: versionOf(group), kind, metadata, spec: { tier } });
+    const user = (name: string, ...grants: Grant[]): User => ({
+      username: `${name}-${plural}.${group}`,
+      grants: [{ group, resource: plural }, ...grants],
+    });
+    const visible = { group: CALICO, resource: "tiers", verb: "get" };
+    const granted = { group: CALICO, resource: `tier.${plural}`, name: "team.*", ...(namespace && { namespace }) };
+    const team = user("team", visible, granted);
+    const refusal = /Tier \S+ requires/;
+    return [
+      [user("nobody"), create(policy("default"))],
+      [user("nobody"), create(policy("default2")), refusal],
+      [team, create(policy("team"))],
+      [team, remove(policy("team"))],
+      [team, create(policy("team2")), refusal],
+      [team, remove(policy("team2")), refusal],
+      [team, patch(policy("team"), { spec: { tier: "team2" } }), refusal],
+      [team, patch(policy("team2"), { spec: { tier: "team" } }), refusal],
+      [user("blind", granted), create(policy("team")), refusal],
+      [user("elsewhere", visible, { ...granted, namespace: "edge" }), create(policy("team")), refusal],
+      [user("creator", visible, { ...granted, verb: "create" }), remove(policy("team")), refusal],
+      [user("owner", { group, resource: "tiers", verb: "update", name: "team" }), create(policy("team"))],
+    ];
+  }),
+);
+
+const KEY = annotate(`${CALICO}/WireguardPublicKey`, "key");
+
+function ipamCases(group: string): Case[] {
+  const record = (kind: string, name: string, spec: object): KubeObject => ({
+    apiVersion: versionOf(group),
+    kind,
+    metadata: { name },
+    spec,
+  });
+  const tunnel = (name: string): object => ({
+    handle_id: `vxlan-tunnel-addr-${name}`,
+    secondary: { node: name, type: "vxlanTunnelAddress" },
+  });
+  /** The lists of a block of two addresses, the first of which may be allocated. */
+  const allocated = (entry?: object): object =>
+    entry
+      ? { allocations: [0, null], unallocated: [1], attributes: [entry] }
+      : { allocations: [null, null], unallocated: [0, 1], attributes: [] };
+  const block = (name: string, entry?: object): KubeObject =>
+    record("IPAMBlock", "10-0-0-0-31", { cidr: "10.0.0.0/31", affinity: `host:${name}`, ...allocated(entry) });
+  const handle = (name: string): KubeObject =>
+    record("IPAMHandle", `vxlan-tunnel-addr-${name}`, { handleID: `vxlan-tunnel-addr-${name}`, block: {} });
+  const affinity = (name: string): KubeObject =>
+    record("BlockAffinity", `${name}-10-0-0-0-31`, {
+      node: name,
+      cidr: "10.0.0.0/31",
+      state: "confirmed",
+      deleted: group === CALICO ? false : "false",
+    });
+  return [
+    ...[block, handle, affinity].flatMap((make): Case[] => [
+      [AGENT, create(make("n1"))],
+      [AGENT, create(make("n10")), /its own node/],
+    ]),
+    [AGENT, remove(handle("n10")), /its own node/],
+    [AGENT, remove(affinity("n10")), /its own node/],
+    [AGENT, remove(block("n10")), /has an affinity/],
+    [AGENT, patch(block("n10"), { spec: allocated(tunnel("n1")) })],
+    [AGENT, patch(block("n1"), { spec: allocated(tunnel("n10")) }), /only to assign or release/],
+    [AGENT, patch(block("n1", tunnel("n10")), { spec: allocated(tunnel("n1")) }), /has another owner/],
+    [AGENT, patch(block("n10"), { spec: { affinity: "host:n1" } }), /only to assign or release/],
+    [AGENT, patch(block("n1"), { metadata: { labels: { a: "b" } } }), /metadata of an IPAM record/],
+  ];
+}
+
+export const AGENT_CASES: readonly Case[] = [
+  [AGENT, patchStatus(node("n1"), KEY)],
+  ...["n10", "n"].map((name): Case => [AGENT, patchStatus(node(name), KEY), /token is bound to/]),
+  [UNBOUND_AGENT, patchStatus(node("n1"), KEY), /token is bound to/],
+  ...[
+    { metadata: { labels: { a: "c" } } },
+    annotate("note", null),
+    annotate(`${CALICO}/WireguardPublicKey2`, "key"),
+  ].map((change): Case => [AGENT, patchStatus(node("n1"), change), /only the annotations/]),
+  [AGENT, patchStatus(node("n1"), { status: { conditions: [{ type: "NetworkUnavailable", status: "False" }] } })],
+  ...[
+    { conditions: [{ type: "Ready", status: "True" }] },
+    { addresses: [{ type: "InternalIP", address: "192.0.2.1" }] },
+  ].map((status): Case => [AGENT, patchStatus(node("n1"), { status }), /only the condition/]),
+  [AGENT, patchStatus(pod(), annotate(EARLY, "10.0.0.1,fd00::1"))],
+  [AGENT, patchStatus(pod({}, "guest", "n10"), annotate(EARLY, "10.0.0.1")), /token is bound to/],
+  [UNBOUND_AGENT, patchStatus(pod(), annotate(EARLY, "10.0.0.1")), /token is bound to/],
+  [AGENT, patchStatus(pod(), annotate(EARLY, "10.0.0.0/8")), /one or two IP addresses/],
+  ...[{ metadata: { labels: { a: "c" } } }, annotate(`${EARLY}2`, "x"), { status: { phase: "Failed" } }].map(
+    (change): Case => [AGENT, patchStatus(pod(), change), /only the annotation/],
+  ),
+  ...GROUPS.flatMap(ipamCases),
+];
+
+const KUBELET: User = { username: "system:node:n1", grants: NODE_GRANTS };
+
+export const BGP_ROLE_CASES: readonly Case[] = ["RouteReflectorClusterID", "ASNumber", "labels"].flatMap(
+  (name): Case[] => {
+    const key = `${CALICO}/${name}`;
+    const refusal = /may not change its own annotations/;
+    return [
+      [KUBELET, create(node("n1", { [key]: "1" })), refusal],
+      [KUBELET, patch(node("n1"), annotate(key, "1")), refusal],
+      [KUBELET, patchStatus(node("n1", { [key]: "1" }), annotate(key, "10")), refusal],
+      [KUBELET, patch(node("n1", { [key]: "1" }), annotate(key, null)), refusal],
+      [AGENT, patchStatus(node("n1"), annotate(key, "1")), /only the annotations/],
+      [KUBELET, patch(node("n1", { [key]: "1" }), annotate(`${key}2`, "1"))],
+      [{ ...KUBELET, username: "system:node-admin" }, patch(node("n1"), annotate(key, "1"))],
+    ];
+  },
+);
+
+/** Tries each case. `attempt` returns the message of a refusal, or undefined if the write is admitted. */
+export async function checkCases(
+  cases: readonly Case[],
+  attempt: (user: User, write: Write) => string | undefined | Promise<string | undefined>,
+): Promise<void> {
+  for (const [user, write, refusal] of cases) {
+    const message = await attempt(user, write);
+    const description = `${user.username} ${JSON.stringify(write)}: ${message ?? "admitted"}`;
+    assert.ok(refusal ? refusal.test(message ?? "") : message === undefined, description);
+  }
+}
