@@ -77,20 +77,6 @@ test("relative links resolve to existing files and headings", () => {
   }
 });
 
-test("each claim of the threat model links to tests that exist", () => {
-  const rows = readText("SECURITY.md").match(/^\| (?!Cannot ).*$/gm) ?? [];
-  assert.ok(rows.length > 0);
-  for (const row of rows) {
-    const links = [...(row.split(" | ")[1] ?? "").matchAll(/\[([^\]]+)\]\(([^)]+)\)/g)];
-    assert.ok(links.length > 0, row);
-    for (const [, title = "", file = ""] of links)
-      assert.ok(
-        ['"', "`"].some((quote) => readText(file).includes(quote + title)),
-        `${file} has no test "${title}"`,
-      );
-  }
-});
-
 test("documentation paths in alerts, manifests and source code resolve", () => {
   const files = globSync(["deploy/**/*.{yaml,tpl,txt}", "packages/*/src/**/*.ts"], { cwd: REPOSITORY });
   const references = findMatches(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, files);

@@ -5,8 +5,7 @@ import { cpSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } fro
 import { delimiter, dirname, join, relative } from "node:path";
 import { before, describe, test } from "node:test";
 import { readRepository } from "@bulrush/analysis/repository";
-import { runCli } from "@bulrush/ctl/testing";
-import { loadAppliedManifests } from "@bulrush/datastore/manifests";
+import { FOUND_BY_KUBECTL, runCli, writeKubectlDirectory } from "@bulrush/ctl/testing";
 import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -55,36 +54,8 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
     );
   }
 
-  test("a directory yields the objects that kubectl finds in it, and the last definition of each", async () => {
-    const policy = (name: string, from = name) => ({
-      apiVersion: "networking.k8s.io/v1",
-      kind: "NetworkPolicy",
-      metadata: { name, labels: { from } },
-    });
-    const files = {
-      "in/.hidden.yaml": policy("hidden"),
-      "in/.yaml": policy("bare"),
-      "in/.dir/p.yml": policy("hidden-directory"),
-      "in/node_modules/p.json": policy("module"),
-      "in/upper.YAML": policy("upper"),
-      "in/a.yaml": policy("twice", "file"),
-      "in/a/z.yaml": policy("twice", "directory"),
-      "in/items.yaml": { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, items: [policy("item")] },
-      "in/no-version.yaml": { kind: "Anything", items: [policy("no-version")] },
-      "in/inherited.yaml": { ...policy("outer"), items: [{ metadata: policy("inner").metadata }] },
-      "in/null.yaml": { ...policy("null"), items: null },
-      "in/list.yaml": { apiVersion: "v1", kind: "List", items: [policy("same", "1"), policy("same", "2")] },
-      "out/file.yaml": policy("linked-file"),
-      "out/directory/p.yaml": policy("linked-directory"),
-    };
-    const root = tempDirectory();
-    for (const [path, value] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, path)), { recursive: true });
-      writeFileSync(join(root, path), JSON.stringify(value));
-    }
-    const directory = join(root, "in");
-    writeFileSync(join(directory, ".escaped.json"), JSON.stringify(policy("escaped")).replace("api", "\\u0061pi"));
-    for (const name of ["file.yaml", "directory"]) symlinkSync(`../out/${name}`, join(directory, name));
+  test("kubectl finds the expected objects in a directory of unusual files", async () => {
+    const directory = writeKubectlDirectory();
     const format = 'jsonpath={.metadata.name} {.metadata.labels.from}{"\\n"}';
     const argv = ["annotate", "--local", "--recursive", "-f", directory, "a=b", "-o", format];
     const { status, stdout, stderr } = spawnSync(await kubectlBinary(), argv, { encoding: "utf8" });
@@ -95,15 +66,7 @@ describe("with kubectl and Helm", { skip: skipWithoutKube() }, () => {
         .split("\n")
         .map((line) => line.split(" ")),
     );
-    assert.ok("item" in applied);
-
-    mkdirSync(join(directory, ".github"));
-    writeFileSync(join(directory, ".github/ci.yml"), "on: push\njobs: {a: {run: 'echo apiVersion'}}");
-    for (const { resources, problems } of [await readRepository([directory]), await loadAppliedManifests(directory)]) {
-      const read = resources.map(({ resource: { metadata } }) => [metadata.name, metadata.labels?.["from"]]);
-      assert.deepEqual(Object.fromEntries(read), applied);
-      assert.deepEqual(new Set(problems.map(({ code }) => code)), new Set(["duplicate-definition"]));
-    }
+    assert.deepEqual(applied, FOUND_BY_KUBECTL);
   });
 
   test("kustomizations put the same policy into different namespaces", async () => {

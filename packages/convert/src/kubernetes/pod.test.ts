@@ -248,12 +248,17 @@ test("an endpoint keeps a port whose name is not a valid Kubernetes port name", 
 });
 
 test("a pod cannot spoof namespace or service account labels", () => {
-  const parts: PodParts = { metadata: { labels: { "pcns.env": "prod", "pcsa.x": "y", app: "web" } }, status: POD_IP };
-  const labels = labelsOf(parts);
-  assert.deepEqual(
-    [...labels.keys()].sort(),
-    ["app", "projectcalico.org/namespace", "projectcalico.org/orchestrator", "projectcalico.org/serviceaccount"].sort(),
-  );
+  const identity = {
+    "projectcalico.org/namespace": "shop",
+    "projectcalico.org/orchestrator": "k8s",
+    "projectcalico.org/serviceaccount": "sa",
+  };
+  const forged = Object.fromEntries([...Object.keys(identity), "pcns.env", "pcsa.x"].map((name) => [name, "bank"]));
+  const harmless = { app: "web", pcns: "a", "xpcsa.x": "b", "projectcalico.org/namespace2": "c" };
+  const parts: PodParts = { metadata: { labels: { ...forged, ...harmless } }, status: POD_IP };
+  assert.deepEqual(Object.fromEntries(labelsOf(parts)), { ...identity, ...harmless });
+  const withoutAccount = labelsOf({ ...parts, spec: { serviceAccountName: "" } });
+  assert.equal(withoutAccount.has("projectcalico.org/serviceaccount"), false);
 });
 
 const QOS_ROWS: readonly (readonly [annotations: Readonly<Record<string, string>>, control: string, want: unknown])[] =

@@ -148,6 +148,8 @@ test("explain names the node at each of its addresses, and matches them with a n
     );
     assert.match(await explain(manifests, address, "default/p1"), /\nsource: node n2, /);
   }
+  for (const address of ["10.244.2.2", "10.244.2.10", "fd44:2::2"])
+    assert.match(await explain(manifests, "default/p1", address), /^allow/, address);
 });
 
 test("explain notes that a nodes peer may match an address that no Node lists, except for DNS", async () => {

@@ -187,11 +187,13 @@ test("a truncated report makes the status unknown in the namespaces that it may 
 
 test("a node's reason does not reveal another namespace or its objects", async () => {
   const cluster = new Cluster(1);
-  const rejected = [{ policy: "NetworkPolicy a/b", reason: "namespace a omits namespace hr, and hr/pay and a/db" }];
+  const rejected = [
+    { policy: "NetworkPolicy a/b", reason: "namespace a omits namespace ab, and ab/pay, hr/a and a/db" },
+  ];
   cluster.agents.set("n0", { nodeReport: { flowLogs: false, unprotectedPods: 0, rejected, omitted: 0 } });
   cluster.apply("a/b");
   assert.deepEqual(await cluster.run(2000), [
-    "Failed closed on n0: namespace a omits namespace (hidden), and (hidden) and a/db (generation 1)",
+    "Failed closed on n0: namespace a omits namespace (hidden), and (hidden), (hidden) and a/db (generation 1)",
   ]);
 });
 

@@ -1,2 +1,3 @@
 export { type CliResult, runCli, spawnCli } from "./run-cli.ts";
 export { probeWebhook } from "../install/probe-policy.ts";
+export { FOUND_BY_KUBECTL, writeKubectlDirectory } from "./kubectl-directory.ts";

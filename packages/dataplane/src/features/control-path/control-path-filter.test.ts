@@ -126,7 +126,7 @@ const CLAIMS: readonly (readonly [string, (address: string) => ToDataplane[], Re
 ];
 
 for (const [name, claim, settings] of CLAIMS)
-  test(`${name} captures an address only while neither a server nor a node has it`, async () => {
+  test(`only an address that no server or node has is captured by ${name}`, async () => {
     const { send, protect, captors, notices } = await start(settings);
     await send(...claim(TYPHA));
     const captured = captors(TYPHA);

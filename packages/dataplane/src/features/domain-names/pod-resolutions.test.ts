@@ -84,7 +84,8 @@ test("a name opens no internal address unless the setting covers it", () => {
     scope.update({ targets });
     for (const address of internal)
       assert.deepEqual(scope.destinationsOf(address), isAllowed ? [address] : "internal-address");
-    assert.deepEqual(scope.destinationsOf("10.1.0.1"), ["10.1.0.1"]);
+    for (const address of ["10.1.0.1", "10.245.0.0", "192.0.2.90", "169.255.0.1"])
+      assert.deepEqual(scope.destinationsOf(address), [address]);
   }
 });
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { ToDataplane } from "@bulrush/proto";
+import { LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { testConfig } from "../../testing/config.ts";
-import { encapsulation, IN_SYNC, tunnelEndpoint, stateOf } from "../../testing/messages.ts";
+import { encapsulation, IN_SYNC, ipSet, profile, rule, tunnelEndpoint, stateOf } from "../../testing/messages.ts";
 import { ipv4Packet } from "../../testing/raw-packets.ts";
 import { IP, node, NODES, type Probe, sendDatagram, TunnelLab } from "../../testing/tunnel-lab.ts";
 import { shadowConnections } from "../shadow/shadow-connections.ts";
@@ -108,6 +108,49 @@ kernelTests(import.meta.filename, () => {
       ]);
     });
   }
+
+  it("lets no pod open a BGP or BFD session with its node's address, in BGP mode", async () => {
+    lab.translate([`ip daddr ${service} tcp dport 80 dnat ip to ${elm}:179`]);
+    await lab.start(NODES, { NetworkingMode: "BGP" });
+    // Nothing listens, so a connection that reaches its destination is refused.
+    const attempts = [
+      ["a", elm, 179, "timeout"],
+      ["a", elm6, 179, "timeout"],
+      ["a", outside, 179, "timeout"],
+      ["a", service, 80, "timeout"],
+      ["a", elm, 178, "refused"],
+      ["a", neighborPod, 179, "refused"],
+      [undefined, elm, 179, "refused"],
+    ] as const;
+    const outcomes = attempts.map(async ([from, to, port]) => [from, to, port, await lab.connect(from, to, port)]);
+    assert.deepEqual(await Promise.all(outcomes), attempts);
+    await lab.expect([
+      [pod, elm, 3784, "dropped"],
+      [pod, elm, 179, "forwarded"],
+    ]);
+    await lab.stop();
+    await lab.start();
+    assert.equal(await lab.connect("a", elm, 179), "refused");
+  });
+
+  it("denies a nodes peer at every address of the pod's own node, also one that no Node lists", async () => {
+    const denyNodes = profile("open", [rule("allow")], [rule("deny", { dst_ip_set_ids: ["node:x"] }), rule("allow")]);
+    await lab.start([ipSet("node:x", "NET", LOCAL_NODE_MEMBER), denyNodes, ...NODES]);
+    await lab.expect([
+      [pod, oak, 10_250, "dropped"],
+      [pod, oakUnlisted, 10_250, "dropped"],
+      [pod6, oak6, 10_250, "dropped"],
+      [pod, oakUnlisted, 53, "delivered"],
+      [pod, neighborPod, 10_250, "forwarded"],
+      [pod, elm, 10_250, "forwarded"],
+    ]);
+    await lab.stop();
+    await lab.start([ipSet("node:x", "NET", `${elm}/32`), denyNodes, ...NODES]);
+    await lab.expect([
+      [pod, oakUnlisted, 10_250, "delivered"],
+      [pod, elm, 10_250, "dropped"],
+    ]);
+  });
 
   it("forwards no packet with a pod's address that arrives outside the tunnel", async () => {
     addOverlay(8472);
