@@ -17,7 +17,6 @@ export type {
   IPSetType,
   MatchedSandbox,
   NamespaceUpdate,
-  NatInfo,
   PolicyID,
   RouteType,
   RouteUpdate,

@@ -330,12 +330,6 @@ spec:
                   type: string
                 iptablesNATOutgoingInterfaceFilter:
                   type: string
-                floatingIPs:
-                  type: string
-                  enum:
-                    - Enabled
-                    - Disabled
-                    - ""
                 serviceLoopPrevention:
                   type: string
                 logPrefix:
@@ -635,6 +629,12 @@ spec:
                   maximum: 2147483647
                 nftablesMode:
                   type: string
+                floatingIPs:
+                  type: string
+                  enum:
+                    - Enabled
+                    - Disabled
+                    - ""
                 nftablesFlowTableDataIfacePattern:
                   type: string
                   x-kubernetes-validations:

@@ -63,8 +63,6 @@ export function endpoint(
       ipv4_nets: ["10.255.0.1/32"],
       ipv6_nets: [],
       tiers: [{ name: "default", ingress_policies: ids, egress_policies: ids, default_action: defaultAction }],
-      ipv4_nat: [],
-      ipv6_nat: [],
       allow_spoofed_source_prefixes: [],
       annotations: new Map(),
       qos_policies: [],

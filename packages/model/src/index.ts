@@ -50,7 +50,6 @@ export {
   type EndpointPort,
   type HostEndpoint,
   type IPPool,
-  type NatMapping,
   type NetworkSet,
   type PeerGroup,
   type Policy,
@@ -112,7 +111,6 @@ export { canonicalSpelling } from "./v3/legacy-addresses.ts";
 export type {
   EndpointPortSpec,
   HostEndpointSpec,
-  NatSpec,
   WorkloadEndpointResource,
   WorkloadEndpointSpec,
 } from "./v3/endpoint.ts";

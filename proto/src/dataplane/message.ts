@@ -170,12 +170,6 @@ export interface WorkloadEndpointID {
   readonly endpoint: string;
 }
 
-/** A bidirectional one-to-one NAT mapping between an external and an internal address. */
-export interface NatInfo {
-  readonly ext_ip: string;
-  readonly int_ip: string;
-}
-
 /** A workload endpoint on this host. Its tiers are evaluated in order, followed by its profiles. */
 export interface DataplaneWorkloadEndpoint {
   /** The endpoint state. Any value other than "active" drops all of the endpoint's traffic. */
@@ -191,8 +185,6 @@ export interface DataplaneWorkloadEndpoint {
   /** The addresses among these that get no route or ARP reply. Set only by the dataplane's control path filter. */
   readonly unrouted_nets?: readonly string[];
   readonly tiers: readonly TierInfo[];
-  readonly ipv4_nat: readonly NatInfo[];
-  readonly ipv6_nat: readonly NatInfo[];
   /** CIDRs that the workload may use as source addresses in addition to its own. */
   readonly allow_spoofed_source_prefixes: readonly string[];
   readonly annotations: ReadonlyMap<string, string>;

@@ -3,9 +3,7 @@ import { TENANT, times, unusedAddress } from "./resources.ts";
 
 /** The pod annotations that Bulrush parses or forwards. */
 export const POD_ANNOTATIONS: readonly string[] = [
-  ...["podIP", "podIPs", "containerID", "floatingIPs", "allowedSourcePrefixes"].map(
-    (name) => `cni.projectcalico.org/${name}`,
-  ),
+  ...["podIP", "podIPs", "containerID", "allowedSourcePrefixes"].map((name) => `cni.projectcalico.org/${name}`),
   ...["dscp", "ingressBandwidth", "egressPacketRate"].map((name) => `qos.projectcalico.org/${name}`),
   "vpc.amazonaws.com/pod-ips",
   "k8s.v1.cni.cncf.io/network-status",
@@ -37,7 +35,6 @@ export function scalar(path: string, index: number, size: number, variant: numbe
   const name = path.slice(path.lastIndexOf(".") + 1);
   if (name.endsWith("elector")) return selector(index, size, variant);
   if (/\/pod-?ips$/i.test(name)) return times(size, unusedAddress).join();
-  if (name.endsWith("/floatingIPs")) return JSON.stringify(times(size, unusedAddress));
   if (name.endsWith("Prefixes")) return JSON.stringify(times(size, (i) => `${unusedAddress(i)}/32`));
   if (path.includes(".qos.")) return "9".repeat(size);
   if (/^(?:port|ports\[\]|notPorts\[\])$/.test(name) && size === 1 && variant % 3 > 0)

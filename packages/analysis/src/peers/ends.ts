@@ -137,7 +137,7 @@ export function workloadOf(
   tiers: readonly TierInfo[],
   profile_ids: readonly string[],
 ): StateWorkload {
-  const addresses = { ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [], allow_spoofed_source_prefixes: [] };
+  const addresses = { ipv4_nets: [], ipv6_nets: [], allow_spoofed_source_prefixes: [] };
   const { namespace = WILDCARD } = parseProfileName(profile_ids[0] ?? "") ?? {};
   return {
     id: { hostname, orchestrator, workload: `${namespace}/${WILDCARD}`, endpoint: "eth0" },

@@ -5,7 +5,6 @@ import {
   isPendingEndpoint,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
-  type NatMapping,
   ORCHESTRATOR_LABEL,
   parseKey,
   sameValue,
@@ -166,7 +165,6 @@ export class LocalSandboxes {
 
 /** Returns the endpoint with the addresses that the runtime recorded, which confirms them. */
 function withNets(value: WorkloadEndpoint, nets: readonly string[]): WorkloadEndpoint {
-  const isOwn = ({ int_ip }: NatMapping): boolean => hostNets([int_ip]).some((net) => nets.includes(net));
   const annotations = new Map(value.annotations);
   annotations.delete(UNCONFIRMED_ADDRESSES_ANNOTATION);
   return {
@@ -174,8 +172,6 @@ function withNets(value: WorkloadEndpoint, nets: readonly string[]): WorkloadEnd
     annotations,
     ipv4_nets: nets.filter((net) => !net.includes(":")),
     ipv6_nets: nets.filter((net) => net.includes(":")),
-    ipv4_nat: value.ipv4_nat?.filter(isOwn) ?? [],
-    ipv6_nat: value.ipv6_nat?.filter(isOwn) ?? [],
   };
 }
 

@@ -1,18 +1,5 @@
-import type {
-  HostEndpoint,
-  LabelMap,
-  NatMapping,
-  QoSControls,
-  WorkloadEndpoint,
-  WorkloadEndpointKey,
-} from "@bulrush/model";
-import type {
-  DataplaneHostEndpoint,
-  DataplaneWorkloadEndpoint,
-  NatInfo,
-  TierInfo,
-  WorkloadEndpointID,
-} from "@bulrush/proto";
+import type { HostEndpoint, LabelMap, QoSControls, WorkloadEndpoint, WorkloadEndpointKey } from "@bulrush/model";
+import type { DataplaneHostEndpoint, DataplaneWorkloadEndpoint, TierInfo, WorkloadEndpointID } from "@bulrush/proto";
 import type { HostTiers } from "./tier-lists.ts";
 
 const EMPTY_MAP: LabelMap = new Map();
@@ -36,8 +23,6 @@ export function workloadMessage(value: WorkloadEndpoint, tiers: readonly TierInf
     ipv4_nets: value.ipv4_nets ?? EMPTY_LIST,
     ipv6_nets: value.ipv6_nets ?? EMPTY_LIST,
     tiers,
-    ipv4_nat: nats(value.ipv4_nat),
-    ipv6_nat: nats(value.ipv6_nat),
     allow_spoofed_source_prefixes: value.allow_spoofed_source_ips ?? EMPTY_LIST,
     annotations: value.annotations ?? EMPTY_MAP,
     qos_policies: qosPolicies(qos),
@@ -57,10 +42,6 @@ export function hostMessage(value: HostEndpoint, tiers: HostTiers): DataplaneHos
     expected_ipv6_addrs: value.expected_ipv6_addrs ?? [],
     qos_policies: qosPolicies(value.qosControls),
   };
-}
-
-function nats(mappings: readonly NatMapping[] | undefined): readonly NatInfo[] {
-  return mappings === undefined ? EMPTY_LIST : mappings.map(({ ext_ip, int_ip }) => ({ ext_ip, int_ip }));
 }
 
 /** Returns the QoS limits, excluding DSCP, which is sent in `qos_policies`. */

@@ -40,8 +40,6 @@ const workload = (value: Partial<DataplaneWorkloadEndpoint> = {}): ToDataplane =
     ipv4_nets: ["10.0.0.1/32"],
     ipv6_nets: [],
     tiers: [{ name: "default", ingress_policies: [POLICY], egress_policies: [], default_action: "Deny" }],
-    ipv4_nat: [],
-    ipv6_nat: [],
     allow_spoofed_source_prefixes: [],
     annotations: new Map(),
     qos_policies: [],

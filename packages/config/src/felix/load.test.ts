@@ -84,6 +84,10 @@ for (const [name, value, warnings] of [
   ["FELIX_LOGSEVERITYSYS", "Info", 1],
   ["FELIX_BPFENABLED", "true", 1],
   ["FELIX_BPFCONNECTTIMELOADBALANCING", "Enabled", 1],
+  ["FELIX_FLOATINGIPS", "Disabled", 0],
+  ["FELIX_FLOATINGIPS", "Enabled", 1],
+  ["FELIX_NFTABLESFLOWTABLEOFFLOAD", "Disabled", 0],
+  ["FELIX_NFTABLESFLOWTABLEOFFLOAD", "All", 1],
 ] as const) {
   test(`${name}=${value} ${warnings === 0 ? "is accepted silently" : "warns that it has no effect"}`, () => {
     const loaded = loadFelixConfig({ env: { [name]: value }, fileText: undefined, fileName: "" });

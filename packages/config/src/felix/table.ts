@@ -354,12 +354,6 @@ const NETWORKING = settings(
       type: felix.interfaceName,
       doc: "Restrict outgoing NAT to this interface. A trailing `+` matches a prefix.",
     },
-    FloatingIPs: {
-      type: felix.strictToggle,
-      default: "Disabled",
-      resourceDefault: "Disabled",
-      doc: "Translate floating IPs to the workloads that own them.",
-    },
     ServiceLoopPrevention: {
       type: oneOf(["Drop", "Reject", "Disabled"]),
       default: "Drop",

@@ -100,6 +100,9 @@ export const UNSUPPORTED: SettingsTable = {
     MaxIpsetSize: int(),
     NFTablesMode: text(),
   }),
+  ...unsupported("floating IPs are not translated", {
+    FloatingIPs: { type: strictToggle, resourceDefault: "Disabled" },
+  }),
   ...unsupported("flows are not offloaded", {
     NFTablesFlowTableDataIfacePattern: regExp,
     NFTablesFlowTableOffload: oneOf(["Disabled", "All"]),

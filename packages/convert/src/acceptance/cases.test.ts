@@ -102,7 +102,6 @@ const PODS: Readonly<Record<string, Call>> = {
     v3: endpointOf(input).spec.ports ?? null,
     v1: v1Of({ ...ADDRESS, ...input })?.["ports"] ?? null,
   }),
-  nats: (input: PodInput) => endpointOf(input).spec.ipNATs,
   spoofed: (input: PodInput) => endpointOf(input).spec.allowSpoofedSourcePrefixes,
   accountLabel: (input: PodInput) => ({
     v3: endpointOf(input).metadata.labels?.[ACCOUNT] ?? null,

@@ -143,11 +143,8 @@ void test("denies the traffic of oversized pods and service accounts", () => {
   }
 });
 
-void test("converts a pod's addresses and floating IPs without comparing every pair", () => {
-  const annotations = {
-    "cni.projectcalico.org/podIPs": times(200_000, () => "10.0.0.1").join(),
-    "cni.projectcalico.org/floatingIPs": JSON.stringify(times(200_000, () => "::1")),
-  };
+void test("a pod with very many annotated addresses is over budget", () => {
+  const annotations = { "cni.projectcalico.org/podIPs": times(200_000, () => "10.0.0.1").join() };
   assert.equal(convert([pod({ annotations }, {})]).codes[0], "over-budget");
 });
 

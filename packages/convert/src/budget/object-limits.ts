@@ -46,13 +46,10 @@ export function checkConverted(kind: DatastoreKind, resource: Resource): Issue |
   if (isCharged(kind))
     return check(chargeOf(kind, resource).sets.length, MAX_POLICY_SETS, "distinct selectors and lists");
   const endpoint = (kind === "WorkloadEndpoint" ? resource.spec : undefined) ?? {};
-  const { ipNetworks, ports, ipNATs, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
-  const addresses = [ipNetworks, ipNATs, allowSpoofedSourcePrefixes].reduce(
-    (sum, list) => sum + (list?.length ?? 0),
-    0,
-  );
+  const { ipNetworks, ports, allowSpoofedSourcePrefixes } = endpoint as WorkloadEndpointSpec;
+  const addresses = (ipNetworks?.length ?? 0) + (allowSpoofedSourcePrefixes?.length ?? 0);
   return (
-    check(addresses, MAX_POD_ADDRESSES, "addresses, floating IPs and source prefixes") ??
+    check(addresses, MAX_POD_ADDRESSES, "addresses and source prefixes") ??
     check((ipNetworks?.length || 1) * (ports?.length ?? 0), MAX_POD_PORTS, "pairs of an address and a named port") ??
     check(jsonBytes(resource), MAX_CONVERTED_BYTES, "bytes of labels, addresses and ports")
   );

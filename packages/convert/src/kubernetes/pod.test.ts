@@ -184,16 +184,9 @@ test("convertPod() keeps named ports and host ports, and v1 keeps only named por
   ]);
 });
 
-test("convertPod() maps floating addresses by family", () => {
-  const parts: PodParts = {
-    annotations: { [`${CNI}floatingIPs`]: '["1.1.1.1","fd80:100:100::10"]' },
-    status: { podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] },
-  };
-  assert.deepEqual(specOf(parts).ipNATs, [
-    { internalIP: "10.0.0.1", externalIP: "1.1.1.1" },
-    { internalIP: "fd00::1", externalIP: "fd80:100:100::10" },
-  ]);
-  assert.deepEqual(v1Of(parts)?.["ipv6_nat"], [{ int_ip: "fd00::1", ext_ip: "fd80:100:100::10" }]);
+test("the floating IP annotation has no effect, even if it is malformed", () => {
+  for (const text of ['["1.1.1.1"]', "1.1.1.1"])
+    assert.deepEqual(v1Of({ annotations: { [`${CNI}floatingIPs`]: text }, status: POD_IP }), v1Of({ status: POD_IP }));
 });
 
 test("convertPod() masks the allowed source prefixes", () => {
@@ -206,7 +199,6 @@ for (const [description, parts] of [
   ["an invalid source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '["gumbo"]' }, status: POD_IP }],
   ["a subnet as the pod IP", { annotations: { [`${CNI}podIPs`]: "10.0.0.0/24" } }],
   ["one invalid address among several", { status: { podIPs: [{ ip: "10.0.0.1" }, { ip: "x" }] } }],
-  ["a floatingIPs annotation that is not JSON", { annotations: { [`${CNI}floatingIPs`]: "1.1.1.1" }, status: POD_IP }],
   ["an invalid pod IP", { status: { podIP: "10.0.0.300" } }],
   ["a pod name that ends with a dash", { metadata: { name: "web-" }, status: POD_IP }],
 ] as const) {

@@ -1,5 +1,5 @@
 import type { Writable } from "@bulrush/base";
-import { canonicalCidr, type Cidr, formatAddress, formatCidr, parseAddress, parseCidr, isHostCidr } from "@bulrush/ip";
+import { canonicalCidr, type Cidr, formatCidr, parseCidr, isHostCidr } from "@bulrush/ip";
 import {
   CALICO_V3,
   EARLY_ADDRESSES_ANNOTATION,
@@ -9,7 +9,6 @@ import {
   type Issue,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
-  type NatSpec,
   ORCHESTRATOR_LABEL,
   type PodResource,
   type ResourceMetadata,
@@ -28,7 +27,6 @@ const ANNOTATIONS = {
   podIPs: "cni.projectcalico.org/podIPs",
   awsPodIPs: "vpc.amazonaws.com/pod-ips",
   containerID: "cni.projectcalico.org/containerID",
-  floatingIPs: "cni.projectcalico.org/floatingIPs",
   allowedSourcePrefixes: "cni.projectcalico.org/allowedSourcePrefixes",
   mirror: "kubernetes.io/config.mirror",
   networkStatus: "k8s.v1.cni.cncf.io/network-status",
@@ -116,7 +114,6 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   const annotations = metadata.annotations ?? {};
   const account = spec.serviceAccountName ?? "";
   const { networks, unconfirmed } = isFinishedPod(pod) ? FINISHED : addressesOf(pod, options);
-  const nats = natsOf(annotations[ANNOTATIONS.floatingIPs], networks);
   const prefixes = prefixesOf(annotations[ANNOTATIONS.allowedSourcePrefixes]);
   const ports = portsOf(pod);
   const qosControls = qosControlsOf(annotations, issues);
@@ -134,7 +131,6 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   };
   if (containerID !== undefined) endpoint.containerID = containerID;
   if (account !== "") endpoint.serviceAccountName = account;
-  if (nats.length > 0) endpoint.ipNATs = nats;
   if (ports.length > 0) endpoint.ports = ports;
   if (prefixes.length > 0) endpoint.allowSpoofedSourcePrefixes = prefixes;
   if (qosControls !== undefined) endpoint.qosControls = qosControls;
@@ -240,22 +236,6 @@ function parseJsonStrings(field: string, text: string | undefined): readonly str
     ["metadata", "annotations", field],
     `Expected a JSON list of strings, found ${text.slice(0, 60)}`,
   );
-}
-
-/** Maps each floating IP to the pod IP of the same family. */
-function natsOf(text: string | undefined, networks: readonly Cidr[]): readonly NatSpec[] {
-  if (text === undefined) return [];
-  const out: NatSpec[] = [];
-  const byFamily = Map.groupBy(networks, ({ family }) => family);
-  for (const external of parseJsonStrings(ANNOTATIONS.floatingIPs, text)) {
-    const address = parseAddress(external);
-    const field = ["metadata", "annotations", ANNOTATIONS.floatingIPs];
-    if (address === undefined) throw new InvalidPodError(field, `Expected an address, found "${external}"`);
-    const podNetwork = byFamily.get(address.family)?.[0];
-    if (podNetwork === undefined) continue;
-    out.push({ internalIP: formatAddress(podNetwork), externalIP: formatAddress(address) });
-  }
-  return out;
 }
 
 function prefixesOf(text: string | undefined): readonly string[] {

@@ -75,7 +75,6 @@ function block(cidr: string, owner: string, day?: number, borrower?: string): Re
 const POOL = calico("IPPool", "pool", { cidr: "10.0.0.0/16", vxlanMode: "Always" });
 const EARLY = "bulrush.io/pod-ips";
 const ANNOTATED = "cni.projectcalico.org/podIP";
-const FLOATING = "cni.projectcalico.org/floatingIPs";
 
 function updatesOf(resources: readonly Resource[], usePodCIDR = false): readonly Update[] {
   const { updates, problems } = convertResources(resources.map(applyDefaults), { usePodCIDR });
@@ -234,10 +233,8 @@ test("an early address counts only inside its node's pod CIDRs, and waits quietl
   assert.deepEqual([reused.owners, reused.conflicts], [["web"], []]);
 });
 
-test("a pod that loses one address loses all, but a floating IP is dropped alone", () => {
+test("a pod that loses one address loses all", () => {
   assert.deepEqual(decide([A, pod("dual", "b", { ips: ["192.0.2.1", "fd00::1"] })]).endpoint("dual").ipv6_nets, []);
-  const nat = pod("nat", "a", { ips: ["10.0.1.6"], annotations: { [FLOATING]: '["10.0.1.5", "203.0.113.1"]' } });
-  assert.deepEqual(decide([A, WEB, nat]).endpoint("nat").ipv4_nat, [{ int_ip: "10.0.1.6", ext_ip: "203.0.113.1" }]);
 });
 
 test("a node keeps an address that another node also reports, or that only a range covers", () => {

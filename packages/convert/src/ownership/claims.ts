@@ -22,7 +22,6 @@ export type Use =
   | "pod-annotation"
   /** In the annotation that the agent of the pod's node writes. */
   | "early"
-  | "floating"
   /** Written by an administrator, or derived from a name. It is never removed. */
   | "declared"
   /** A Node's primary address in an IP family, according to its status. */
@@ -116,14 +115,11 @@ function podUse(endpoint: WorkloadEndpoint, isTerminating: boolean): Use {
 
 /** A pod keeps all its addresses or none. With only some, it could send traffic that Deny rules do not match. */
 function filterWorkload(endpoint: WorkloadEndpoint, use: Use, keeps: Keeps): WorkloadEndpoint {
-  const { ipv4_nets, ipv6_nets, ipv4_nat, ipv6_nat } = endpoint;
+  const { ipv4_nets, ipv6_nets } = endpoint;
   const rejected = ipv4_nets.concat(ipv6_nets).filter((net) => !keeps(use, net));
-  const [nat4 = [], nat6 = []] = [ipv4_nat, ipv6_nat].map((nat) =>
-    nat?.filter((each) => keeps("floating", each.ext_ip)),
-  );
-  if (rejected.length === 0) return ipv4_nat || ipv6_nat ? { ...endpoint, ipv4_nat: nat4, ipv6_nat: nat6 } : endpoint;
+  if (rejected.length === 0) return endpoint;
   const annotations = new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"], ...(endpoint.annotations ?? [])]);
-  return { ...endpoint, annotations, ipv4_nets: [], ipv6_nets: [], ipv4_nat: [], ipv6_nat: [] };
+  return { ...endpoint, annotations, ipv4_nets: [], ipv6_nets: [] };
 }
 
 function filterNode(node: NodeResource, keeps: Keeps): NodeResource {

@@ -12,7 +12,6 @@ const NOUNS: Readonly<Record<Use, string>> = {
   "terminating-pod": "Address",
   "pod-annotation": "Annotated address",
   early: "Early address",
-  floating: "Floating IP",
   declared: "Address",
   node: "Address",
   "node-secondary": "Address",
@@ -40,7 +39,7 @@ export function isConflict({ claimant, outcome, use }: Claim): boolean {
 export function conflictOf(claim: Claim): Problem {
   const { claimant, text, use } = claim;
   const message = `${NOUNS[use]} ${isRange(use) ? text : text.replace(/\/(?:32|128)$/, "")} ${causeOf(claim)}`;
-  const isPod = claimant.update.key.type === "WorkloadEndpoint" && use !== "floating";
+  const isPod = claimant.update.key.type === "WorkloadEndpoint";
   const effect = isGranted(claim) ? undefined : isPod ? "the pod is blocked" : "it is ignored";
   const issue = { severity: effect ? "error" : "warning", code: ADDRESS_CONFLICT, path: [], message } as const;
   return problemOf(subjectOf(claimant), issue, undefined, effect);

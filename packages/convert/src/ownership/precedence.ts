@@ -75,7 +75,6 @@ const RANKS: Readonly<Partial<Record<Use, readonly [own: number, unallocated?: n
   gateway: [4],
   "pod-annotation": [3, 3],
   early: [3, 3],
-  floating: [0, 0, 0],
 };
 /** The ranks of a node's addresses in a range that covers the nodes' own subnet, which is then the party at fault. */
 const NODE_SUBNET_RANKS: Readonly<Partial<Record<Use, number>>> = { node: 14, "node-annotation": 13 };

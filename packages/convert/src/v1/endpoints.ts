@@ -82,14 +82,6 @@ function workloadEndpointOf(
     labels: interner.map(workloadLabels(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "")),
   };
   if (spec.mac) endpoint.mac = spec.mac;
-  if (spec.ipNATs) {
-    const nats = spec.ipNATs.map((nat) => ({
-      int_ip: normalizeAddress(nat.internalIP),
-      ext_ip: normalizeAddress(nat.externalIP),
-    }));
-    for (const [field, list] of Map.groupBy(nats, ({ ext_ip }) => (isIPv6(ext_ip) ? "ipv6_nat" : "ipv4_nat")))
-      endpoint[field] = list;
-  }
   if (spec.ipv4Gateway) endpoint.ipv4_gateway = normalizeAddress(spec.ipv4Gateway);
   if (spec.ipv6Gateway) endpoint.ipv6_gateway = normalizeAddress(spec.ipv6Gateway);
   const ports = namedPorts(spec.ports ?? []);

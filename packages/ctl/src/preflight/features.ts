@@ -5,6 +5,7 @@ import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
 import { sourcesWhere } from "./settings.ts";
 
 const KEEP_FELIX = "Keep Calico's Felix on this cluster, or";
+const FLOATING_IPS = "cni.projectcalico.org/floatingIPs";
 
 const fieldOf = ({ spec }: Resource, name: string): unknown => (isObject(spec) ? spec[name] : undefined);
 
@@ -30,6 +31,15 @@ function migratable(resources: readonly Resource[]): Resource[] {
   return found.some(({ kind }) => kind === "Pod") ? found.filter(({ kind }) => kind !== "WorkloadEndpoint") : found;
 }
 
+function requestsFloatingIps({ kind, metadata }: Resource): boolean {
+  return kind === "Pod" && metadata.annotations?.[FLOATING_IPS] !== undefined;
+}
+
+function hasNats(resource: Resource): boolean {
+  const nats = fieldOf(resource, "ipNATs");
+  return resource.kind === "WorkloadEndpoint" && Array.isArray(nats) && nats.length > 0;
+}
+
 /** Reports each feature once, with its first user. `migrations` are KubeVirt's VirtualMachineInstanceMigrations. */
 export function checkFeatures(
   input: PolicyInput,
@@ -37,6 +47,11 @@ export function checkFeatures(
   migrations: readonly Resource[],
 ): readonly Finding[] {
   const resources = input.resources.map(({ resource }) => resource);
+  const floatingSources = sourcesWhere(input, envs, (settings) => settings["FloatingIPs"] === "Enabled");
+  const floating = {
+    effect: "they would no longer reach their workloads",
+    remedy: "replace them with Services, remove any ipNATs and set floatingIPs: Disabled",
+  };
   const features = [
     {
       users: migratable([...migrations, ...resources]).map(nameOf),
@@ -68,6 +83,14 @@ export function checkFeatures(
       effect: "every packet of an established connection would pass through the rules",
       remedy: "set nftablesFlowTableOffload: Disabled",
     },
+    { ...floating, users: floatingSources, name: "floating IPs (FloatingIPs)" },
+    {
+      ...floating,
+      // Felix ignores the annotation unless the setting is enabled.
+      users: floatingSources.length > 0 ? resources.filter(requestsFloatingIps).map(nameOf) : [],
+      name: `floating IPs (${FLOATING_IPS})`,
+    },
+    { ...floating, users: resources.filter(hasNats).map(nameOf), name: "floating IPs (ipNATs)" },
   ];
   const findings = features.flatMap(({ users: [first, ...others], name, effect, remedy }) => {
     if (first === undefined) return [];

@@ -25,6 +25,24 @@ const ADMIN = { apiVersion: "policy.networking.k8s.io/v1alpha1", kind: "AdminNet
 const v3 = (kind: string, spec: object) => ({ apiVersion: V3, kind, metadata: { name: "default" }, spec });
 const pod = (labels: object) => ({ apiVersion: "v1", kind: "Pod", metadata: { name: "vm", namespace: "a", labels } });
 const LAUNCHER = pod({ "kubevirt.io": "virt-launcher" });
+const FLOATING_POD = {
+  ...LAUNCHER,
+  metadata: { name: "web", namespace: "a", annotations: { "cni.projectcalico.org/floatingIPs": '["192.0.2.1"]' } },
+};
+const endpoint = (orchestrator: string, spec: object = {}) => ({
+  apiVersion: V3,
+  kind: "WorkloadEndpoint",
+  metadata: { name: `n-${orchestrator}-vm-eth0`, namespace: "a" },
+  spec: {
+    node: "n",
+    orchestrator,
+    workload: "vm",
+    endpoint: "eth0",
+    interfaceName: "cali1",
+    ipNetworks: ["10.0.0.1/32"],
+    ...spec,
+  },
+});
 const manyRules = Array.from({ length: 500 }, (_, i) => ({ ...allow, source: { selector: `a == '${i}'` } }));
 
 const cases: readonly [
@@ -74,6 +92,24 @@ const cases: readonly [
     [felix({ nftablesFlowTableOffload: "All" })],
     "features",
     /^fail FelixConfiguration default uses flow offload \(NFTablesFlowTableOffload\)/,
+  ],
+  [
+    "floating IPs",
+    [felix({ floatingIPs: "Enabled" }, { name: "node.a" }), FLOATING_POD],
+    "features",
+    /^fail FelixConfiguration node\.a uses floating IPs \(FloatingIPs\).*\nfail Pod a\/web uses floating IPs \(cni\./,
+  ],
+  [
+    "a WorkloadEndpoint with floating IPs",
+    [endpoint("other", { ipNATs: [{ internalIP: "10.0.0.1", externalIP: "192.0.2.1" }] })],
+    "features",
+    /^fail WorkloadEndpoint a\/n-other-vm-eth0 uses floating IPs \(ipNATs\)/,
+  ],
+  [
+    "floating IPs that are disabled",
+    [felix({ floatingIPs: "Disabled" }), FLOATING_POD, endpoint("other", { ipNATs: [] })],
+    "features",
+    /^pass /,
   ],
   [
     "objects that turn on no unsupported feature",
@@ -137,9 +173,9 @@ const cases: readonly [
 for (const [title, items, name, expected, env] of cases) {
   test(`preflight -f reports ${title}`, async () => {
     const { code, results } = await run(items, env);
-    const { status, message } = results.find(({ check }) => check === name) ?? assert.fail();
-    assert.match(`${status} ${message}`, expected);
-    assert.equal(code, status === "fail" ? 1 : 0);
+    const found = results.filter(({ check }) => check === name);
+    assert.match(found.map(({ status, message }) => `${status} ${message}`).join("\n"), expected);
+    assert.equal(code, found[0]?.status === "fail" ? 1 : 0);
     for (const result of results) assert.equal(result.remedy === "", result.status === "pass");
   });
 }

@@ -58,7 +58,6 @@ export function dataplaneConfig(settings: FelixConfig) {
     /** Felix assumes this by default only up to Linux 5.7, which the agent does not support. */
     checksumOffloadBroken:
       settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,
-    floatingIps: settings.FloatingIPs === "Enabled",
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */
     kubernetesDatastore: settings.DatastoreType === "kubernetes",
     isAks: settings.ClusterType.some((clusterType) => /^aks$/i.test(clusterType)),

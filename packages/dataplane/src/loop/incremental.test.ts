@@ -33,7 +33,6 @@ const PODS = ["a", "b", "c"];
 
 const SETTINGS = {
   FelixHostname: "oak",
-  FloatingIPs: "Enabled",
   WorkloadSourceSpoofing: "Any",
 } as const;
 
@@ -72,7 +71,6 @@ const extras: fc.Arbitrary<Partial<DataplaneWorkloadEndpoint>> = fc.record(
       { requiredKeys: [] },
     ),
     qos_policies: fc.constantFrom([], [{ destination: "", dscp: 8 }], [{ destination: "", dscp: 46 }]),
-    ipv4_nat: fc.constantFrom([], [{ ext_ip: "198.51.100.1", int_ip: "10.65.0.7" }]),
     ipv6_nets: fc.constantFrom([], ["fd65::7/128"]),
     allow_spoofed_source_prefixes: fc.constantFrom([], ["8.8.8.0/24"]),
   },

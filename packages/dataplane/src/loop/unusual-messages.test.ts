@@ -22,7 +22,6 @@ import { singlePodHost, INITIAL_MESSAGES } from "../testing/single-pod-fixture.t
 const SETTINGS = {
   FelixHostname: "oak",
   EndpointStatusPathPrefix: "/run/x",
-  FloatingIPs: "Enabled",
   ProgramClusterRoutes: "Enabled",
   WireguardEnabled: "true",
   WireguardEnabledV6: "true",
@@ -58,7 +57,6 @@ const SEED_MESSAGES: readonly ToDataplane[] = [
     ipv6_nets: ["fd65:9::8/128"],
     profile_ids: ["odd"],
     tiers: [tier("default", [P], [P])],
-    ipv4_nat: [{ ext_ip: "172.16.0.1", int_ip: "10.65.9.8" }],
     allow_spoofed_source_prefixes: ["10.9.0.0/16"],
     qos_controls: { ingressBandwidth: 1e6, ingressPacketRate: 5, egressPacketBurst: 5, egressMaxConnections: 5 },
     qos_policies: [{ destination: "", dscp: 10 }],

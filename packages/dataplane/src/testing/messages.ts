@@ -100,8 +100,6 @@ export function workload(name: string, fields: Partial<DataplaneWorkloadEndpoint
       ipv4_nets: [],
       ipv6_nets: [],
       tiers: [],
-      ipv4_nat: [],
-      ipv6_nat: [],
       allow_spoofed_source_prefixes: [],
       annotations: new Map(),
       qos_policies: [],

@@ -82,9 +82,9 @@ export class KindQueue {
   /** Records the fields of a pod that decide which addresses it owns. Returns true unless they are known to be unchanged. */
   #recordClaims(item: Item): boolean {
     const { uid, creationTimestamp, deletionTimestamp, annotations } = item.value?.metadata ?? {};
-    const { node, interfaceName, ipNetworks, ipNATs } = (item.value?.spec ?? {}) as Partial<WorkloadEndpointSpec>;
+    const { node, interfaceName, ipNetworks } = (item.value?.spec ?? {}) as Partial<WorkloadEndpointSpec>;
     const lifetime = [uid, creationTimestamp, deletionTimestamp, annotations?.[UNCONFIRMED_ADDRESSES_ANNOTATION]];
-    const claims = JSON.stringify([lifetime, node, interfaceName, ipNetworks, ipNATs]);
+    const claims = JSON.stringify([lifetime, node, interfaceName, ipNetworks]);
     const id = itemId(item);
     if (this.#claims.get(id) === claims) return false;
     this.#claims.set(id, claims);

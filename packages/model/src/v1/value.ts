@@ -2,7 +2,6 @@
  * The values of the v1 data model, with Calico's JSON field names. They are immutable, so caches, diffs and the
  * calculation graph can share them.
  */
-import type { Family } from "@bulrush/ip";
 import * as v from "valibot";
 import {
   anyCaseOf,
@@ -54,13 +53,6 @@ const endpointPort = object({
 /** A port that rules can refer to by name. */
 export type EndpointPort = Infer<typeof endpointPort>;
 
-function natMapping(family: Family) {
-  const ip = required(string(addressOf(family)));
-  return object({ int_ip: ip, ext_ip: ip });
-}
-/** A one-to-one NAT mapping between a workload's address and an external address. */
-export type NatMapping = Infer<ReturnType<typeof natMapping>>;
-
 function maxQosValue(name: string): number {
   if (name === "dscp") return 63;
   // The kernel stores packet and connection counts in 32 bits.
@@ -90,8 +82,6 @@ const workloadEndpoint = object({
   profile_ids: expected(list(string(nonEmpty))),
   ipv4_nets: expected(list(string(netOf(4)))),
   ipv6_nets: expected(list(string(netOf(6)))),
-  ipv4_nat: list(natMapping(4)),
-  ipv6_nat: list(natMapping(6)),
   labels: expected(labelMap),
   ipv4_gateway: string(orEmpty(addressOf(4))),
   ipv6_gateway: string(orEmpty(addressOf(6))),

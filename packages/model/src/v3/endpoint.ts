@@ -86,7 +86,6 @@ const nat = tolerantObject(
     violated: ({ internalIP, externalIP }) => internalIP.includes(":") !== externalIP.includes(":"),
   }),
 );
-export type NatSpec = Infer<typeof nat>;
 
 /** The QoS limits of a workload endpoint. Conversion clamps each limit to the range that the kernel supports. */
 const qosControls = refine(
@@ -114,6 +113,7 @@ export const workloadEndpointSpec = object(
     serviceAccountName: string(),
     /** The workload's addresses. Subnets are rejected, because they would claim the addresses of other workloads. */
     ipNetworks: list(string(net, netWhere("a single address (/32 or /128)", isHostCidr))),
+    /** Floating IPs, which are validated but have no effect. */
     ipNATs: list(nat),
     ipv4Gateway: string(orEmpty(addressOf(4))),
     ipv6Gateway: string(orEmpty(addressOf(6))),

@@ -97,8 +97,6 @@ const WORKLOAD: Fields<WorkloadEndpoint> = {
   profile_ids: true,
   ipv4_nets: true,
   ipv6_nets: true,
-  ipv4_nat: true,
-  ipv6_nat: true,
   labels: true,
   ipv4_gateway: true,
   ipv6_gateway: true,

@@ -14,8 +14,6 @@ export function expectedWorkload(view: View, value: WorkloadEndpoint): Dataplane
     ipv4_nets: value.ipv4_nets,
     ipv6_nets: value.ipv6_nets,
     tiers: tierInfos(view, normal),
-    ipv4_nat: value.ipv4_nat ?? [],
-    ipv6_nat: value.ipv6_nat ?? [],
     allow_spoofed_source_prefixes: value.allow_spoofed_source_ips ?? [],
     annotations: value.annotations ?? new Map(),
     ...controlsOf(qos),

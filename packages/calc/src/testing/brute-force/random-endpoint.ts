@@ -49,8 +49,6 @@ export function randomWorkload(d: Choices): KV {
     ]),
     ...(d.chance(0.3) && { mac: d.pick(["ee:ee:ee:ee:ee:ee", null, ""]) }),
     ...(d.chance(0.2) && { active_instance_id: "instance", uid_hash: 1 }),
-    ...(d.chance(0.2) && { ipv4_nat: [{ int_ip: d.pick(V4), ext_ip: "172.16.0.1" }] }),
-    ...(d.chance(0.2) && { ipv6_nat: [{ int_ip: d.pick(V6), ext_ip: "fd01::1" }] }),
     ...(d.chance(0.1) && { ipv4_gateway: "10.0.0.254" }),
     ...(d.chance(0.1) && { ipv6_gateway: "fd00::ff" }),
     ...(d.chance(0.6) && { ports: randomPorts(d) }),

@@ -59,7 +59,7 @@ async function start(settings: Record<string, string> = {}) {
   const captors = (address: string): string[] => {
     const table = host.table();
     const rules = [...(table?.chains ?? [])].flatMap(([name, chain]) =>
-      /fip-dnat|cidr-block/.test(name) ? chain.rules : [],
+      name.includes("cidr-block") ? chain.rules : [],
     );
     const masqueraded = [...(table?.sets ?? [])].filter(([name]) => name.includes("masq-ipam-pools"));
     const nets = {
@@ -115,13 +115,6 @@ const CLAIMS: readonly (readonly [string, (address: string) => ToDataplane[], Re
     WIREGUARD,
   ],
   ["a local workload", (address) => [workload("pod", { ipv4_nets: [`${address}/32`], mac: "02:00:00:00:00:01" })]],
-  [
-    "a floating IP",
-    (address) => [
-      workload("pod", { ipv4_nets: ["10.65.0.2/32"], ipv4_nat: [{ ext_ip: address, int_ip: "10.65.0.2" }] }),
-    ],
-    { FloatingIPs: "Enabled" },
-  ],
   ["a Service CIDR", (address) => [bgp({ service_external_cidrs: [around(address)] })]],
 ];
 

@@ -1,7 +1,6 @@
 /** Rewrites the messages whose addresses become routes, interface addresses, NAT rules, drop rules or ARP replies. */
 import type { RouteType, RouteUpdate, ToDataplane, WorkloadEndpointUpdate } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { floatingIpsOf } from "../policy/managers/floating-ips-manager.ts";
 import { type Protected, type ProtectedAddresses, type Refuses, without } from "./protected-addresses.ts";
 
 /** Each part of a Service CIDR is one rule in the forward chain. A CIDR with more parts gets no loop prevention. */
@@ -109,17 +108,10 @@ export class Restriction {
   /** The endpoint keeps its addresses, because policy recognizes the traffic of some pods by them. */
   #workload(message: WorkloadEndpointUpdate): WorkloadEndpointUpdate {
     const { endpoint, id } = message;
-    const floating = (family: 4 | 6) =>
-      floatingIpsOf(message, family, this.#config).filter(
-        ({ ext_ip: address }) => !this.#isRefused(`A floating IP of ${id.workload}`, address),
-      );
     const unrouted = [...endpoint.ipv4_nets, ...endpoint.ipv6_nets].filter((net) =>
       this.#isRefused(`An address of ${id.workload}`, net, isNotPodOf(this.#config.FelixHostname)),
     );
-    return {
-      ...message,
-      endpoint: { ...endpoint, ipv4_nat: floating(4), ipv6_nat: floating(6), unrouted_nets: unrouted },
-    };
+    return { ...message, endpoint: { ...endpoint, unrouted_nets: unrouted } };
   }
 
   #serviceCidrs(cidrs: readonly string[]): string[] {

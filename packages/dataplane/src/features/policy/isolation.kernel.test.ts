@@ -120,9 +120,9 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(await reachable(), [true, true]);
   });
 
-  it("keeps enforcing policy when pods with floating IPs and a DSCP claim unusual addresses", async () => {
+  it("keeps enforcing policy when pods with a DSCP claim unusual addresses", async () => {
     await running.stop();
-    running = startKernelDataplane({ ...SETTINGS, FloatingIPs: "Enabled" });
+    running = startKernelDataplane(SETTINGS);
     const v4 = ["0.0.0.0", "0.0.0.1", "127.0.0.1", "224.0.0.1", "255.255.255.254", "255.255.255.255", "0.0.0.0"];
     const v6 = ["::", "::1", "::ffff:0.0.0.1", "::ffff:0:1", "fe80::1", "ff02::1", `${"ffff:".repeat(7)}ffff`];
     const many = times(5000, (i) => `10.70.${i >> 7}.${(i & 127) * 2}`);
@@ -130,8 +130,6 @@ kernelTests(import.meta.filename, () => {
       workload(`ghost${i}`, {
         ipv4_nets: [...v4, ...(i === 0 ? many : [])].map((address) => `${address}/32`),
         ipv6_nets: v6.map((address) => `${address}/128`),
-        ipv4_nat: v4.map((address) => ({ ext_ip: address, int_ip: address })),
-        ipv6_nat: v6.map((address) => ({ ext_ip: address, int_ip: address })),
         qos_policies: [{ destination: "", dscp }],
       }),
     );
@@ -139,7 +137,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await reaches("b"), true);
     for (const family of ["ip", "ip6"] as const) {
       const chains = [...(running.kernel.nft.readTable(family, "calico")?.chains.keys() ?? [])].join();
-      assert.match(chains, /fip-dnat/);
+      assert.match(chains, /egress-dscp/);
     }
   });
 

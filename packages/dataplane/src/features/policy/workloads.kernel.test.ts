@@ -112,22 +112,6 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip netns exec ext nft delete table ip probe");
   });
 
-  it("routes a floating IP to its workload only while it is assigned and FloatingIPs is enabled", async () => {
-    lab.run("ip -n ext route add 10.70.0.0/16 via 192.168.7.1");
-    const floating = pod("a", { ipv4_nat: [{ ext_ip: "10.70.0.1", int_ip: A }] });
-    const { send, stop } = await start({ FloatingIPs: "Enabled" }, floating);
-    await waitFor("the address has a route", () => lab.run("ip route").includes("10.70.0.1 dev calia"));
-    assert.equal(await lab.connect("ext", "10.70.0.1", 80), "connected");
-    assert.equal(await lab.connect("b", "10.70.0.1", 80), "connected");
-    await send(pod("a"));
-    await waitFor("the route is removed", () => !lab.run("ip route").includes("10.70.0.1"));
-    assert.notEqual(await lab.connect("ext", "10.70.0.1", 80), "connected");
-    await stop();
-    running = undefined;
-    await start({}, floating);
-    assert.notEqual(await lab.connect("ext", "10.70.0.1", 80), "connected");
-  });
-
   it("removes a range that another process added to an interval set", async () => {
     const networks = ipSet("s:nets", "NET", "10.9.0.0/24");
     const selectedPod = pod("b", { tiers: [tier("default", [P])] });

@@ -1,4 +1,4 @@
-import { canonicalCidr, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalCidr, type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { AddressCleanup } from "../../core/address-cleanup.ts";
@@ -8,7 +8,6 @@ import { type LocalWorkload, routedNets, type WorkloadEndpoints } from "../../co
 import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
-import { floatingIpsOf } from "../policy/managers/floating-ips-manager.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
 import { StaticNeighbors } from "./static-neighbors.ts";
@@ -137,14 +136,9 @@ export class RoutesManager implements Reconciler {
     context.counters.routes = { ip: this.tables.get(4)?.size ?? 0, ip6: this.tables.get(6)?.size ?? 0 };
   }
 
-  #targets(workload: LocalWorkload, family: Family): RouteTarget[] {
-    const { endpoint } = workload;
+  #targets({ endpoint }: LocalWorkload, family: Family): RouteTarget[] {
     const source = family === 4 ? this.#config.DeviceRouteSourceAddress : this.#config.DeviceRouteSourceAddressIPv6;
     const nets = routedNets(endpoint, family).flatMap((net) => canonicalCidr(net) ?? []);
-    for (const { ext_ip: external } of floatingIpsOf(workload, family, this.#config)) {
-      const cidr = parseAddress(external)?.family === family ? canonicalCidr(external) : undefined;
-      if (cidr !== undefined && !nets.includes(cidr)) nets.push(cidr);
-    }
     return nets.map((destination) => ({
       destination,
       protocol: this.#config.DeviceRouteProtocol,

@@ -14,7 +14,6 @@ import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
 import { SOURCE_CHECK, tunnelGuard } from "../render/tunnel-guard.ts";
 import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
 import type { DscpManager } from "./dscp-manager.ts";
-import type { FloatingIpsManager } from "./floating-ips-manager.ts";
 import type { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
@@ -44,7 +43,6 @@ export interface FixedChainsInputs {
   readonly pods: PodNetworkManager;
   readonly workloads: WorkloadChainsManager;
   readonly packetRates: PacketRatesManager;
-  readonly floatingIps: FloatingIpsManager;
   readonly dscp: DscpManager;
 }
 
@@ -83,7 +81,7 @@ export class FixedChainsManager implements Manager {
   #devicesStale = false;
 
   constructor(inputs: FixedChainsInputs) {
-    const { config, dscp, floatingIps, hostEndpoints, ipSets, packetRates, tables, workloads } = inputs;
+    const { config, dscp, hostEndpoints, ipSets, packetRates, tables, workloads } = inputs;
     this.#config = config;
     this.#interfaces = inputs.interfaces;
     this.#tables = tables;
@@ -96,7 +94,6 @@ export class FixedChainsManager implements Manager {
     workloads.onConnectionLimitsChange.add((connectionLimits) => this.#setTopology({ connectionLimits }));
     packetRates.onPresenceChange.add((present) => this.#setTopology({ packetRates: present }));
     dscp.onPresenceChange.add((present) => this.#setTopology({ dscp: present }));
-    floatingIps.onPresenceChange.add((present) => this.#setTopology({ floatingIps: present }));
     ipSets.onShapeChange.add((id) => {
       if (OWN_SETS.has(id)) this.#stale = true;
     });

@@ -7,7 +7,6 @@ import { defineDomainSet } from "../render/rule/domain-match.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
 import { FixedChainsManager } from "./fixed-chains-manager.ts";
-import { FloatingIpsManager } from "./floating-ips-manager.ts";
 import { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import { IpSetsManager } from "./ip-sets-manager.ts";
 import { LocalAddressesManager } from "./local-addresses-manager.ts";
@@ -24,7 +23,7 @@ import { WorkloadChainsManager } from "./workload-chains-manager.ts";
  *     IPSet* ──────────> IpSetsManager ──shape──> PolicyManager <────────── ActivePolicy*, ActiveProfile*
  *                             │    └──shape─┐          │
  *     IPAMPool*, BGP ──> FixedChainsManager<┘ <──down?─┼─────── WorkloadChainsManager <── WorkloadEndpoints
- *                             │  ^──any?── PacketRates, FloatingIps, DSCP <── endpoints       │
+ *                             │  ^──any?── PacketRates, DSCP <── endpoints                    │
  *                             │  ^──any?── PodNetworkManager <── PodNetwork, endpoints        │
  *                             │  ^──any?── HostEndpointsManager <── HostEndpoint*, Interfaces │
  *                             v                    v   v                                      v
@@ -57,7 +56,6 @@ export class RulesetManagers implements Manager {
     this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
     const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
     const packetRates = new PacketRatesManager(this.tables, endpoints);
-    const floatingIps = new FloatingIpsManager(config, this.tables, endpoints);
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
     const { hostEndpoints, ipSets, tables } = this;
     this.#fixed = new FixedChainsManager({
@@ -69,7 +67,6 @@ export class RulesetManagers implements Manager {
       pods: this.pods,
       workloads,
       packetRates,
-      floatingIps,
       dscp,
     });
     this.#managers = [
@@ -79,7 +76,6 @@ export class RulesetManagers implements Manager {
       this.hostEndpoints,
       workloads,
       packetRates,
-      floatingIps,
       dscp,
       this.#fixed,
       new PolicyManager(config, this.tables, this.ipSets),

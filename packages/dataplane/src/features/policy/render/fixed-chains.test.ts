@@ -12,9 +12,6 @@ const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   "raw-OUTPUT": { type: "filter", hook: "output", priority: -300 },
   "mangle-PREROUTING": { type: "filter", hook: "prerouting", priority: -150 },
   "mangle-POSTROUTING": { type: "filter", hook: "postrouting", priority: -150 },
-  // DNAT precedes filter, so that host endpoint policy sees the translated destination.
-  "nat-PREROUTING": { type: "nat", hook: "prerouting", priority: -100 },
-  "nat-OUTPUT": { type: "nat", hook: "output", priority: -100 },
   // IPVS takes Service traffic at priority 99, between these two chains.
   "filter-INPUT-EARLY": { type: "filter", hook: "input", priority: 97 },
   "filter-INPUT": { type: "filter", hook: "input", priority: 101 },
@@ -26,7 +23,6 @@ const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   "nat-POSTROUTING": { type: "nat", hook: "postrouting", priority: 110 },
 };
 
-const floating = (internal: string, external: string) => [{ ext_ip: external, int_ip: internal }];
 const FIXTURE: readonly ToDataplane[] = [
   hostEndpoint("eth0", { name: "eth0" }),
   encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }),
@@ -34,13 +30,11 @@ const FIXTURE: readonly ToDataplane[] = [
   workload("a", {
     ipv4_nets: ["10.65.0.2/32"],
     ipv6_nets: ["fd65::2/128"],
-    ipv4_nat: floating("10.65.0.2", "198.51.100.1"),
-    ipv6_nat: floating("fd65::2", "2001:db8::1"),
   }),
 ];
 
 function baseChains(messages: readonly ToDataplane[], table: string): Record<string, BaseChain> {
-  const tables = renderRuleset(messages, testConfig({ FloatingIPs: "Enabled" }));
+  const tables = renderRuleset(messages, testConfig({ FelixHostname: "oak" }));
   const found = tables.find(({ family, name }) => `${family} ${name}` === table);
   const chains = [...(found?.chains.values() ?? [])];
   return Object.fromEntries(chains.flatMap(({ base, name }) => (base === undefined ? [] : [[name, base]])));

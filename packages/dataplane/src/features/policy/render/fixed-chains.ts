@@ -16,7 +16,7 @@ import {
 import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains.ts";
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
-import { hasPostrouting, natOutputChain, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
+import { hasPostrouting, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
 import { marksUnencryptedPackets, rawOutputChain, rawPreroutingChain, wireguardIncomingChain } from "./raw-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { jump } from "./statements.ts";
@@ -99,14 +99,10 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
     base.push(baseChain("raw", "output", PRIORITY.raw, CHAIN.output));
     others.push(rawOutputChain(config, topology, family, sets));
   }
-  const natPrerouting = natPreroutingChain(config, topology, family);
+  const natPrerouting = natPreroutingChain(config, family);
   if (natPrerouting.rules.length > 0) {
     base.push(baseChain("nat", "prerouting", PRIORITY.natDestination, CHAIN.prerouting));
     others.push(natPrerouting);
-  }
-  if (topology.floatingIps[family]) {
-    base.push(baseChain("nat", "output", PRIORITY.natDestination, CHAIN.output));
-    others.push(natOutputChain());
   }
   if (hasPostrouting(config, topology, family)) {
     base.push(baseChain("nat", "postrouting", PRIORITY.natPostrouting, CHAIN.postrouting));

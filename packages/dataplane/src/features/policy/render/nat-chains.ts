@@ -4,12 +4,12 @@ import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
-import { chain, commented, layered, rule } from "./layer.ts";
+import { chain, commented } from "./layer.ts";
 import { metadataTranslation } from "./openstack-rules.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, isPort, isProtocol, jump, outInterface, outInterfaces } from "./statements.ts";
+import { COUNTER, isPort, isProtocol, outInterface, outInterfaces } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { HOST_SETS, portRangeExcludingVxlan, tunnelMasquerade } from "./tunnel-rules.ts";
 
@@ -23,8 +23,7 @@ export const POOL_SETS = {
 
 /** Returns true if the IP family needs a NAT postrouting chain. */
 export function hasPostrouting(config: DataplaneConfig, topology: Topology, family: Family): boolean {
-  const isTunneled = tunnelDevices(config, topology, family).length > 0;
-  return topology.masquerade[family] || isTunneled || topology.floatingIps[family];
+  return topology.masquerade[family] || tunnelDevices(config, topology, family).length > 0;
 }
 
 /** Returns the names of the tunnel devices on which this host has an address. */
@@ -36,17 +35,9 @@ function tunnelDevices(config: DataplaneConfig, topology: Topology, family: Fami
   ];
 }
 
-/** Renders the NAT output chain, which DNATs the host's own packets to floating IPs. */
-export function natOutputChain(): ChainState {
-  return chain("nat", CHAIN.output, [rule(jump(layered("nat", CHAIN.floatingDnat)))]);
-}
-
-/** Renders the NAT prerouting chain for floating IPs and OpenStack's metadata service. The chain may be empty. */
-export function natPreroutingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  return chain("nat", CHAIN.prerouting, [
-    ...(topology.floatingIps[family] ? [rule(jump(layered("nat", CHAIN.floatingDnat)))] : []),
-    ...metadataTranslation(config, family),
-  ]);
+/** Renders the NAT prerouting chain for OpenStack's metadata service. The chain may be empty. */
+export function natPreroutingChain(config: DataplaneConfig, family: Family): ChainState {
+  return chain("nat", CHAIN.prerouting, metadataTranslation(config, family));
 }
 
 /**
@@ -60,7 +51,6 @@ export function natPostroutingChain(
   sets: SetLookup,
 ): ChainState {
   const rules: RuleState[] = [];
-  if (topology.floatingIps[family]) rules.push(rule(jump(layered("nat", CHAIN.floatingSnat))));
   const hasVxlan = topology.vxlan[family];
   if (topology.masquerade[family]) pushAll(rules, natOutgoing(config, family, sets, hasVxlan));
   for (const device of tunnelDevices(config, topology, family))

@@ -26,8 +26,6 @@ export interface Topology {
   readonly tunnelAddress: { readonly 4: boolean; readonly 6: boolean };
   /** Whether any local endpoint has a DSCP, by IP family. */
   readonly dscp: { readonly 4: boolean; readonly 6: boolean };
-  /** Whether any local workload has a floating IP, by IP family. */
-  readonly floatingIps: { readonly 4: boolean; readonly 6: boolean };
   /** Whether any IP pool has outgoing NAT enabled, by IP family. */
   readonly masquerade: { readonly 4: boolean; readonly 6: boolean };
 }
@@ -45,7 +43,6 @@ export const EMPTY_TOPOLOGY: Topology = {
   vxlan: { 4: false, 6: false },
   tunnelAddress: { 4: false, 6: false },
   dscp: { 4: false, 6: false },
-  floatingIps: { 4: false, 6: false },
   masquerade: { 4: false, 6: false },
 };
 
@@ -66,8 +63,6 @@ export const CHAIN = {
   passed: "cali-passed",
   reject: "cali-reject",
   egressDscp: "cali-egress-dscp",
-  floatingDnat: "cali-fip-dnat",
-  floatingSnat: "cali-fip-snat",
   adminDown: "cali-admin-down",
   packetRate: "cali-packet-rate",
   fromHost: "cali-from-host-endpoint",

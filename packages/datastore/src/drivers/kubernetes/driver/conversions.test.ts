@@ -75,18 +75,6 @@ const PODS: readonly Row[] = [
     ["cali7f94ce7c295", ["kns.default", "ksa.default.test.foo"]],
   ],
   [
-    "a pod with floating IPs",
-    pod({
-      status: { podIPs: [{ ip: "192.168.0.1" }, { ip: "fd5f:8067::1" }] },
-      annotations: { [`${CNI}/floatingIPs`]: '["1.1.1.1","fd80:100:100::10"]' },
-    }),
-    (item) => specOf(item)["ipNATs"],
-    [
-      { internalIP: "192.168.0.1", externalIP: "1.1.1.1" },
-      { internalIP: "fd5f:8067::1", externalIP: "fd80:100:100::10" },
-    ],
-  ],
-  [
     "a pod with invalid source prefixes",
     pod({ annotations: { [`${CNI}/allowedSourcePrefixes`]: '["gumbo"]' } }),
     (item) => [item?.value, item?.issues?.[0]?.severity],
