@@ -209,8 +209,6 @@ spec:
                   format: int64
                   minimum: 1
                   maximum: 65535
-                wireguardHostEncryptionEnabled:
-                  type: boolean
                 wireguardListeningPort:
                   type: integer
                   format: int64
@@ -635,6 +633,8 @@ spec:
                     - Enabled
                     - Disabled
                     - ""
+                wireguardHostEncryptionEnabled:
+                  type: boolean
                 nftablesFlowTableDataIfacePattern:
                   type: string
                   x-kubernetes-validations:

@@ -180,7 +180,7 @@ agent:
   policyOnly: false
   # Allocate tunnel addresses from Calico IPPools. For clusters that use Calico's CNI plugin.
   tunnelAddresses: false
-  # Encrypt traffic between nodes with WireGuard.
+  # Encrypt pod traffic between nodes with WireGuard.
   wireguard: false
   # Terminate the established connections that a change of policy, labels or sets denies.
   terminateDeniedConnections: false

@@ -57,24 +57,17 @@ export function createControllers(context: ControllerContext): Record<string, Co
         write(WRITE_TIMEOUT_MS, (writer, signal) => publishWireguardKey(writer, { node, family, publicKey, signal })),
     }),
   };
-  if (config.TunnelAddresses === "Enabled") {
-    let wireguardHostEncryption = config.WireguardHostEncryptionEnabled;
+  if (config.TunnelAddresses === "Enabled")
     controllers["tunnel addresses"] = new TunnelAddresses({
       ...context,
       hostname: node,
-      onSettings({ WireguardHostEncryptionEnabled }) {
-        const hasChanged = WireguardHostEncryptionEnabled !== wireguardHostEncryption;
-        wireguardHostEncryption = WireguardHostEncryptionEnabled;
-        return hasChanged;
-      },
       async reconcile() {
         if (datastore().usePodCIDR === true) return [];
         return write(RECONCILE_TIMEOUT_MS, (writer, signal) =>
-          reconcileTunnelAddresses(writer, { node, signal, now: () => clock.nowMs(), wireguardHostEncryption }),
+          reconcileTunnelAddresses(writer, { node, signal, now: () => clock.nowMs() }),
         );
       },
     });
-  }
   if (config.CNIConfDir !== "") controllers["CNI"] = new CniController({ ...context, hadRules: context.hasRules() });
   return controllers;
 }

@@ -37,6 +37,6 @@ export { shadowConnections } from "./features/shadow/shadow-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
 export { CLOSED_REASONS, isOpenFor, REPLY_RESULTS, type Resolution } from "./api/resolution.ts";
 export { resolutionsRecord } from "./features/domain-names/saved-resolutions.ts";
-export { ACCEPTED_ROUTES, type ControlAddress } from "./api/control-address.ts";
+export type { ControlAddress } from "./api/control-address.ts";
 export { bypassOwnRoutes, readDestinations, readHostPaths } from "./features/control-path/host-path.ts";
 export { MIN_MTU } from "./features/overlay/underlay.ts";

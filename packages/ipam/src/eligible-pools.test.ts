@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CALICO_V3, type NodeResource } from "@bulrush/model";
-import { eligiblePools, type EligibilityOptions } from "./eligible-pools.ts";
+import { eligiblePools } from "./eligible-pools.ts";
 import type { TunnelKind } from "./tunnel-kind.ts";
 
 const NODE: NodeResource = {
@@ -14,7 +14,7 @@ const NODE: NodeResource = {
 function eligibleNames(
   kind: TunnelKind,
   pools: Readonly<Record<string, unknown>>,
-  { node = NODE, ...options }: EligibilityOptions & { readonly node?: NodeResource } = {},
+  { node = NODE }: { readonly node?: NodeResource } = {},
 ): readonly string[] {
   const resources = Object.entries(pools).map(([name, spec]) => ({
     apiVersion: CALICO_V3,
@@ -22,7 +22,7 @@ function eligibleNames(
     metadata: { name },
     spec,
   }));
-  return eligiblePools(kind, node, resources, options).map((pool) => pool.name);
+  return eligiblePools(kind, node, resources).map((pool) => pool.name);
 }
 
 const VXLAN = { cidr: "10.0.0.0/16", vxlanMode: "Always" };
@@ -67,12 +67,11 @@ test("eligiblePools() excludes a pool that is being deleted, and sorts by name",
   );
 });
 
-test("eligiblePools() accepts any pool for WireGuard if the node has a key for its family and host encryption is off", () => {
+test("eligiblePools() accepts any pool for WireGuard if the node has a key for its family", () => {
   const pools = { v4: { cidr: "10.0.0.0/16" }, v6: { cidr: "fd00::/64" } };
   assert.deepEqual(eligibleNames("wireguard", pools), ["v4"]);
   assert.deepEqual(eligibleNames("wireguardV6", pools), []);
   assert.deepEqual(eligibleNames("wireguardV6", pools, { node: { ...NODE, status: { wireguardPublicKeyV6: "k" } } }), [
     "v6",
   ]);
-  assert.deepEqual(eligibleNames("wireguard", pools, { wireguardHostEncryption: true }), []);
 });

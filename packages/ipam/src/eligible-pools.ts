@@ -27,11 +27,6 @@ export function parsePool({ metadata, spec }: Resource): AddressPool | undefined
 
 const ENABLED_MODES: ReadonlySet<unknown> = new Set(["Always", "CrossSubnet"]);
 
-export interface EligibilityOptions {
-  /** If true, WireGuard also encrypts host traffic and needs no tunnel address. Defaults to false. */
-  readonly wireguardHostEncryption?: boolean;
-}
-
 /**
  * Returns the pools that can supply a tunnel device's address, sorted by name. A pool must be valid and enabled, allow
  * tunnel use, select the node, and match the device's IP family and encapsulation.
@@ -40,10 +35,9 @@ export function eligiblePools(
   kind: TunnelKind,
   node: NodeResource,
   pools: readonly Resource[],
-  { wireguardHostEncryption = false }: EligibilityOptions = {},
 ): readonly AddressPool[] {
   const { family, mode } = tunnelDescriptor(kind);
-  if (mode === undefined && (wireguardHostEncryption || publicKeyOf(kind, node) === "")) return [];
+  if (mode === undefined && publicKeyOf(kind, node) === "") return [];
   const labels = new Map(Object.entries(node.metadata.labels ?? {}));
   // Pools come from the datastore unvalidated, so check the type of each field.
   const isEligible = ({ metadata, spec }: Resource): boolean => {

@@ -22,10 +22,6 @@ export interface TunnelAddressOptions {
   readonly signal: AbortSignal;
   /** Returns the current Unix time in milliseconds. */
   readonly now: () => number;
-  /**
-   * The value of FELIX_WIREGUARDHOSTENCRYPTIONENABLED. If true, WireGuard gets no tunnel address. Defaults to false.
-   */
-  readonly wireguardHostEncryption?: boolean;
   /** Releases every tunnel address of the node, regardless of the pools. Default false. */
   readonly releaseAll?: boolean;
   /** Returns the planned changes without writing them. Defaults to false. */
@@ -64,7 +60,7 @@ export async function reconcileTunnelAddresses(
   const assigned: string[] = [];
   try {
     for (const kind of TUNNEL_KINDS) {
-      const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools, options);
+      const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools);
       const device = await readDevice(context, kind, node, eligible, allPools);
       const planContext = { context, node: name, device, settings, assigned };
       const after = dryRun ? expectedAfter(device) : await executePlan(planContext);

@@ -32,13 +32,16 @@ function start(t: TestContext, env: Record<string, string> = {}, hasDataplane = 
   t.after(() => path.stop());
   let published: readonly ControlAddress[] = [];
   if (hasDataplane) path.attach({ setControlAddresses: (addresses) => void (published = addresses) });
-  const summary = (): string[] => published.map(({ address, accepts, node }) => `${address} ${node ?? accepts}`).sort();
+  const summary = (): string[] =>
+    published
+      .map(({ address, acceptsPodRoutes, node }) => `${address} ${node ?? (acceptsPodRoutes ? "pod" : "host")}`)
+      .sort();
   /** Fails two attempts, 10 s apart. */
-  const fail = async (address = SERVER, isRefused = false): Promise<string[]> => {
+  const fail = async (address = SERVER): Promise<string[]> => {
     for (let i = 0; i < 2; i++) {
       path.onAttempt(address, PORT);
       await clock.advance(10_000);
-      path.onFailure(address, PORT, isRefused);
+      path.onFailure(address, PORT);
     }
     return summary();
   };
@@ -65,10 +68,10 @@ test("remembers a Service, its backends and the gateway across a restart, and ig
   const file = join(directory, "servers.json");
   await waitFor("the file is written", () => existsSync(file));
   assert.deepEqual(start(t, { FELIX_STATEDIR: directory }).summary(), [
-    `${SERVICE} primary`,
-    "172.20.0.10 primary",
-    `${SERVER} primary`,
-    "192.0.2.254 node",
+    `${SERVICE} host`,
+    "172.20.0.10 host",
+    `${SERVER} host`,
+    "192.0.2.254 host",
   ]);
   writeFileSync(file, '{"servers":[null]}');
   assert.deepEqual(start(t, { FELIX_STATEDIR: directory }).summary(), []);
@@ -77,48 +80,31 @@ test("remembers a Service, its backends and the gateway across a restart, and ig
 test("a server that was reached outside the pod network never accepts a pod route", async (t) => {
   const { path, clock, kernel, summary, fail } = start(t);
   path.onConnect(SERVER, PORT, LOCAL_PORT)();
-  for (let i = 0; i < 3; i++) assert.deepEqual(await fail(), [`${SERVER} primary`]);
+  for (let i = 0; i < 3; i++) assert.deepEqual(await fail(), [`${SERVER} host`]);
   kernel.isPodRoute = true;
   await clock.advance(60_000);
   path.onConnect(SERVER, PORT, LOCAL_PORT);
-  assert.deepEqual(summary(), [`${SERVER} primary`]);
+  assert.deepEqual(summary(), [`${SERVER} host`]);
 });
 
 test("alternates the path of an unknown server, and keeps the one that works", async (t) => {
   const { path, clock, kernel, summary, fail } = start(t);
-  for (const accepts of ["workload", "primary", "workload"]) assert.deepEqual(await fail(), [`${SERVER} ${accepts}`]);
+  for (const accepts of ["pod", "host", "pod"]) assert.deepEqual(await fail(), [`${SERVER} ${accepts}`]);
   kernel.isPodRoute = true;
   const close = path.onConnect(SERVER, PORT, LOCAL_PORT);
   await clock.advance(600_000);
-  assert.deepEqual(summary(), [`${SERVER} workload`]);
+  assert.deepEqual(summary(), [`${SERVER} pod`]);
 
   close();
-  assert.deepEqual(await fail(), [`${SERVER} primary`]);
+  assert.deepEqual(await fail(), [`${SERVER} host`]);
   await clock.advance(600_000);
-  assert.deepEqual(summary(), [`${SERVER} workload`], "a trial without a connection ends");
+  assert.deepEqual(summary(), [`${SERVER} pod`], "a trial without a connection ends");
 });
 
 test("protects the backend of a Service that cannot be reached", async (t) => {
   const { kernel, fail } = start(t);
   kernel.backends = [SERVER];
-  assert.deepEqual(await fail(SERVICE), [`${SERVICE} primary`, `${SERVER} node`]);
-});
-
-test("tries a server without host encryption after timeouts, but not after resets", async (t) => {
-  const { path, fail } = start(t, { FELIX_WIREGUARDHOSTENCRYPTIONENABLED: "true" });
-  path.onConnect(SERVER, PORT, LOCAL_PORT)();
-  for (let i = 0; i < 3; i++) assert.deepEqual(await fail(SERVER, true), [`${SERVER} primary`]);
-  for (const accepts of ["nothing", "node", "primary"]) assert.deepEqual(await fail(), [`${SERVER} ${accepts}`]);
-});
-
-test("restores host encryption when the connection that needed its absence closes", async (t) => {
-  const { path, summary, fail } = start(t, { FELIX_WIREGUARDHOSTENCRYPTIONENABLED: "true" });
-  path.onConnect(SERVER, PORT, LOCAL_PORT)();
-  await fail();
-  const close = path.onConnect(SERVER, PORT, LOCAL_PORT);
-  assert.deepEqual(summary(), [`${SERVER} nothing`]);
-  close();
-  assert.deepEqual(summary(), [`${SERVER} primary`]);
+  assert.deepEqual(await fail(SERVICE), [`${SERVICE} host`, `${SERVER} host`]);
 });
 
 test("without a dataplane, restores the routes if bypassing them does not help", async (t) => {

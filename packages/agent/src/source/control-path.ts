@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import {
-  ACCEPTED_ROUTES,
   bypassOwnRoutes,
   type ControlAddress,
   dataplaneConfig,
@@ -28,13 +27,11 @@ const TRIAL_MS = 60_000;
 /** Reading the routing and conntrack tables blocks the thread, so it is not repeated for every API request. */
 const TRACE_INTERVAL_MS = 60_000;
 
-type Accepts = ControlAddress["accepts"];
-
 interface Server {
   readonly address: string;
   /** The port that the agent dials, which tells Typha, the API server and etcd apart. */
   port: number;
-  accepts: Accepts;
+  acceptsPodRoutes: boolean;
   /** The type of server, as observed from connections. A host is outside the pod network. */
   kind: "unknown" | "host" | "pod" | "service";
   /** True while discovery lists the address as a Typha replica. */
@@ -48,7 +45,7 @@ const SAVED: v.GenericSchema<{ servers: Server[]; gateways: string[] }> = v.obje
     v.object({
       address: v.string(),
       port: v.number(),
-      accepts: v.picklist(ACCEPTED_ROUTES),
+      acceptsPodRoutes: v.boolean(),
       kind: v.picklist(["unknown", "host", "pod", "service"]),
       isListed: v.boolean(),
       node: v.optional(v.string()),
@@ -69,7 +66,7 @@ interface Activity {
 
 /** Another path to an unreachable server, which is kept only if a connection works. */
 interface Trial {
-  readonly accepts?: Accepts | undefined;
+  readonly acceptsPodRoutes?: boolean | undefined;
   /** Addresses behind a Service that are protected meanwhile. */
   readonly backends?: readonly string[];
   /** Restores the routes that were bypassed. */
@@ -161,14 +158,14 @@ export class ControlPath implements ConnectionEvents {
     this.#publish();
   }
 
-  onFailure(address: string, port: number, isRefused: boolean): void {
+  onFailure(address: string, port: number): void {
     const server = this.#servers.get(address);
     if (server === undefined || this.#activityOf(server).open > 0) return;
     const nowMs = this.#options.clock.monotonicMs();
     const failing = (this.#activityOf(server).failing ??= { sinceMs: nowMs, count: 0 });
     if (++failing.count < PATIENCE.failures || nowMs - failing.sinceMs < PATIENCE.ms) return;
     this.#activityOf(server).failing = undefined;
-    this.#guard(() => this.#tryAnotherPath(server, port, isRefused));
+    this.#guard(() => this.#tryAnotherPath(server, port));
     this.#publish();
   }
 
@@ -181,12 +178,7 @@ export class ControlPath implements ConnectionEvents {
     if (!isRecent) this.#guard(() => this.#confirm(server, port, localPort));
     Object.assign(activity, { failing: undefined, rounds: 0, ...(!isRecent && { tracedAtMs: nowMs }) });
     this.#publish();
-    return () => {
-      // The agent may never dial this server again, and its host's other traffic must not stay unencrypted.
-      if (--activity.open > 0 || server.accepts !== "nothing") return;
-      server.accepts = "primary";
-      this.#publish();
-    };
+    return () => void activity.open--;
   }
 
   /** Records the path of a connection that worked, and forgets the servers that it replaces. */
@@ -200,19 +192,17 @@ export class ControlPath implements ConnectionEvents {
     trial?.cancel();
     this.#activityOf(dialed).trial = undefined;
     const server = this.#server(address, port);
-    const accepts = trial?.accepts ?? server.accepts;
     // A host stays one even if a stale route happens to deliver its packets.
     if (server.kind !== "host") server.kind = isPod ? "pod" : "host";
-    if (server.kind === "pod" && server.node === undefined) server.accepts = "workload";
-    else server.accepts = accepts === "workload" ? "primary" : accepts;
-    if (server !== dialed) Object.assign(dialed, { kind: "service", accepts: "primary" });
+    server.acceptsPodRoutes = server.kind === "pod" && server.node === undefined;
+    if (server !== dialed) Object.assign(dialed, { kind: "service", acceptsPodRoutes: false });
     const used = new Set([address, dialed.address, ...destinations.values()]);
     for (const other of this.#servers.values())
       if (other.port === port && !used.has(other.address)) this.#forgetIfUnused(other);
     for (const other of used) this.#server(other, port);
   }
 
-  #tryAnotherPath(server: Server, port: number, isRefused: boolean): void {
+  #tryAnotherPath(server: Server, port: number): void {
     const { clock, host, logger, settings } = this.#options;
     const { address } = server;
     const activity = this.#activityOf(server);
@@ -223,13 +213,15 @@ export class ControlPath implements ConnectionEvents {
     const round = activity.rounds++;
     let trial: Trial = {};
     if (this.#dataplanes.length > 0) {
-      const trials: Trial[] = alternatives(server, isRefused, settings()).map((accepts) => ({ accepts }));
-      if (backends.length > 0) trials.unshift({ backends: backends.slice(0, MAX_ADDRESSES) });
+      const trials: Trial[] = backends.length > 0 ? [{ backends: backends.slice(0, MAX_ADDRESSES) }] : [];
+      const mayBePod = (server.kind === "unknown" || server.kind === "pod") && server.node === undefined;
+      if (mayBePod || server.acceptsPodRoutes) trials.push({ acceptsPodRoutes: !server.acceptsPodRoutes });
       trial = trials[round % (trials.length + 1)] ?? {};
     } else if (!wasBypassed)
       trial = { undo: host.bypassOwnRoutes([address, ...backends, ...this.#gateways], dataplaneConfig(settings())) };
-    if ((trial.accepts ?? trial.backends ?? trial.undo) === undefined) return;
-    logger.info("Trying another path to an unreachable server", { address, port, accepts: trial.accepts, backends });
+    const { acceptsPodRoutes } = trial;
+    if ((acceptsPodRoutes ?? trial.backends ?? trial.undo) === undefined) return;
+    logger.info("Trying another path to an unreachable server", { address, port, acceptsPodRoutes, backends });
     const cancel = clock.after(TRIAL_MS, () => {
       this.#endTrial(server);
       this.#publish();
@@ -263,8 +255,8 @@ export class ControlPath implements ConnectionEvents {
   #server(address: string, port: number): Server {
     let server = this.#servers.get(address);
     if (server !== undefined) return server;
-    const isPod = this.#servers.values().some((other) => other.port === port && other.accepts === "workload");
-    server = { address, port, accepts: isPod ? "workload" : "primary", kind: "unknown", isListed: false };
+    const isPod = this.#servers.values().some((other) => other.port === port && other.acceptsPodRoutes);
+    server = { address, port, acceptsPodRoutes: isPod, kind: "unknown", isListed: false };
     if (this.#servers.size < MAX_ADDRESSES) this.#servers.set(address, server);
     return server;
   }
@@ -286,12 +278,12 @@ export class ControlPath implements ConnectionEvents {
     const resolvers = this.#usesDns ? getServers().flatMap((text) => remoteAddress(text) ?? []) : [];
     const backends = servers.flatMap((server) => this.#activityOf(server).trial?.backends ?? []);
     const others = (list: readonly string[], role: string, mayBeService = false): ControlAddress[] =>
-      list.map((address) => ({ address, role, accepts: "node", mayBeService }));
+      list.map((address) => ({ address, role, acceptsPodRoutes: false, mayBeService }));
     const addresses: ControlAddress[] = [
       ...servers.map((server) => ({
         address: server.address,
         role: server.isListed ? "Typha" : `the agent's server on port ${server.port}`,
-        accepts: this.#activityOf(server).trial?.accepts ?? server.accepts,
+        acceptsPodRoutes: this.#activityOf(server).trial?.acceptsPodRoutes ?? server.acceptsPodRoutes,
         node: server.node,
         mayBeService: server.kind !== "host",
       })),
@@ -314,15 +306,4 @@ export class ControlPath implements ConnectionEvents {
       return undefined;
     }
   }
-}
-
-/** Returns the other routes that might reach a server, in the order in which to try them. */
-function alternatives({ accepts, kind, node }: Server, isRefused: boolean, settings: FelixConfig): Accepts[] {
-  // A reset shows that the keys are right, so an ordinary outage does not turn encryption off.
-  const mayBeEncryption = settings.WireguardHostEncryptionEnabled && !isRefused;
-  const mayBePod = (kind === "unknown" || kind === "pod") && node === undefined;
-  const all: Accepts[] = ["primary"];
-  if (mayBePod) all.push("workload");
-  if (mayBeEncryption) all.push("nothing", "node");
-  return all.filter((other) => other !== accepts);
 }

@@ -8,8 +8,8 @@ const CHANNEL = "net.client.socket";
 export interface ConnectionEvents {
   onLookup(): void;
   onAttempt(address: string, port: number): void;
-  /** An attempt ended without a connection. `isRefused` means that some host answered with a reset. */
-  onFailure(address: string, port: number, isRefused: boolean): void;
+  /** An attempt ended without a connection. */
+  onFailure(address: string, port: number): void;
   /** Returns a function to call when the connection closes. */
   onConnect(address: string, port: number, localPort: number): () => void;
 }
@@ -29,21 +29,19 @@ export function watchConnections(events: ConnectionEvents): () => void {
   const onSocket = (message: unknown): void => {
     const { socket } = message as { socket: Socket };
     let pending: readonly [address: string, port: number] | undefined;
-    const fail = (isRefused: boolean): void => {
-      if (pending !== undefined) events.onFailure(...pending, isRefused);
+    const fail = (): void => {
+      if (pending !== undefined) events.onFailure(...pending);
       pending = undefined;
     };
     socket.once("lookup", () => events.onLookup());
     socket.on("connectionAttempt", (text, port) => {
-      fail(false);
+      fail();
       const address = remoteAddress(text);
       pending = address === undefined ? undefined : [address, port];
       if (pending !== undefined) events.onAttempt(...pending);
     });
-    socket.on("connectionAttemptFailed", (_address, _port, _family, error: NodeJS.ErrnoException) =>
-      fail(error.code === "ECONNREFUSED"),
-    );
-    socket.once("close", () => fail(false));
+    socket.on("connectionAttemptFailed", fail);
+    socket.once("close", fail);
     socket.once("connect", () => {
       if (pending !== undefined) socket.once("close", events.onConnect(...pending, socket.localPort ?? 0));
       pending = undefined;

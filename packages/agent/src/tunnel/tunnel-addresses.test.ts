@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import { loadFelixConfig } from "@bulrush/config";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import { formatKey, type Update } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
@@ -63,7 +62,6 @@ function rig(): Rig {
         report: () => ({ connected: true, detail: "" }),
       };
     },
-    onSettings: () => true,
     hostname: "h",
     clock,
     random: () => 0.5,
@@ -101,7 +99,6 @@ async function sync(state: Rig, ...updates: Update[]): Promise<void> {
 test("TunnelAddresses opens its stream once the agent runs, and reconciles once when it is in sync", async () => {
   const state = rig();
   const { addresses, calls, clock, logger } = state;
-  addresses.onSettings(loadFelixConfig({ env: {}, fileText: undefined, fileName: "f" }).values);
   await clock.advance(10_000);
   assert.deepEqual([calls, state.runs], [[], 0]);
   addresses.onInSync();

@@ -1,5 +1,4 @@
 import { Backoff, type CancelTimer, type Clock, setOrDelete } from "@bulrush/base";
-import type { FelixConfig } from "@bulrush/config";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
@@ -15,8 +14,6 @@ export interface TunnelAddressesOptions {
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Receives new settings and returns true if the tunnel addresses must be reconciled. */
-  readonly onSettings?: (settings: FelixConfig) => boolean;
   /** Allocates or releases this node's tunnel addresses to match the IP pools. Idempotent; rejects on failure. */
   readonly reconcile: () => Promise<readonly TunnelAddressResult[]>;
 }
@@ -76,14 +73,7 @@ export class TunnelAddresses {
     });
   }
 
-  onSettings(settings: FelixConfig): void {
-    if (this.#options.onSettings?.(settings) === true && this.#source !== undefined) this.#schedule(DEBOUNCE_MS);
-  }
-
-  /**
-   * Opens the stream once the agent is running, from current or saved state. Before that, the settings that affect
-   * allocation are unknown.
-   */
+  /** Opens the stream once the agent is running, from current or saved state. */
   onInSync(): void {
     if (this.#source !== undefined || this.#stopped) return;
     this.#scheduleRecheck(STREAM_WAIT_MS);

@@ -88,6 +88,8 @@ for (const [name, value, warnings] of [
   ["FELIX_FLOATINGIPS", "Enabled", 1],
   ["FELIX_NFTABLESFLOWTABLEOFFLOAD", "Disabled", 0],
   ["FELIX_NFTABLESFLOWTABLEOFFLOAD", "All", 1],
+  ["FELIX_WIREGUARDHOSTENCRYPTIONENABLED", "false", 0],
+  ["FELIX_WIREGUARDHOSTENCRYPTIONENABLED", "true", 1],
 ] as const) {
   test(`${name}=${value} ${warnings === 0 ? "is accepted silently" : "warns that it has no effect"}`, () => {
     const loaded = loadFelixConfig({ env: { [name]: value }, fileText: undefined, fileName: "" });
@@ -112,6 +114,11 @@ test("WireGuard warns when another setting disables it", () => {
   assert.deepEqual(warned({ WireguardEnabled: "true", NftablesMarkMask: "0x3f" }), []);
   assert.deepEqual(warned({ WireguardEnabled: "true", NftablesMarkMask: "0x1f" }), ["WireguardEnabled"]);
   assert.deepEqual(warned({ WireguardEnabledV6: "true", RouteSyncDisabled: "true" }), ["WireguardEnabledV6"]);
+});
+
+test("host encryption in a FelixConfiguration warns that hosts are not encrypted", () => {
+  const layers = [layer({ WireguardEnabled: "true", WireguardHostEncryptionEnabled: "true" })];
+  assert.match(loadFelixConfig({ layers }).warnings[0]?.message ?? "", /no effect.*not traffic between hosts/);
 });
 
 const TYPOS = [

@@ -272,7 +272,6 @@ const ENFORCEMENT = settings(
       doc: "Address of OpenStack's metadata service; `none` disables access. Any other address enables the OpenStack rules, as do `openstack` in `ClusterType` and the interface prefix `tap`.",
     },
     MetadataPort: { type: port, default: 8775, doc: "Port of OpenStack's metadata service." },
-    WireguardHostEncryptionEnabled: { type: bool(), doc: "Also encrypt host-to-host traffic." },
     WireguardListeningPort: { type: port, default: 51820, doc: "UDP port of WireGuard for IPv4." },
     WireguardListeningPortV6: { type: port, default: 51821, doc: "UDP port of WireGuard for IPv6." },
     WireguardRoutingRulePriority: {
@@ -291,7 +290,7 @@ const NETWORKING = settings(
     ClusterType: {
       type: listOf(text()),
       field: false,
-      doc: "Set by ClusterInformation. The words `openstack` and `aks` change the dataplane's behavior.",
+      doc: "Set by ClusterInformation. The word `openstack` changes the dataplane's behavior.",
     },
     VXLANMTU: { type: felix.mtu, doc: "MTU of the IPv4 VXLAN device; 0 for the host MTU minus 50." },
     VXLANMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 VXLAN device; 0 for the host MTU minus 70." },

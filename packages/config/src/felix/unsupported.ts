@@ -103,6 +103,9 @@ export const UNSUPPORTED: SettingsTable = {
   ...unsupported("floating IPs are not translated", {
     FloatingIPs: { type: strictToggle, resourceDefault: "Disabled" },
   }),
+  ...unsupported("WireGuard encrypts only pod traffic, not traffic between hosts", {
+    WireguardHostEncryptionEnabled: bool(),
+  }),
   ...unsupported("flows are not offloaded", {
     NFTablesFlowTableDataIfacePattern: regExp,
     NFTablesFlowTableOffload: oneOf(["Disabled", "All"]),

@@ -2,7 +2,7 @@
 import { isObject, type Resource } from "@bulrush/model";
 import { fail, type Finding, orPass } from "./finding.ts";
 import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
-import { sourcesWhere } from "./settings.ts";
+import { hostEncryptionSources, sourcesWhere } from "./settings.ts";
 
 const KEEP_FELIX = "Keep Calico's Felix on this cluster, or";
 const FLOATING_IPS = "cni.projectcalico.org/floatingIPs";
@@ -82,6 +82,12 @@ export function checkFeatures(
       name: "flow offload (NFTablesFlowTableOffload)",
       effect: "every packet of an established connection would pass through the rules",
       remedy: "set nftablesFlowTableOffload: Disabled",
+    },
+    {
+      users: hostEncryptionSources(input, envs),
+      name: "WireGuard host encryption (WireguardHostEncryptionEnabled)",
+      effect: "traffic between hosts would not be encrypted",
+      remedy: "set WireguardHostEncryptionEnabled to false, which keeps traffic between pods encrypted",
     },
     { ...floating, users: floatingSources, name: "floating IPs (FloatingIPs)" },
     {

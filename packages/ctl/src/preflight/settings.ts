@@ -56,6 +56,33 @@ export function sourcesWhere(
   return loadEach(input, envs).flatMap(({ source, values }) => (test(values) ? [source] : []));
 }
 
+/** Returns the lists of FelixConfigurations that could apply to one node, each with the highest priority first. */
+function layerStacks(input: ManifestInput): ConfigLayer[][] {
+  const global = defaultLayers(input);
+  const others = configurations(input).filter(({ name }) => name !== global[0]?.name);
+  const isPerNode = ({ name }: ConfigLayer): boolean => name.startsWith("FelixConfiguration node.");
+  // A node uses the default FelixConfiguration, possibly below one that selects it and one that is named after it.
+  const shared = [global, ...others.filter((layer) => !isPerNode(layer)).map((layer) => [layer, ...global])];
+  return shared.flatMap((stack) => [stack, ...others.filter(isPerNode).map((layer) => [layer, ...stack])]);
+}
+
+/**
+ * Returns the names of the FelixConfigurations and DaemonSets that turn on host encryption for a node that has
+ * WireGuard. The two settings often have different sources: Calico's operator sets the first on some clouds in any case.
+ */
+export function hostEncryptionSources(input: ManifestInput, envs: readonly ContainerEnv[]): string[] {
+  const sources = new Set<string>();
+  for (const layers of layerStacks(input))
+    for (const { owner, values: env } of envs.length > 0 ? envs : [{ owner: "", values: {} }]) {
+      const { origins, values } = loadFelixConfig({ env, layers });
+      const settings: Readonly<Record<string, unknown>> = values;
+      const source = origins.get("WireguardHostEncryptionEnabled")?.source ?? "";
+      if (settings["WireguardHostEncryptionEnabled"] === true && (values.WireguardEnabled || values.WireguardEnabledV6))
+        sources.add(source === "environment" ? owner : source);
+    }
+  return [...sources];
+}
+
 export function checkEbpf(input: ManifestInput, envs: readonly ContainerEnv[]): readonly Finding[] {
   const sources = sourcesWhere(input, envs, (settings) => settings["BPFEnabled"] === true);
   return orPass(sources.map(ebpfFinding), `No ${scopeOf(envs)} enables the eBPF dataplane`);
@@ -116,10 +143,7 @@ export function checkEnvironment(
   calicoEnvs: readonly ContainerEnv[],
   agentEnvs: readonly ContainerEnv[],
 ): readonly Finding[] {
-  const layers = configurations(input);
-  const global = defaultLayers(input);
-  // A node uses the default FelixConfiguration, possibly below one of the others.
-  const stacks = [global, ...layers.map((layer) => [layer, ...global])];
+  const stacks = layerStacks(input);
   const findings = new Map<string, Finding>();
   const report = (message: string, remedy: string): void => void findings.set(message, warn(message, remedy));
   for (const calicoEnv of calicoEnvs) {

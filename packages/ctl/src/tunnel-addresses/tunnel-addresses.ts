@@ -13,7 +13,7 @@ export const tunnelAddresses: Command = withOutputFormat({
   usage: ["tunnel-addresses --node N [--dry-run] [-o FORMAT]"],
   description: [
     "Reconcile the addresses of a node's WireGuard, IPIP and VXLAN devices. Missing addresses are assigned, addresses from ineligible pools are replaced, and unneeded addresses are released. Addresses allocated to other owners are never released. A pool is eligible if it is enabled, its allowedUses is empty or includes Tunnel, its nodeSelector matches, and its mode is Always or CrossSubnet (for WireGuard, if the node has a public key).",
-    "Rerun this command after changing pools or the node's labels or keys. On error, newly assigned addresses are released. With USE_POD_CIDR, the command does nothing because addresses come from the node's pod CIDR. FELIX_WIREGUARDHOSTENCRYPTIONENABLED=true releases the WireGuard addresses.",
+    "Rerun this command after changing pools or the node's labels or keys. On error, newly assigned addresses are released. With USE_POD_CIDR, the command does nothing because addresses come from the node's pod CIDR.",
     DATASTORE_HELP,
   ],
   options: [
@@ -45,7 +45,6 @@ export const tunnelAddresses: Command = withOutputFormat({
         signal,
         dryRun,
         now: () => clock.nowMs(),
-        wireguardHostEncryption: /^(?:1|true|yes|y|t)$/i.test(io.env["FELIX_WIREGUARDHOSTENCRYPTIONENABLED"] ?? ""),
       }),
     );
     if (format === "text") await printTable(results, dryRun, io);

@@ -60,7 +60,6 @@ export function dataplaneConfig(settings: FelixConfig) {
       settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */
     kubernetesDatastore: settings.DatastoreType === "kubernetes",
-    isAks: settings.ClusterType.some((clusterType) => /^aks$/i.test(clusterType)),
     openstack: openstackConfig(settings),
     logBurst: settings.LogActionRateLimitBurst || 5,
     clusterRoutes: {

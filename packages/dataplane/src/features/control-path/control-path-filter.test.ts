@@ -10,9 +10,8 @@ import { ELM, LOCAL_VTEP, MAC_A, MAC_C, oakHost, toElm } from "../../testing/vxl
 import * as wg from "../../testing/wireguard-cluster.ts";
 
 const TYPHA = "172.20.0.9";
-const ELM_ADDRESS = "192.168.0.2";
 const typha = (fields: Partial<ControlAddress> = {}): ControlAddress[] => [
-  { address: TYPHA, role: "Typha", accepts: "primary", mayBeService: false, ...fields },
+  { address: TYPHA, role: "Typha", acceptsPodRoutes: false, mayBeService: false, ...fields },
 ];
 const covers = (net: string, address: string): boolean =>
   containsCidr(must(parseCidr(net), net), must(parseCidr(address), address));
@@ -159,35 +158,13 @@ test("a server that is a pod keeps the route to its own node, but not to another
   for (const [fields, expected] of [
     [{ node: "elm" }, ["route"]],
     [{ node: "fir" }, []],
-    [{ accepts: "workload" }, ["route"]],
+    [{ acceptsPodRoutes: true }, ["route"]],
   ] as const) {
     await protect(typha(fields));
     assert.deepEqual(captors(TYPHA), expected);
   }
   await send({ msg: "RouteRemove", dst: around(TYPHA) }, ...must(CLAIMS[0], "a claim")[1](TYPHA));
   assert.deepEqual(captors(TYPHA), []);
-});
-
-test("host encryption sends an address only to the node that alone has it as its primary address", async () => {
-  const { host, send, protect } = await start({ ...WIREGUARD, WireguardHostEncryptionEnabled: "true" });
-  const listedBy = (address: string, node: string): ToDataplane =>
-    clusterRoute(`${address}/32`, { types: ["REMOTE_HOST"], dst_node_name: node, ip_pool_type: "NONE" });
-  const keysOf = (address: string): string[] | undefined =>
-    host.wireguard
-      .device(wg.DEVICE)
-      ?.peers.flatMap((peer) => (peer.allowedIps.includes(`${address}/32`) ? peer.publicKey : []));
-  await send(OWN_KEY, wg.host("elm", ELM_ADDRESS), wg.host("ash", "192.168.0.3"), wg.wireguardEndpoint("ash", wg.ASH));
-  await send(listedBy(ELM_ADDRESS, "ash"), listedBy(TYPHA, "ash"));
-  assert.deepEqual([keysOf(ELM_ADDRESS), keysOf(TYPHA)], [[wg.ELM], [wg.ASH]]);
-  await protect([...typha(), ...typha({ address: ELM_ADDRESS })]);
-  assert.deepEqual([keysOf(ELM_ADDRESS), keysOf(TYPHA)], [[wg.ELM], []]);
-  // Both ends of a shared address must agree, so a node that shares its own stops encrypting to all hosts.
-  for (const shared of [ELM_ADDRESS, "192.168.0.1"]) {
-    await send(wg.host("ash", shared));
-    assert.deepEqual(keysOf(ELM_ADDRESS), []);
-  }
-  await send(wg.host("ash", "192.168.0.3"));
-  assert.deepEqual(keysOf(ELM_ADDRESS), [wg.ELM]);
 });
 
 test("every address without a node keeps its longest-prefix match, whatever the order of updates", async () => {

@@ -21,16 +21,11 @@ export type Refuses = (entry: Protected) => boolean;
  */
 export class ProtectedAddresses {
   readonly #tries = { 4: new CidrTrie<Protected>(), 6: new CidrTrie<Protected>() };
-  /** The primary addresses that a node shares with another, by node name. */
-  readonly conflicts: Map<string, string[]> = new Map();
 
   constructor(nodes: Iterable<HostMetadataUpdate> = [], uses: readonly ControlAddress[] = []) {
     for (const { hostname, ipv4_addr: ipv4, ipv6_addr: ipv6 } of nodes)
       for (const net of [ipv4, ipv6]) this.#add(net.replace(/\/.*/, ""), [hostname], NONE);
     for (const use of uses) this.#add(use.address, NONE, [use]);
-    for (const [cidr, { nodes: names }] of [...this.#tries[4].entries(), ...this.#tries[6].entries()])
-      for (const name of names.length > 1 ? names : [])
-        this.conflicts.set(name, [...(this.conflicts.get(name) ?? []), formatCidr(cidr)]);
   }
 
   /** Returns the protected addresses in an address or CIDR, in ascending order. Malformed text has none. */

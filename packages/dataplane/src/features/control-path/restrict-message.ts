@@ -1,5 +1,5 @@
 /** Rewrites the messages whose addresses become routes, interface addresses, NAT rules, drop rules or ARP replies. */
-import type { RouteType, RouteUpdate, ToDataplane, WorkloadEndpointUpdate } from "@bulrush/proto";
+import type { RouteUpdate, ToDataplane, WorkloadEndpointUpdate } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { type Protected, type ProtectedAddresses, type Refuses, without } from "./protected-addresses.ts";
 
@@ -11,7 +11,7 @@ const isUntranslated: Refuses = ({ uses }) => uses.some(({ mayBeService }) => !m
 const isNotPodOf =
   (node: string): Refuses =>
   (entry) =>
-    isNode(entry) || entry.uses.some((use) => use.accepts !== "workload" && use.node !== node);
+    isNode(entry) || entry.uses.some((use) => !use.acceptsPodRoutes && use.node !== node);
 
 /** The outcome of restricting one message. Without refusals, the message applies as it is. */
 export class Restriction {
@@ -77,32 +77,13 @@ export class Restriction {
     return is("HOST") ? this.#hostRoutes(route) : [];
   }
 
-  /** Host routes matter only to WireGuard host encryption, and to finding the interface of this node's address. */
+  /** Host routes matter only to finding the interface of this node's address. */
   #hostRoutes(route: RouteUpdate): RouteUpdate[] {
-    const { FelixHostname, WireguardHostEncryptionEnabled, wireguard } = this.#config;
-    const { dst, dst_node_name: node } = route;
-    const nodes = this.#addresses.within(dst)[0]?.nodes ?? [];
-    const owner = nodes.includes(FelixHostname) ? FelixHostname : (nodes[0] ?? node);
-    if (WireguardHostEncryptionEnabled && wireguard[dst.includes(":") ? 6 : 4]) {
-      const object = `WireGuard host encryption to ${dst}`;
-      const refuses: Refuses = ({ uses }) =>
-        nodes.length > 1 ||
-        uses.some(
-          (use) => use.accepts === "nothing" || (use.accepts === "primary" && nodes.length === 0 && use.node !== node),
-        );
-      // Other nodes cannot tell which key belongs to a shared address, so they would drop its encrypted packets.
-      const shared = this.#addresses.conflicts
-        .get(FelixHostname)
-        ?.find((net) => net.includes(":") === dst.includes(":"));
-      if (owner !== FelixHostname && this.#isRefused("WireGuard host encryption", shared ?? "")) return [];
-      if (owner !== FelixHostname && this.#isRefused(object, dst, refuses)) return [];
-      if (owner !== node) this.#isRefused(`The address ${dst} of node ${node}`, dst);
-    }
-    if (nodes.length === 0) return [];
-    const types: RouteType[] = [owner === FelixHostname ? "LOCAL_HOST" : "REMOTE_HOST"];
+    const { FelixHostname } = this.#config;
+    if (this.#addresses.within(route.dst)[0]?.nodes.includes(FelixHostname) !== true) return [];
     const tunnels = { ipip: false, vxlan: false, wireguard: false };
-    const host = { dst_node_name: owner, dst_node_ip: dst.replace(/\/.*/, ""), local_workload: false };
-    return [{ ...route, ...host, types, tunnel_type: tunnels }];
+    const host = { dst_node_name: FelixHostname, dst_node_ip: route.dst.replace(/\/.*/, ""), local_workload: false };
+    return [{ ...route, ...host, types: ["LOCAL_HOST"], tunnel_type: tunnels }];
   }
 
   /** The endpoint keeps its addresses, because policy recognizes the traffic of some pods by them. */

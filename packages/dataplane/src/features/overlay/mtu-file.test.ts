@@ -35,13 +35,6 @@ describe("MtuFile", () => {
     ["with dual-stack VXLAN", { vxlan_enabled: true, vxlan_enabled_v6: true }, {}, "1430"],
     ["with IPv6 VXLAN when IPv6 is disabled", { vxlan_enabled_v6: true }, { Ipv6Support: "false" }, "1500"],
     ["with WireGuard", { ipip_enabled: true }, { WireguardEnabled: "true" }, "1440"],
-    [
-      "with WireGuard host encryption on AKS",
-      {},
-      { ClusterType: "k8s,kdd,aks", WireguardEnabled: "true", WireguardHostEncryptionEnabled: "true" },
-      "1340",
-    ],
-    ["with WireGuard pod encryption on AKS", {}, { ClusterType: "k8s,AKS", WireguardEnabled: "true" }, "1440"],
     ["with IPv6 WireGuard", {}, { WireguardEnabledV6: "true" }, "1420"],
     [
       "with configured tunnel MTUs",

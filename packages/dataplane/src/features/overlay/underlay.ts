@@ -24,9 +24,6 @@ const MAX_PACKET_BYTES = 65_535;
  */
 const OVERHEAD = { VXLAN: { 4: 50, 6: 70 }, IPIP: { 4: 20, 6: 40 }, WireGuard: { 4: 60, 6: 80 } } as const;
 
-/** Extra bytes reserved for Azure's network on AKS when WireGuard host encryption is enabled. */
-const AKS_OVERHEAD = 100;
-
 const MTU_SETTING = {
   VXLAN: { 4: "VXLANMTU", 6: "VXLANMTUV6" },
   IPIP: { 4: "IpInIpMtu", 6: "IpInIpMtu" },
@@ -141,15 +138,13 @@ export class Underlay implements Reconciler {
 
   /** Returns a tunnel's configured MTU or else the largest that fits, within the range that the kernel accepts. */
   tunnelMtu(type: TunnelType, family: Family): TunnelMtu {
-    const { isAks, WireguardHostEncryptionEnabled } = this.#config;
     const setting = MTU_SETTING[type][family];
     const configured = this.#config[setting];
     const overhead = OVERHEAD[type][family];
-    const reserved = type === "WireGuard" && isAks && WireguardHostEncryptionEnabled ? AKS_OVERHEAD : 0;
     const parent = type === "VXLAN" ? this.#parents[family] : undefined;
     const min = MIN_MTU[family];
     const max = Math.min(parent?.mtu ?? Infinity, MAX_PACKET_BYTES) - overhead;
-    const fitting = this.#mtus[family] - overhead - reserved;
+    const fitting = this.#mtus[family] - overhead;
     const mtu = Math.max(min, Math.min(max, configured || fitting));
     // WireGuard fragments its packets if necessary, but VXLAN over IPv6 does not.
     if (type === "VXLAN" && (configured ? max : fitting) < min) {

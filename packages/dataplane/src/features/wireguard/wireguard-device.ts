@@ -40,9 +40,6 @@ const RETRY_MS = 1000;
 /** Errors from link creation that mean the kernel does not support WireGuard. */
 const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
 
-/** The sysctl that makes the reverse path filter take the packet mark into account. */
-const SRC_VALID_MARK = "net/ipv4/conf/all/src_valid_mark";
-
 /**
  * Reconciles the WireGuard device of one IP family, with its peers, routing table and routing rule.
  *
@@ -93,7 +90,6 @@ export class WireguardDeviceManager implements Reconciler {
       family,
       hostname: config.FelixHostname,
       port: config.wireguardPort[family],
-      encryptsHosts: config.WireguardHostEncryptionEnabled,
     });
     interfaces.onChange.add((name) => {
       if (name === this.#name) this.#isResyncDue = true;
@@ -217,7 +213,6 @@ export class WireguardDeviceManager implements Reconciler {
     write(sync, planLink(link, mtu));
     this.#setDevice(sync, connection);
     write(sync, planAddresses(link.index, this.#hosts.ownAddress, sync.access.addresses(), this.#family));
-    if (this.#family === 4 && this.#config.WireguardHostEncryptionEnabled) enableSrcValidMark(sync);
     this.#setRouting(sync, link.index);
   }
 
@@ -434,14 +429,4 @@ function write(sync: SyncState, operations: readonly RouteOperation[]): void {
 function applyChange(sync: SyncState, connection: WireguardConnection, update: WireguardChange): void {
   connection.change(update);
   sync.changes.push(update);
-}
-
-function enableSrcValidMark({ context }: SyncState): void {
-  const { sysctls } = context.kernel;
-  if (sysctls.read(SRC_VALID_MARK) === "1") return;
-  try {
-    sysctls.write(SRC_VALID_MARK, "1");
-  } catch (error) {
-    context.fail(`set ${SRC_VALID_MARK}`, error);
-  }
 }

@@ -10,7 +10,6 @@ const POD_ROUTE_TYPES: ReadonlySet<RouteType> = new Set([
   "LOCAL_TUNNEL",
   "REMOTE_TUNNEL",
 ]);
-const HOST_ROUTE_TYPES: ReadonlySet<RouteType> = new Set(["LOCAL_HOST", "REMOTE_HOST"]);
 
 /** A remote node that is configured as a WireGuard peer. */
 export interface WireguardHost {
@@ -34,8 +33,6 @@ export interface WireguardHostsOptions {
   readonly family: Family;
   readonly hostname: string;
   readonly port: number;
-  /** Whether traffic to node addresses is encrypted too (WireguardHostEncryptionEnabled). */
-  readonly encryptsHosts: boolean;
 }
 
 /**
@@ -142,10 +139,7 @@ export class WireguardHosts {
   #setRoute({ dst, dst_node_name: host, types }: RouteUpdate): void {
     const network = canonicalCidr(dst);
     if (network === undefined || network.includes(":") !== (this.#options.family === 6)) return;
-    const isEligible = types.some(
-      (type) => POD_ROUTE_TYPES.has(type) || (this.#options.encryptsHosts && HOST_ROUTE_TYPES.has(type)),
-    );
-    this.#set(this.#routes, dst, isEligible ? host : "");
+    this.#set(this.#routes, dst, types.some((type) => POD_ROUTE_TYPES.has(type)) ? host : "");
   }
 
   #set(map: Map<string, string>, name: string, value: string): void {

@@ -121,12 +121,7 @@ describe("WireguardDeviceManager", () => {
 
   it("reports a new key after a reboot, and encrypts only once the datastore has it", async () => {
     const oldKey = ASH;
-    await start(
-      { ...ON, WireguardHostEncryptionEnabled: "true" },
-      ...CLUSTER,
-      ELM_KEY,
-      wireguardEndpoint("oak", oldKey),
-    );
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", oldKey));
     assert.deepEqual(reportedKeys(), [`4 ${LOCAL_PUBLIC_KEY}`]);
     assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0);
     await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
@@ -458,23 +453,14 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("encrypts node traffic when WireguardHostEncryptionEnabled is set", async () => {
+  it("does not route node addresses into the tunnel", async () => {
     const hosts = [
       clusterRoute("192.168.0.1/32", { dst_node_name: "oak", types: ["LOCAL_HOST"], ip_pool_type: "NONE" }),
       clusterRoute("192.168.0.2/32", { dst_node_name: "elm", types: ["REMOTE_HOST"], ip_pool_type: "NONE" }),
     ];
     await start(ON, ...CLUSTER, ...hosts, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
-    assert.ok(!table().some((route) => route.startsWith("192.168")), "not by default");
-    assert.ok(!kernel.sysctls.writes.some((line) => line.includes("src_valid_mark")));
-    await dataplane.stop();
-    const encrypted = { ...ON, WireguardHostEncryptionEnabled: "true" };
-    await start(encrypted, ...CLUSTER, ...hosts, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
-    assert.deepEqual(
-      table().filter((route) => route.startsWith("192.168")),
-      ["192.168.0.1/32 dev - proto 80 metric 0 throw", `192.168.0.2/32 dev ${DEVICE} proto 80 metric 0`],
-    );
-    assert.deepEqual(peers(), [[ELM, "192.168.0.2:51820", ["10.65.2.0/26", "192.168.0.2/32"]]]);
-    assert.ok(kernel.sysctls.writes.includes("net/ipv4/conf/all/src_valid_mark=1"));
+    assert.ok(!table().some((route) => route.startsWith("192.168")));
+    assert.deepEqual(peers(), [[ELM, "192.168.0.2:51820", ["10.65.2.0/26"]]]);
     await dataplane.stop();
   });
 

@@ -17,7 +17,7 @@ import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
-import { marksUnencryptedPackets, rawOutputChain, rawPreroutingChain, wireguardIncomingChain } from "./raw-chains.ts";
+import { rawOutputChain, rawPreroutingChain } from "./raw-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { jump } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
@@ -77,7 +77,6 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
     cidrBlockChain(config, topology, family),
     ...decisionChains(config),
   ];
-  if (marksUnencryptedPackets(config, family)) others.push(wireguardIncomingChain(config, topology, family));
   if (topology.hostEndpoints) {
     base.push(
       baseChain("mangle", "prerouting", PRIORITY.mangle, CHAIN.prerouting),

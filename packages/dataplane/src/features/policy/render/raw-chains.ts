@@ -18,7 +18,6 @@ import {
   match,
   meta,
   payload,
-  RETURN,
   RPF_FAILED,
   setMark,
   unmarked,
@@ -49,7 +48,6 @@ export function rawPreroutingChain(
   const { accept, drop, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [
     rule(clearMark(accept + pass + drop + scratch0 + scratch1)),
-    ...(marksUnencryptedPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
     ...(topology.vxlan[family] ? vxlanUntracked("src", config, family, sets) : []),
     ...workloadMatches("in", config, topology, family).map((from) => rule(...from, setMark(scratch0))),
   ];
@@ -92,24 +90,6 @@ export function rawPreroutingChain(
       rule(marked(accept), COUNTER, verdict(ACCEPT)),
     );
   return chain(LAYER, CHAIN.prerouting, rules);
-}
-
-/** Returns true if WireGuard host encryption is enabled, which requires marking unencrypted incoming packets. */
-export function marksUnencryptedPackets(config: DataplaneConfig, family: Family): boolean {
-  return config.WireguardHostEncryptionEnabled && config.wireguard[family];
-}
-
-/**
- * Renders the chain that marks unencrypted incoming packets, for example from a host that has no WireGuard key yet. The
- * kernel's reverse path check honors the mark (src_valid_mark) and so uses the non-WireGuard route.
- */
-export function wireguardIncomingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  return chain(LAYER, CHAIN.wireguardIncoming, [
-    rule(equals(meta("iifname"), "lo"), verdict(RETURN)),
-    rule(equals(meta("iifname"), config.wireguardDevice[family]), verdict(RETURN)),
-    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
-    rule(setMark(config.wireguardMark)),
-  ]);
 }
 
 /** Renders the raw output chain, which applies untracked egress policy and exempts VXLAN packets from conntrack. */
