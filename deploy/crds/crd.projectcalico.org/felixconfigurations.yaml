@@ -202,13 +202,6 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     required:
                       - port
-                metadataAddr:
-                  type: string
-                metadataPort:
-                  type: integer
-                  format: int64
-                  minimum: 1
-                  maximum: 65535
                 wireguardListeningPort:
                   type: integer
                   format: int64
@@ -635,6 +628,13 @@ spec:
                     - ""
                 wireguardHostEncryptionEnabled:
                   type: boolean
+                metadataAddr:
+                  type: string
+                metadataPort:
+                  type: integer
+                  format: int64
+                  minimum: 1
+                  maximum: 65535
                 nftablesFlowTableDataIfacePattern:
                   type: string
                   x-kubernetes-validations:

@@ -57,9 +57,10 @@ test("tunnel and cluster settings from Node and ClusterInformation cause no warn
   assert.deepEqual(result?.loaded.warnings, []);
 });
 
-test("the probe reads ClusterType from ClusterInformation", () => {
-  const result = probe([ready(), setting("ClusterType", "k8s,kdd,aks")]);
-  assert.deepEqual([result?.loaded.warnings, result?.loaded.values.ClusterType.join()], [[], "k8s,kdd,aks"]);
+test("the probe warns about the ClusterType of ClusterInformation only if it names OpenStack", () => {
+  const warned = (type: string) =>
+    probe([ready(), setting("ClusterType", type)])?.loaded.warnings.map(({ name }) => name);
+  assert.deepEqual([warned("k8s,kdd,aks"), warned("typha,openstack")], [[], ["ClusterType"]]);
 });
 
 test("ProgramClusterRoutes defaults to the value of the installed Calico version", () => {

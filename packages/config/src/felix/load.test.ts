@@ -90,6 +90,10 @@ for (const [name, value, warnings] of [
   ["FELIX_NFTABLESFLOWTABLEOFFLOAD", "All", 1],
   ["FELIX_WIREGUARDHOSTENCRYPTIONENABLED", "false", 0],
   ["FELIX_WIREGUARDHOSTENCRYPTIONENABLED", "true", 1],
+  ["FELIX_CLUSTERTYPE", "k8s,kdd,aks", 0],
+  ["FELIX_CLUSTERTYPE", "typha,openstack", 1],
+  ["FELIX_METADATAADDR", "none", 0],
+  ["FELIX_METADATAADDR", "10.0.0.1", 1],
 ] as const) {
   test(`${name}=${value} ${warnings === 0 ? "is accepted silently" : "warns that it has no effect"}`, () => {
     const loaded = loadFelixConfig({ env: { [name]: value }, fileText: undefined, fileName: "" });
@@ -131,7 +135,6 @@ const TYPOS = [
   ["InterfaceExclude", "/^veth/", ["/(/"]],
   ["ExternalNodesCIDRList", "10.0.0.0/8", ["10.0.0.0/33"]],
   ["VXLANPort", "8472", ["0", "70000", "none"]],
-  ["MetadataAddr", "none", ["10.0.0"]],
   ["WireguardEnabled", "true", ["ture"]],
   ["PrometheusMetricsClientAuth", "RequireAndVerifyClientCert", ["Require"]],
 ] as const;

@@ -266,12 +266,6 @@ const ENFORCEMENT = settings(
       default: `udp:53,udp:67,${CONTROL_PLANE}`,
       doc: "Remote ports that the host can reach regardless of policy; `none` for no ports. A standalone host defaults to DNS and DHCP.",
     },
-    MetadataAddr: {
-      type: felix.address(4),
-      default: "127.0.0.1",
-      doc: "Address of OpenStack's metadata service; `none` disables access. Any other address enables the OpenStack rules, as do `openstack` in `ClusterType` and the interface prefix `tap`.",
-    },
-    MetadataPort: { type: port, default: 8775, doc: "Port of OpenStack's metadata service." },
     WireguardListeningPort: { type: port, default: 51820, doc: "UDP port of WireGuard for IPv4." },
     WireguardListeningPortV6: { type: port, default: 51821, doc: "UDP port of WireGuard for IPv6." },
     WireguardRoutingRulePriority: {
@@ -287,11 +281,6 @@ const ENFORCEMENT = settings(
 const NETWORKING = settings(
   { reload: "dataplane" },
   {
-    ClusterType: {
-      type: listOf(text()),
-      field: false,
-      doc: "Set by ClusterInformation. The word `openstack` changes the dataplane's behavior.",
-    },
     VXLANMTU: { type: felix.mtu, doc: "MTU of the IPv4 VXLAN device; 0 for the host MTU minus 50." },
     VXLANMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 VXLAN device; 0 for the host MTU minus 70." },
     FeatureDetectOverride: {

@@ -1,14 +1,25 @@
 import { arrayField, durationField, type FieldCodec, mapField, objectField, stringField } from "../field.ts";
 import type { Setting, SettingsTable, SettingType } from "../setting.ts";
 import { bool, int, listOf, oneOf, port, seconds, text } from "../types.ts";
-import { cidrs, dscp, portRange, regExp, routePriority, strictToggle, toggle, uint32 } from "./types.ts";
+import {
+  address,
+  cidrs,
+  dscp,
+  portRange,
+  positive,
+  regExp,
+  routePriority,
+  strictToggle,
+  toggle,
+  uint32,
+} from "./types.ts";
 
 function unsupported(
   noEffect: string,
-  rows: Record<string, SettingType<unknown> | Omit<Setting, "doc">>,
+  rows: Record<string, SettingType<unknown> | (Pick<Setting, "type"> & Partial<Setting>)>,
 ): SettingsTable {
   return Object.fromEntries(
-    Object.entries(rows).map(([name, row]) => [name, { ...("type" in row ? row : { type: row }), doc: "", noEffect }]),
+    Object.entries(rows).map(([name, row]) => [name, { doc: "", ...("type" in row ? row : { type: row }), noEffect }]),
   );
 }
 
@@ -105,6 +116,16 @@ export const UNSUPPORTED: SettingsTable = {
   }),
   ...unsupported("WireGuard encrypts only pod traffic, not traffic between hosts", {
     WireguardHostEncryptionEnabled: bool(),
+  }),
+  ...unsupported("there are no DHCP, DNS and metadata rules for OpenStack", {
+    ClusterType: {
+      type: listOf(text()),
+      field: false,
+      supported: /^(?!.*openstack)/i,
+      doc: "Set by ClusterInformation. No effect; the word `openstack` causes a warning.",
+    },
+    MetadataAddr: { type: address(4), default: "127.0.0.1" },
+    MetadataPort: { type: positive(65_535), default: 8775 },
   }),
   ...unsupported("flows are not offloaded", {
     NFTablesFlowTableDataIfacePattern: regExp,

@@ -31,6 +31,24 @@ function migratable(resources: readonly Resource[]): Resource[] {
   return found.some(({ kind }) => kind === "Pod") ? found.filter(({ kind }) => kind !== "WorkloadEndpoint") : found;
 }
 
+/** Returns the objects for which Felix programs its OpenStack rules, each with the field or setting that causes it. */
+function openstackUsers(input: PolicyInput, envs: readonly ContainerEnv[]): string[] {
+  const isOpenstack = (value: unknown): boolean => /openstack/i.test(String(value));
+  const withField = (kind: string, field: string): string[] =>
+    input.resources.flatMap(({ resource }) =>
+      resource.kind === kind && isOpenstack(fieldOf(resource, field)) ? `${nameOf(resource)} (${field})` : [],
+    );
+  const withSetting = (name: string, test: (value: unknown) => boolean): string[] =>
+    sourcesWhere(input, envs, (settings) => test(settings[name])).map((source) => `${source} (${name})`);
+  return [
+    ...withField("ClusterInformation", "clusterType"),
+    ...withSetting("ClusterType", isOpenstack),
+    ...withSetting("InterfacePrefix", (prefixes) => Array.isArray(prefixes) && prefixes.includes("tap")),
+    ...withSetting("MetadataAddr", (address) => address !== undefined && address !== "127.0.0.1"),
+    ...withField("WorkloadEndpoint", "orchestrator"),
+  ];
+}
+
 function requestsFloatingIps({ kind, metadata }: Resource): boolean {
   return kind === "Pod" && metadata.annotations?.[FLOATING_IPS] !== undefined;
 }
@@ -88,6 +106,12 @@ export function checkFeatures(
       name: "WireGuard host encryption (WireguardHostEncryptionEnabled)",
       effect: "traffic between hosts would not be encrypted",
       remedy: "set WireguardHostEncryptionEnabled to false, which keeps traffic between pods encrypted",
+    },
+    {
+      users: openstackUsers(input, envs),
+      name: "the OpenStack rules",
+      effect: "virtual machines would lose DHCP, DNS and metadata from their hosts",
+      remedy: "remove what turns the rules on if no workload needs them",
     },
     { ...floating, users: floatingSources, name: "floating IPs (FloatingIPs)" },
     {

@@ -112,6 +112,40 @@ const cases: readonly [
     /^pass /,
   ],
   [
+    "an OpenStack endpoint",
+    [endpoint("openstack")],
+    "features",
+    /^fail WorkloadEndpoint a\/n-openstack-vm-eth0 \(orchestrator\) uses the OpenStack rules/,
+  ],
+  [
+    "an OpenStack cluster",
+    [v3("ClusterInformation", { clusterType: "typha,openstack" })],
+    "features",
+    /^fail ClusterInformation default \(clusterType\) uses the OpenStack rules/,
+  ],
+  [
+    "OpenStack's interface prefix",
+    [felix({ interfacePrefix: "cali,tap" })],
+    "features",
+    /^fail FelixConfiguration default \(InterfacePrefix\) uses the OpenStack rules/,
+  ],
+  [
+    "a metadata server",
+    [felix({ metadataAddr: "10.0.0.1" })],
+    "features",
+    /^fail FelixConfiguration default \(MetadataAddr\) uses the OpenStack rules/,
+  ],
+  [
+    "settings that leave the OpenStack rules off",
+    [
+      felix({ metadataAddr: "127.0.0.1", metadataPort: 8775, openstackRegion: "north", interfacePrefix: "cali,tape" }),
+      felix({ metadataAddr: "none" }, { name: "node.a" }),
+      v3("ClusterInformation", { clusterType: "k8s,bgp,kdd" }),
+    ],
+    "features",
+    /^pass /,
+  ],
+  [
     "objects that turn on no unsupported feature",
     [
       felix({ istioAmbientMode: "Disabled", localSubnetL2Reachability: "Disabled", istioDSCPMark: 23 }),

@@ -60,7 +60,6 @@ export function dataplaneConfig(settings: FelixConfig) {
       settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */
     kubernetesDatastore: settings.DatastoreType === "kubernetes",
-    openstack: openstackConfig(settings),
     logBurst: settings.LogActionRateLimitBurst || 5,
     clusterRoutes: {
       /** Undefined if the agent programs IPIP routes only until it finds one of BIRD's. */
@@ -94,15 +93,6 @@ function byFamily<T>(ipv4: T, ipv6: T): Readonly<Record<4 | 6, T>> {
 
 function toMs(seconds: number): number {
   return Math.max(0, seconds * 1000);
-}
-
-/** Returns the OpenStack metadata service settings, or undefined if the workloads are not OpenStack VMs. */
-function openstackConfig({ ClusterType, InterfacePrefix, MetadataAddr: address, MetadataPort: port }: FelixConfig) {
-  const isOpenstack =
-    ClusterType.some((clusterType) => /openstack/i.test(clusterType)) ||
-    InterfacePrefix.includes("tap") ||
-    (address !== undefined && address !== "127.0.0.1");
-  return isOpenstack ? { metadata: address === undefined ? undefined : { address, port } } : undefined;
 }
 
 /** Returns WireGuard's IPv4 and IPv6 routing tables: the first two configured, unreserved tables, or else 1 and 2. */

@@ -31,7 +31,7 @@ export function builtInVerdicts(state: DataplaneState, flow: ResolvedFlow, hops:
   if (hop === undefined || hops.length > 1) return {};
   if (hop.from === "host" && hop.to === "workload")
     return { ingress: builtIn("allow", "traffic from a node to its own workloads is always allowed") };
-  if (hop.from === "workload" && hop.to === "host") return toOwnNode(hop, flow.source.workload?.id.orchestrator);
+  if (hop.from === "workload" && hop.to === "host") return toOwnNode(hop);
   const { workload } = flow.source;
   const { source, destination } = hop.packet;
   if (workload?.endpoint.state !== "active" || workload !== flow.destination.workload || !source || !destination)
@@ -104,8 +104,8 @@ export function builtIn(verdict: "allow" | "deny", why: string): SideVerdict {
   return { verdict, ...rule, steps: [{ ...rule, outcome: "ended", action: verdict }] };
 }
 
-function toOwnNode(hop: Hop, orchestrator: string | undefined): BuiltInVerdicts {
-  const service = hostService(hop, orchestrator);
+function toOwnNode(hop: Hop): BuiltInVerdicts {
+  const service = hostService(hop);
   if (service !== undefined)
     return { egress: builtIn("allow", `${service} from a workload to its node is always allowed`) };
   const action = hop.settings.DefaultEndpointToHostAction;
@@ -120,14 +120,10 @@ function toOwnNode(hop: Hop, orchestrator: string | undefined): BuiltInVerdicts 
 }
 
 /** Names the traffic that a node accepts from its workloads before their egress policy applies. */
-export function hostService(hop: Hop, orchestrator: string | undefined): string | undefined {
-  const { ipVersion, protocol, icmp, port, sourcePort } = hop.packet;
+export function hostService(hop: Hop): string | undefined {
+  const { ipVersion, protocol, icmp } = hop.packet;
   if (isWireguard(hop)) return "WireGuard";
-  if (ipVersion === 6 && protocol === 58 && NEIGHBOR_DISCOVERY.has(icmp?.type)) return "neighbor discovery";
-  if (orchestrator !== "openstack" || protocol !== 17) return undefined;
-  const [client, server] = ipVersion === 4 ? [68, 67] : [546, 547];
-  if (sourcePort === client && port === server) return "DHCP";
-  return port === 53 ? "DNS" : undefined;
+  return ipVersion === 6 && protocol === 58 && NEIGHBOR_DISCOVERY.has(icmp?.type) ? "neighbor discovery" : undefined;
 }
 
 /**

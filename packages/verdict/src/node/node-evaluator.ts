@@ -28,12 +28,7 @@ export interface NodeFacts extends Omit<KernelTunnels, "isNode"> {
   readonly ruleLists: readonly DataplaneProfile[];
   /** The interface through which the node sends to itself. */
   readonly loopback: Link;
-  readonly settings: NodeSettings & {
-    /** Set if the workloads are OpenStack VMs. */
-    readonly openstack:
-      | { readonly metadata: { readonly address: string; readonly port: number } | undefined }
-      | undefined;
-  };
+  readonly settings: NodeSettings;
 }
 
 /** The interface through which a packet enters or leaves a node. */
@@ -73,9 +68,9 @@ export interface NodeDecision extends Decision {
   readonly isStaged?: true;
 }
 
-const [TCP, UDP] = [6, 17];
-/** Ports of DHCP (RFC 2131) and DHCPv6 (RFC 8415). */
-const DHCP_CLIENT = { 4: 68, 6: 546 } as const;
+const UDP = 17;
+/** Ports of DHCP (RFC 2131). */
+const DHCP_CLIENT = 68;
 const DHCP_SERVER = 67;
 const LOCAL_NODE = parseCidr(LOCAL_NODE_MEMBER);
 
@@ -106,7 +101,7 @@ export class NodeEvaluator {
     if (rules.some((rule) => rule.src_named_port_ip_set_ids?.length || rule.not_src_named_port_ip_set_ids?.length))
       return;
     const { FailsafeInboundHostPorts: inbound, FailsafeOutboundHostPorts: outbound } = facts.settings;
-    const fixed = [DHCP_CLIENT[4], DHCP_CLIENT[6], ...[...inbound, ...outbound].map(({ port }) => port)];
+    const fixed = [DHCP_CLIENT, ...[...inbound, ...outbound].map(({ port }) => port)];
     const ranges = rules.flatMap(({ not_src_ports = [], src_ports = [] }) => [...src_ports, ...not_src_ports]);
     const bounds = [...ranges.flatMap(({ first, last }) => [first, last + 1]), ...fixed.flatMap((n) => [n, n + 1])];
     this.#sourcePortBounds = [...new Set(bounds)].sort((a, b) => b - a);
@@ -226,13 +221,9 @@ export class NodeEvaluator {
 
   /** Returns true for the requests that a workload may send to its node whatever its policy. */
   #isHostService(hop: Hop, { isPodBridge }: Link): boolean {
-    const { destination, ipVersion, port, protocol, sourcePort } = hop.packet;
-    const { openstack } = this.#facts.settings;
-    const { metadata } = openstack ?? {};
-    if (metadata && protocol === TCP && port === metadata.port)
-      return destination !== undefined && formatAddress(destination) === metadata.address;
-    const isDhcp = ipVersion === 4 && protocol === UDP && sourcePort === DHCP_CLIENT[4] && port === DHCP_SERVER;
-    return (isDhcp && isPodBridge === true) || hostService(hop, openstack && "openstack") !== undefined;
+    const { ipVersion, port, protocol, sourcePort } = hop.packet;
+    const isDhcp = ipVersion === 4 && protocol === UDP && sourcePort === DHCP_CLIENT && port === DHCP_SERVER;
+    return (isDhcp && isPodBridge === true) || hostService(hop) !== undefined;
   }
 }
 

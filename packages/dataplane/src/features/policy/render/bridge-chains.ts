@@ -17,7 +17,6 @@ import type { BaseChain, ChainState, PayloadField, RuleState, Statement, Verdict
 import { addressesOf, type BridgedWorkload } from "../../../core/workload-endpoints.ts";
 import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { type Direction, endpointChain } from "./names.ts";
-import { DHCP } from "./openstack-rules.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";
 import {
@@ -73,13 +72,15 @@ const TO_UNKNOWN = "cali-to-unknown-port";
 const IPV4 = equals(payload("ether type"), "ip");
 const IPV6 = equals(payload("ether type"), "ip6");
 const ARP = equals(payload("ether type"), "arp");
+/** Ports of DHCP (RFC 2131). */
+const DHCP = { client: 68, server: 67 } as const;
 const ADVERTISEMENT = [IPV6, ...icmpv6Types([NEIGHBOR_ADVERTISEMENT])];
 const NEIGHBOR_DISCOVERY = [IPV6, ...icmpv6Types(BRIDGED_ICMPV6)];
 /** Matches the broadcast by which a host without an address asks for one (RFC 2131). */
 export const DHCP_REQUEST: readonly Statement[] = [
   equals(payload("ip saddr"), "0.0.0.0"),
   equals(payload("ip daddr"), "255.255.255.255"),
-  ...udpPorts(DHCP[4].client, DHCP[4].server),
+  ...udpPorts(DHCP.client, DHCP.server),
 ];
 /**
  * Matches a port that appeared after the rules were written, as while the agent is down, and that is named like those of
@@ -176,7 +177,7 @@ function unknownPortChains(gatewayMacs: readonly string[], allocation: readonly 
       rule(IPV6, inSet(payload("ip6 saddr"), PORT_SETS.cidrs[6]), ...ALLOW),
       deny,
     ]),
-    chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP[4].server, DHCP[4].client), ...ALLOW), deny]),
+    chain(LAYER, TO_UNKNOWN, [...discovery, rule(IPV4, ...udpPorts(DHCP.server, DHCP.client), ...ALLOW), deny]),
   ];
 }
 

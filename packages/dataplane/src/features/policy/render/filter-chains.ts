@@ -5,7 +5,6 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6, DHCP_REQUEST } from "./bridge-chains.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
-import { hostServices } from "./openstack-rules.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -76,7 +75,6 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
   if (family === 4 && topology.podBridges)
     rules.push(rule(isPodBridge("in"), ...DHCP_REQUEST, COUNTER, verdict(ACCEPT)));
-  pushAll(rules, hostServices(config, family));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
   rules.push(rule(jumpTo(CHAIN.fromWorkload)), rejectMarked(config));
   // With the RETURN allow action, established flows come back from the endpoint chain. Return them here, so that

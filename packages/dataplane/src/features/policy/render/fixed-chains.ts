@@ -16,7 +16,7 @@ import {
 import { afterIpvs, beforeIpvs, EARLY_INPUT, filterRelayed } from "./ipvs-chains.ts";
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
-import { hasPostrouting, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
+import { hasPostrouting, natPostroutingChain } from "./nat-chains.ts";
 import { rawOutputChain, rawPreroutingChain } from "./raw-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { jump } from "./statements.ts";
@@ -41,7 +41,6 @@ const PRIORITY = {
   filter: 0,
   beforeIpvs: 97,
   afterIpvs: 101,
-  natDestination: -100,
   natPostrouting: 110,
 } as const;
 
@@ -97,11 +96,6 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
   if (topology.hostEndpoints || topology.vxlan[family]) {
     base.push(baseChain("raw", "output", PRIORITY.raw, CHAIN.output));
     others.push(rawOutputChain(config, topology, family, sets));
-  }
-  const natPrerouting = natPreroutingChain(config, family);
-  if (natPrerouting.rules.length > 0) {
-    base.push(baseChain("nat", "prerouting", PRIORITY.natDestination, CHAIN.prerouting));
-    others.push(natPrerouting);
   }
   if (hasPostrouting(config, topology, family)) {
     base.push(baseChain("nat", "postrouting", PRIORITY.natPostrouting, CHAIN.postrouting));

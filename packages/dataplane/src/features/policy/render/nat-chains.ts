@@ -5,7 +5,6 @@ import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import { chain, commented } from "./layer.ts";
-import { metadataTranslation } from "./openstack-rules.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
@@ -33,11 +32,6 @@ function tunnelDevices(config: DataplaneConfig, topology: Topology, family: Fami
     ...(topology.vxlan[family] && topology.tunnelAddress[family] ? [VXLAN_DEVICE[family]] : []),
     ...(config.wireguard[family] ? [config.wireguardDevice[family]] : []),
   ];
-}
-
-/** Renders the NAT prerouting chain for OpenStack's metadata service. The chain may be empty. */
-export function natPreroutingChain(config: DataplaneConfig, family: Family): ChainState {
-  return chain("nat", CHAIN.prerouting, metadataTranslation(config, family));
 }
 
 /**

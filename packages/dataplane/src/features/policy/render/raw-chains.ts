@@ -4,7 +4,6 @@ import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
-import { dhcpRequest } from "./openstack-rules.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -63,8 +62,7 @@ export function rawPreroutingChain(
       ),
     );
   if (config.allowSpoofedSources) rules.push(rule(marked(scratch0), jump(layered(LAYER, CHAIN.rpfSkip))));
-  pushAll(rules, [
-    ...dhcpRequest(config, family),
+  rules.push(
     commented(
       "Reverse path check failed",
       marked(scratch0),
@@ -74,7 +72,7 @@ export function rawPreroutingChain(
       RPF_FAILED,
       ...deny(LAYER, config),
     ),
-  ]);
+  );
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods)
