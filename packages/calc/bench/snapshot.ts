@@ -10,10 +10,10 @@ export interface SnapshotSize {
 const LOCAL_ENDPOINTS = 200;
 const NAMESPACES = 100;
 const NET_SET_SIZES = [1, 1, 1, 1, 2, 3, 4, 5, 100, 1000] as const;
-const NAMES = ["FizzBuzz", "BoffBip", "Bazzle", "Razzle", "DoopDeeDoo", "SOME_LABEL", "BORED_NOW"];
+const NAMES = ["frontend", "backend", "canary", "public", "monitoring", "encryption", "scheduled"];
 
 function markerFamily(prefix: string): string[] {
-  return [`${prefix}FOO_BAR`, `${prefix}BIFF_BOP`, ...NAMES.map((name) => `${prefix}calico/${name}`)];
+  return [`${prefix}managed`, `${prefix}internal`, ...NAMES.map((name) => `${prefix}domain/${name}`)];
 }
 
 /**
@@ -21,13 +21,13 @@ function markerFamily(prefix: string): string[] {
  * first and last names appear twice.
  */
 const MARKERS: readonly string[] = [
-  "FOO_BAR",
+  "managed",
   ...markerFamily(""),
-  "MyMarkerLabel",
+  "rollout-group",
   ...markerFamily("x"),
-  "yxMyMarkerLabel",
+  "yx-rollout-group",
   ...markerFamily("yx"),
-  "yxMyMarkerLabel",
+  "yx-rollout-group",
 ];
 
 /** Returns the label name at `index` in {@link MARKERS}, wrapping around at the end of the list. */

@@ -75,7 +75,7 @@ test("convertResources() reports an invalid field with its position", async () =
   const { updates, problems } = await convertFixture();
   assert.deepEqual(problems.map(formatProblem), [
     "all-kinds.yaml:62 (document 6): NetworkPolicy shop/broken: spec.ingress[0].source.nets[0]: " +
-      'Expected an IP network or address, found "10.2402.0.0/16"',
+      'Expected an IP network or address, found "10.256.0.0/16"',
   ]);
   const broken = updates.find(({ path }) => path.endsWith("/broken"))?.value as Policy | undefined;
   assert.deepEqual(broken?.inbound_rules, [{ action: "deny" }]);

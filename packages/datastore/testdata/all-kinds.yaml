@@ -64,7 +64,7 @@ kind: NetworkPolicy
 metadata: { name: broken, namespace: shop }
 spec:
   selector: app == 'web'
-  ingress: [{ action: Allow, source: { nets: [10.2402.0.0/16] } }, { action: Deny }]
+  ingress: [{ action: Allow, source: { nets: [10.256.0.0/16] } }, { action: Deny }]
 ---
 apiVersion: projectcalico.org/v3
 kind: StagedNetworkPolicy

@@ -26,7 +26,7 @@ const ADDRESSES: readonly (readonly [string, string | undefined])[] = [
   ["10.0.0", undefined],
   ["10.0.0.256", undefined],
   ["10.0.0.01", undefined],
-  ["10.2402.0.0", undefined],
+  ["10.256.0.0", undefined],
   ["10.0.0.1.", undefined],
   ["", undefined],
   ["::", "::"],
@@ -68,10 +68,10 @@ const CIDRS: readonly (readonly [string, string | undefined])[] = [
   ["10.0.0.0/", undefined],
   ["10.0.0.0/08", undefined],
   ["10.0.0.0/-1", undefined],
-  ["feed:beef::1/64", "feed:beef::/64"],
+  ["fd20:30::1/64", "fd20:30::/64"],
   ["::/0", "::/0"],
   ["::1/129", undefined],
-  ["/55", undefined],
+  ["/24", undefined],
 ];
 
 for (const [text, want] of CIDRS) {

@@ -19,9 +19,9 @@ describe("parseSelector() produces the canonical text", () => {
     ["((( all() )))", "all()"],
     ["has(a)", "has(a)"],
     ["has( \ta )", "has(a)"],
-    ["! (has( b)||! has(a ))", "!(has(b) || !has(a))"],
+    ["!( !has(zone )||has( gpu) )", "!(!has(zone) || has(gpu))"],
     ["a=='b'", 'a == "b"'],
-    ["a  ==  'A' ", 'a == "A"'],
+    ["app  ==  'Web' ", 'app == "Web"'],
     ["a!='b'", 'a != "b"'],
     [`a == 'say "b"'`, `a == 'say "b"'`],
     [`a == "it's"`, `a == "it's"`],
@@ -38,7 +38,7 @@ describe("parseSelector() produces the canonical text", () => {
     ["a notin{ 'b' , }", 'a not in {"b"}'],
     ["a not \t in {}", "a not in {}"],
     ["in in {'in'}", 'in in {"in"}'],
-    ['contains contains "contains"', 'contains contains "contains"'],
+    ['contains contains "in"', 'contains contains "in"'],
     ['label starts  with "v"', 'label starts with "v"'],
     ["has == 'x'", 'has == "x"'],
     ["all == 'x' || global != 'y'", '(all == "x" || global != "y")'],
@@ -76,11 +76,11 @@ describe("parseSelector() reports the position of a syntax error", () => {
     ["has (a)", 4, 'an operator after label "has"'],
     ["global(", 7, '")"'],
     ["has()", 4, 'a label after "has("'],
-    ["has( foo", 8, '")"'],
+    ["has( app", 8, '")"'],
     ["has(a b)", 6, '")"'],
-    ['label inf "v"', 6, 'an operator after label "label"'],
-    ['label ends withs "v"', 6, 'an operator after label "label"'],
-    ['label starts foo "v"', 6, 'an operator after label "label"'],
+    ['label into "v"', 6, 'an operator after label "label"'],
+    ['label ends within "v"', 6, 'an operator after label "label"'],
+    ['label starts at "v"', 6, 'an operator after label "label"'],
     ['label in_ {"v"}', 6, 'an operator after label "label"'],
     ["label", 5, 'an operator after label "label"'],
     ["label)", 5, 'an operator after label "label"'],
@@ -88,7 +88,7 @@ describe("parseSelector() reports the position of a syntax error", () => {
     ["a == b", 5, "a quoted string"],
     ["a == ", 5, "a quoted string"],
     ["a == 'b", 7, "' to end the string"],
-    ['a notin"bar"', 7, '"{"'],
+    ['a notin"web"', 7, '"{"'],
     ["a in 'b'", 5, '"{"'],
     ["a in {b}", 6, 'a quoted string or "}"'],
     ["a in {'b' 'c'}", 10, '"," or "}"'],
@@ -173,10 +173,10 @@ describe("parseSelector() enforces size limits", () => {
 
 describe("Lexer", () => {
   it("next() treats a keyword after a label as an operator", () => {
-    const lexer = new Lexer('a notin"bar"');
+    const lexer = new Lexer('a notin"web"');
     const tokens: (Token | string)[] = [];
     while (lexer.next() !== Token.end)
       tokens.push(lexer.token === Token.label || lexer.token === Token.string ? lexer.value : lexer.token);
-    assert.deepEqual(tokens, ["a", Token.notIn, "bar"]);
+    assert.deepEqual(tokens, ["a", Token.notIn, "web"]);
   });
 });

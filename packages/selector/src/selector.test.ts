@@ -9,9 +9,9 @@ describe("Selector.id", () => {
     ["", "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug"],
     ["global()", "s:fiJDJdBoaP_zQxty70sMjIrxwAb5lgM6LYCAow"],
     ["b=='b'", "s:8Fb8HeM2GAxsfgNYVjbNrgSZ2H4cZJI8ODNBVg"],
-    ["! (has( b)||! has(a ))", "s:Iss0uCleLYv1GSv_pNm7hAO58kE9jAx1NKyG3Q"],
-    ["!(a == 'b' && ! c != 'd')", "s:lh3haoY1ikTRkd4UZu0nWSaIBknYLPJLX16d-w"],
-    ["a == 'b' && !has(foo3)", "s:K3HM8E1cp6rIuu-KqW_xSlJkQigfFJduE5WlBw"],
+    ["!( !has(zone )||has( gpu) )", "s:ae1y0Dhhsz_DDxTyB7Z6jU5G84W_lLmwRqoyaQ"],
+    ["!(! env != 'dev' && app == 'web')", "s:4Hs2RD-9LQYtWTZvARN5e2lF2lUWq6ocg3OKiw"],
+    ["a == 'b' && !has(canary)", "s:k4tXvORadxhurZ1X9JxsBmQFaO2_zN5rY3dYuw"],
   ];
   for (const [text, id] of cases)
     it(`is the known hash for ${JSON.stringify(text)}`, () => assert.equal(parseSelector(text).id, id));
@@ -68,7 +68,7 @@ describe("mapSelector()", () => {
 
 describe("normalizeSelector()", () => {
   it("returns the canonical text, or the input if it is invalid", () => {
-    assert.equal(normalizeSelector("a  ==  'A' "), 'a == "A"');
+    assert.equal(normalizeSelector("app  ==  'Web' "), 'app == "Web"');
     assert.equal(normalizeSelector(" a = 'A'"), " a = 'A'");
   });
 });

@@ -44,7 +44,7 @@ export interface PolicySpec {
   readonly egress?: readonly { readonly to?: readonly Peer[]; readonly ports?: readonly PolicyPort[] }[];
 }
 
-export interface Policy {
+interface Policy {
   readonly namespace: string;
   readonly name: string;
   readonly spec: PolicySpec;

@@ -161,7 +161,7 @@ export const KUBERNETES_CASES: readonly KindCase[] = [
     kind: "WorkloadEndpoint",
     valid: (n) => pod("good", `10.65.0.${1 + (n % 100)}`),
     validPath: podPath("good"),
-    invalid: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["gumbo"]' }),
+    invalid: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["garbage"]' }),
     fixed: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["10.7.0.0/16"]' }),
     fixedPath: podPath("odd"),
   },

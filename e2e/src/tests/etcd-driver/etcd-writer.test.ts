@@ -96,7 +96,7 @@ describe("EtcdWriter on a real etcd", { skip: skipWithoutKube() }, () => {
     const newer = await writer.update(networkSet("d", "11.0.0.0/8"), revision, timeoutSignal());
     const resourceId = id("GlobalNetworkSet", "d");
     assert.equal(await codeOf(writer.delete(resourceId, revision, timeoutSignal())), "DATASTORE_CONFLICT");
-    assert.equal(await codeOf(writer.delete(resourceId, "gumbo", timeoutSignal())), "DATASTORE_CONFLICT");
+    assert.equal(await codeOf(writer.delete(resourceId, "garbage", timeoutSignal())), "DATASTORE_CONFLICT");
     assert.equal(await codeOf(writer.delete(resourceId, newer.revision, timeoutSignal())), "done");
     assert.equal(await codeOf(writer.delete(resourceId, undefined, timeoutSignal())), "DATASTORE_NOT_FOUND");
     assert.equal(await writer.get(resourceId, timeoutSignal()), undefined);

@@ -23,16 +23,16 @@ import { sequence } from "../testing/sequence.ts";
 
 const BOTH_NETS = [...new Set([...EP1_NETS, ...EP2_NETS])];
 const GNP = (name: string): string => `GlobalNetworkPolicy/${name}`;
-const EP1_ID = "orch/wl1/ep1";
-const EP2_ID = "orch/wl2/ep2";
+const EP1_ID = "orch/web/ep1";
+const EP2_ID = "orch/db/ep2";
 const POL1_TIERS = ["default: pol-1 | pol-1 ()"];
-const EP1_PROFILES = ["prof-1", "prof-2", "prof-missing"];
-const EP2_PROFILES = ["prof-2", "prof-3"];
+const EP1_PROFILES = ["profile-1", "profile-2", "profile-absent"];
+const EP2_PROFILES = ["profile-2", "profile-3"];
 const EMPTY_STATE = { ipSets: {}, policies: [], profiles: [], workloadTiers: {}, hostTiers: {} };
 
 const withLocalPolicy = {
   name: "policy and endpoint 1",
-  kvs: [POLICY_1, EP1, profileRules("prof-1"), profileRules("prof-2")],
+  kvs: [POLICY_1, EP1, profileRules("profile-1"), profileRules("profile-2")],
   expect: {
     ipSets: { [SET_A]: EP1_NETS, [SET_B]: EP1_NETS },
     policies: [GNP("pol-1")],
@@ -41,8 +41,12 @@ const withLocalPolicy = {
     also: (actual: { readonly profiles: Readonly<Record<string, { readonly inbound_rules: readonly unknown[] }>> }) => {
       const actions = (rules: readonly unknown[] | undefined): unknown =>
         rules?.map((rule) => (rule as { readonly action: string }).action);
-      assert.deepEqual(actions(actual.profiles["prof-1"]?.inbound_rules), []);
-      assert.deepEqual(actions(actual.profiles["prof-missing"]?.inbound_rules), ["deny"], "an unknown profile denies");
+      assert.deepEqual(actions(actual.profiles["profile-1"]?.inbound_rules), []);
+      assert.deepEqual(
+        actions(actual.profiles["profile-absent"]?.inbound_rules),
+        ["deny"],
+        "an unknown profile denies",
+      );
     },
   },
 };
@@ -66,8 +70,8 @@ const withBoth = {
     workloadTiers: { [EP1_ID]: POL1_TIERS, [EP2_ID]: POL1_TIERS },
   },
 };
-const MOVED_NETS = ["11.0.0.1/32", "11.0.0.2/32", "fc00:fe12::1/128", "fc00:fe12::2/128"];
-const moved1 = workload("wl1/ep1", {
+const MOVED_NETS = ["10.0.1.1/32", "10.0.1.2/32", "fd10:2::1/128", "fd10:2::2/128"];
+const moved1 = workload("web/ep1", {
   ...(EP1.value as object),
   ipv4_nets: MOVED_NETS.slice(0, 2),
   ipv6_nets: MOVED_NETS.slice(2),
@@ -254,14 +258,21 @@ sequence("has() matches a host endpoint label with an empty value", [
   },
 ]);
 
-const NETS_1 = ["12.0.0.0/24", "12.0.0.0/24", "12.1.0.0/24", "10.0.0.1/32", "feed:beef::/32", "feed:beef:0::0/32"];
+const NETS_1 = [
+  "198.51.100.0/24",
+  "198.51.100.0/24",
+  "203.0.113.0/24",
+  "10.0.0.1/32",
+  "fd20:30::/32",
+  "fd20:30:0::0/32",
+];
 
 sequence("network sets contribute masked, deduplicated CIDRs until the last source is removed", [
   {
     name: "one set",
     kvs: [POLICY_1, HEP1, networkSet("n1", NETS_1, { a: "b" })],
     expect: {
-      ipSets: { [SET_A]: [...EP1_NETS, "12.0.0.0/24", "12.1.0.0/24", "feed:beef::/32"], [SET_B]: EP1_NETS },
+      ipSets: { [SET_A]: [...EP1_NETS, "198.51.100.0/24", "203.0.113.0/24", "fd20:30::/32"], [SET_B]: EP1_NETS },
     },
   },
   {
@@ -269,25 +280,30 @@ sequence("network sets contribute masked, deduplicated CIDRs until the last sour
     kvs: [POLICY_1, HEP1, networkSet("n1", NETS_1, { a: "b", b: "b" })],
     expect: {
       ipSets: {
-        [SET_A]: [...EP1_NETS, "12.0.0.0/24", "12.1.0.0/24", "feed:beef::/32"],
-        [SET_B]: [...EP1_NETS, "12.0.0.0/24", "12.1.0.0/24", "feed:beef::/32"],
+        [SET_A]: [...EP1_NETS, "198.51.100.0/24", "203.0.113.0/24", "fd20:30::/32"],
+        [SET_B]: [...EP1_NETS, "198.51.100.0/24", "203.0.113.0/24", "fd20:30::/32"],
       },
     },
   },
   {
     name: "two sets share a network",
-    kvs: [POLICY_1, HEP1, networkSet("n1", NETS_1, { b: "b" }), networkSet("n2", ["12.0.0.0/24", "13.1.0.0/24"], {})],
+    kvs: [
+      POLICY_1,
+      HEP1,
+      networkSet("n1", NETS_1, { b: "b" }),
+      networkSet("n2", ["198.51.100.0/24", "192.0.2.0/24"], {}),
+    ],
     expect: {
       ipSets: {
-        [SET_A]: [...EP1_NETS, "12.0.0.0/24", "12.1.0.0/24", "feed:beef::/32", "13.1.0.0/24"],
-        [SET_B]: [...EP1_NETS, "12.0.0.0/24", "12.1.0.0/24", "feed:beef::/32"],
+        [SET_A]: [...EP1_NETS, "198.51.100.0/24", "203.0.113.0/24", "fd20:30::/32", "192.0.2.0/24"],
+        [SET_B]: [...EP1_NETS, "198.51.100.0/24", "203.0.113.0/24", "fd20:30::/32"],
       },
     },
   },
   {
     name: "only the second set remains",
-    kvs: [POLICY_1, HEP1, networkSet("n2", ["12.0.0.0/24", "13.1.0.0/24"], {})],
-    expect: { ipSets: { [SET_A]: [...EP1_NETS, "12.0.0.0/24", "13.1.0.0/24"], [SET_B]: EP1_NETS } },
+    kvs: [POLICY_1, HEP1, networkSet("n2", ["198.51.100.0/24", "192.0.2.0/24"], {})],
+    expect: { ipSets: { [SET_A]: [...EP1_NETS, "198.51.100.0/24", "192.0.2.0/24"], [SET_B]: EP1_NETS } },
   },
   {
     name: "host bits, a duplicate CIDR and /0",
@@ -352,36 +368,36 @@ const negatedRules = (selector: string): Rule[] => [{ "!src_selector": selector 
 sequence("an active profile creates IP sets for its positive and negated selectors", [
   {
     name: "a profile with a selector",
-    kvs: [EP1, profileRules("prof-1", [{ src_selector: "all()" }], [{ src_selector: "b == 'b'" }])],
+    kvs: [EP1, profileRules("profile-1", [{ src_selector: "all()" }], [{ src_selector: "b == 'b'" }])],
     expect: { ipSets: { [SET_A]: EP1_NETS, [SET_B]: EP1_NETS }, policies: [] },
   },
   {
     name: "negated",
-    kvs: [EP1, profileRules("prof-1", negatedRules("all()"), negatedRules("b == 'b'"))],
+    kvs: [EP1, profileRules("profile-1", negatedRules("all()"), negatedRules("b == 'b'"))],
     expect: { ipSets: { [SET_A]: EP1_NETS, [setId.selector("b == 'b'")]: EP1_NETS } },
   },
   {
     name: "endpoint without profiles",
     kvs: [
-      workload("wl1/ep1", { ...(EP1.value as object), profile_ids: [] }),
-      profileRules("prof-1", negatedRules("all()")),
+      workload("web/ep1", { ...(EP1.value as object), profile_ids: [] }),
+      profileRules("profile-1", negatedRules("all()")),
     ],
     expect: { ipSets: {}, profiles: [] },
   },
 ]);
 
-const tagPolicy = policy("pol-1", { selector: "all()", inbound_rules: [{ src_selector: "tag-1 == 'foobar'" }] });
-const TAG_SET = setId.selector("tag-1 == 'foobar'");
+const tagPolicy = policy("pol-1", { selector: "all()", inbound_rules: [{ src_selector: "team == 'search'" }] });
+const TAG_SET = setId.selector("team == 'search'");
 
 sequence("IP set selectors match labels inherited from profiles", [
   {
     name: "an empty inherited value does not match",
-    kvs: [tagPolicy, EP1, profileLabels("prof-1", { "tag-1": "" })],
+    kvs: [tagPolicy, EP1, profileLabels("profile-1", { team: "" })],
     expect: { ipSets: { [TAG_SET]: [] } },
   },
   {
     name: "inherited by both",
-    kvs: [tagPolicy, EP1, EP2, profileLabels("prof-2", { "tag-1": "foobar" })],
+    kvs: [tagPolicy, EP1, EP2, profileLabels("profile-2", { team: "search" })],
     expect: { ipSets: { [TAG_SET]: BOTH_NETS } },
   },
   {
@@ -390,8 +406,8 @@ sequence("IP set selectors match labels inherited from profiles", [
       tagPolicy,
       EP1,
       EP2,
-      profileLabels("prof-1", { "tag-1": "other" }),
-      profileLabels("prof-2", { "tag-1": "foobar" }),
+      profileLabels("profile-1", { team: "other" }),
+      profileLabels("profile-2", { team: "search" }),
     ],
     expect: { ipSets: { [TAG_SET]: EP2_NETS } },
   },
@@ -400,17 +416,17 @@ sequence("IP set selectors match labels inherited from profiles", [
 sequence("policies select endpoints by inherited labels", [
   {
     name: "by a profile of endpoint 1",
-    kvs: [policy("pol-1", { selector: "tag-1 == 'x'" }), EP1, EP2, profileLabels("prof-1", { "tag-1": "x" })],
+    kvs: [policy("pol-1", { selector: "team == 'x'" }), EP1, EP2, profileLabels("profile-1", { team: "x" })],
     expect: { workloadTiers: { [EP1_ID]: POL1_TIERS, [EP2_ID]: [] } },
   },
   {
     name: "by a profile of both",
-    kvs: [policy("pol-1", { selector: "tag-1 == 'x'" }), EP1, EP2, profileLabels("prof-2", { "tag-1": "x" })],
+    kvs: [policy("pol-1", { selector: "team == 'x'" }), EP1, EP2, profileLabels("profile-2", { team: "x" })],
     expect: { workloadTiers: { [EP1_ID]: POL1_TIERS, [EP2_ID]: POL1_TIERS } },
   },
   {
     name: "profile removed",
-    kvs: [policy("pol-1", { selector: "tag-1 == 'x'" }), EP1, EP2],
+    kvs: [policy("pol-1", { selector: "team == 'x'" }), EP1, EP2],
     expect: { workloadTiers: { [EP1_ID]: [], [EP2_ID]: [] }, policies: [] },
   },
 ]);

@@ -18,29 +18,29 @@ const rule = (inbound: Rule): ReturnType<typeof policy> =>
 const ports = (nets: readonly string[], port: string): string[] =>
   nets.map((net) => `${net.slice(0, net.indexOf("/"))},${port}`);
 
-const UDP_SET = setId.localPort("all()", "udp", "udpport");
-const TCP2_SET = setId.localPort("all()", "tcp", "tcpport2");
+const UDP_SET = setId.localPort("all()", "udp", "syslog");
+const TCP2_SET = setId.localPort("all()", "tcp", "metrics");
 
 sequence("named ports create IP sets of address and port pairs", [
   {
     name: "udp",
-    kvs: [rule({ protocol: "udp", dst_ports: ["udpport"] }), EP1],
+    kvs: [rule({ protocol: "udp", dst_ports: ["syslog"] }), EP1],
     expect: { ipSets: { [UDP_SET]: ports(EP1_NETS, "udp:9091") } },
   },
   {
     name: "tcp, two endpoints with different numbers share addresses",
-    kvs: [rule({ protocol: "tcp", dst_ports: ["tcpport2"] }), EP1, EP2],
+    kvs: [rule({ protocol: "tcp", dst_ports: ["metrics"] }), EP1, EP2],
     expect: { ipSets: { [TCP2_SET]: [...ports(EP1_NETS, "tcp:1234"), ...ports(EP2_NETS, "tcp:2345")] } },
   },
   {
     name: "tcp with the name of a udp port",
-    kvs: [rule({ protocol: "tcp", dst_ports: ["udpport"] }), EP1],
-    expect: { ipSets: { [setId.localPort("all()", "tcp", "udpport")]: [] } },
+    kvs: [rule({ protocol: "tcp", dst_ports: ["syslog"] }), EP1],
+    expect: { ipSets: { [setId.localPort("all()", "tcp", "syslog")]: [] } },
   },
   {
     name: "udp with the name of a tcp port",
-    kvs: [rule({ protocol: "udp", dst_ports: ["tcpport"] }), EP1],
-    expect: { ipSets: { [setId.localPort("all()", "udp", "tcpport")]: [] } },
+    kvs: [rule({ protocol: "udp", dst_ports: ["http"] }), EP1],
+    expect: { ipSets: { [setId.localPort("all()", "udp", "http")]: [] } },
   },
   {
     name: "a rule without a protocol matches all protocols",
@@ -63,13 +63,13 @@ sequence("named ports create IP sets of address and port pairs", [
   },
 ]);
 
-const inherited = rule({ protocol: "tcp", src_selector: "profile == 'prof-1'", src_ports: ["tcpport"] });
-const PORT_SET = setId.port("profile == 'prof-1'", "tcp", "tcpport");
+const inherited = rule({ protocol: "tcp", src_selector: "profile == 'profile-1'", src_ports: ["http"] });
+const PORT_SET = setId.port("profile == 'profile-1'", "tcp", "http");
 
 sequence("named ports follow inherited labels", [
   {
-    name: "prof-1",
-    kvs: [inherited, EP1, EP2, profileLabels("prof-1", { profile: "prof-1" })],
+    name: "profile-1",
+    kvs: [inherited, EP1, EP2, profileLabels("profile-1", { profile: "profile-1" })],
     expect: { ipSets: { [PORT_SET]: ports(EP1_NETS, "tcp:8080") } },
   },
   {
@@ -78,22 +78,22 @@ sequence("named ports follow inherited labels", [
       inherited,
       EP1,
       EP2,
-      profileLabels("prof-1", { profile: "prof-1" }),
-      profileLabels("prof-2", { profile: "prof-1" }),
+      profileLabels("profile-1", { profile: "profile-1" }),
+      profileLabels("profile-2", { profile: "profile-1" }),
     ],
     expect: { ipSets: { [PORT_SET]: ports([...new Set([...EP1_NETS, ...EP2_NETS])], "tcp:8080") } },
   },
   {
     name: "relabeled",
-    kvs: [inherited, EP1, EP2, profileLabels("prof-1", { profile: "other" })],
+    kvs: [inherited, EP1, EP2, profileLabels("profile-1", { profile: "other" })],
     expect: { ipSets: { [PORT_SET]: [] } },
   },
   {
     name: "detached",
     kvs: [
       inherited,
-      workload("wl1/ep1", { ...(EP1.value as object), profile_ids: [] }),
-      profileLabels("prof-1", { profile: "prof-1" }),
+      workload("web/ep1", { ...(EP1.value as object), profile_ids: [] }),
+      profileLabels("profile-1", { profile: "profile-1" }),
     ],
     expect: { ipSets: { [PORT_SET]: [] } },
   },
@@ -102,19 +102,19 @@ sequence("named ports follow inherited labels", [
 sequence("a negated named port with a selector also creates the selector's IP set", [
   {
     name: "no selector",
-    kvs: [rule({ protocol: "tcp", "!dst_ports": ["tcpport"] }), EP1],
-    expect: { ipSets: { [setId.port("all()", "tcp", "tcpport")]: ports(EP1_NETS, "tcp:8080") } },
+    kvs: [rule({ protocol: "tcp", "!dst_ports": ["http"] }), EP1],
+    expect: { ipSets: { [setId.port("all()", "tcp", "http")]: ports(EP1_NETS, "tcp:8080") } },
   },
   {
     name: "with selectors",
     kvs: [
-      rule({ protocol: "tcp", src_selector: "all()", "!src_selector": "foo == 'bar'", "!src_ports": ["tcpport"] }),
+      rule({ protocol: "tcp", src_selector: "all()", "!src_selector": "foo == 'bar'", "!src_ports": ["http"] }),
       EP1,
     ],
     expect: {
       ipSets: {
         [setId.selector("(all()) && (!(foo == 'bar'))")]: EP1_NETS,
-        [setId.port("(all()) && (!(foo == 'bar'))", "tcp", "tcpport")]: ports(EP1_NETS, "tcp:8080"),
+        [setId.port("(all()) && (!(foo == 'bar'))", "tcp", "http")]: ports(EP1_NETS, "tcp:8080"),
       },
     },
   },
@@ -127,7 +127,7 @@ sequence("one selector can have both an address set and a named port set", [
       policy("p", {
         inbound_rules: [
           { src_selector: "a == 'a'" },
-          { protocol: "tcp", dst_selector: "a == 'a'", dst_ports: ["tcpport"] },
+          { protocol: "tcp", dst_selector: "a == 'a'", dst_ports: ["http"] },
         ],
       }),
       EP1,
@@ -136,7 +136,7 @@ sequence("one selector can have both an address set and a named port set", [
     expect: {
       ipSets: {
         [setId.selector("a == 'a'")]: [...new Set([...EP1_NETS, ...EP2_NETS])],
-        [setId.localPort("a == 'a'", "tcp", "tcpport")]: ports([...new Set([...EP1_NETS, ...EP2_NETS])], "tcp:8080"),
+        [setId.localPort("a == 'a'", "tcp", "http")]: ports([...new Set([...EP1_NETS, ...EP2_NETS])], "tcp:8080"),
       },
     },
   },
@@ -147,8 +147,8 @@ sequence("one selector can have both an address set and a named port set", [
   },
   {
     name: "port only",
-    kvs: [policy("p", { inbound_rules: [{ protocol: "tcp", dst_selector: "a == 'a'", dst_ports: ["tcpport"] }] }), EP1],
-    expect: { ipSets: { [setId.localPort("a == 'a'", "tcp", "tcpport")]: ports(EP1_NETS, "tcp:8080") } },
+    kvs: [policy("p", { inbound_rules: [{ protocol: "tcp", dst_selector: "a == 'a'", dst_ports: ["http"] }] }), EP1],
+    expect: { ipSets: { [setId.localPort("a == 'a'", "tcp", "http")]: ports(EP1_NETS, "tcp:8080") } },
   },
 ]);
 

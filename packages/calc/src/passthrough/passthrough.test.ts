@@ -6,7 +6,7 @@ import { type KV, GraphHarness, type State, update } from "../testing/harness.ts
 import { policy, profileLabels, profileRules, tier, workload } from "../testing/fixtures.ts";
 import { sequence } from "../testing/sequence.ts";
 
-const HOST = "localhostname";
+const HOST = "own-node";
 
 function resource(kind: ResourceKind, name: string, fields: object, namespace = ""): KV {
   const metadata = namespace === "" ? { name } : { name, namespace };
@@ -62,10 +62,8 @@ sequence("host metadata prefers BGP addresses, then internal addresses, then ext
   { name: "none", kvs: [node("h", undefined)], expect: { others: { hostMetadata: meta("") } } },
   {
     name: "BGP",
-    kvs: [
-      node("h", { bgp: { ipv4Address: "10.0.0.1/24", ipv6Address: "dead:beef:1::2/96", asNumber: 7 } }, { a: "b" }),
-    ],
-    expect: { others: { hostMetadata: meta("10.0.0.1/24", "dead:beef:1::2/96", "7") } },
+    kvs: [node("h", { bgp: { ipv4Address: "10.0.0.1/24", ipv6Address: "2001:db8:1::2/96", asNumber: 7 } }, { a: "b" })],
+    expect: { others: { hostMetadata: meta("10.0.0.1/24", "2001:db8:1::2/96", "7") } },
   },
   {
     name: "internal before external",

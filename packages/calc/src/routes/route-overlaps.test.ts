@@ -154,7 +154,7 @@ sequence(
             { address: "1.2.3.4" },
             { address: "1.2.3.4/19" },
             { address: "host.example" },
-            { address: "feed:dead:beef::/64", type: "ExternalIP" },
+            { address: "2001:db8:e::/64", type: "ExternalIP" },
           ],
         }),
       ],
@@ -162,7 +162,7 @@ sequence(
         others: {
           routes: routes({
             "1.2.3.4/32": hostRoute(R1, "1.2.3.4"),
-            "feed:dead:beef::/128": hostRoute(R1, "feed:dead:beef::"),
+            "2001:db8:e::/128": hostRoute(R1, "2001:db8:e::"),
           }),
         },
       },
@@ -177,7 +177,7 @@ const DUAL_STACK: State = [
   tunnel(R1, "fd01::1", "IPv6VXLANTunnelAddr"),
 ];
 const V4_FIELDS = { mac: R1_MAC, ipv4_addr: "10.0.1.0", parent_device_ip: "192.168.0.2" };
-const V6_FIELDS = { mac_v6: "66:a0:68:c9:4c:79", ipv6_addr: "fd01::1", parent_device_ipv6: "fd00::2" };
+const V6_FIELDS = { mac_v6: "66:37:ac:c9:f5:74", ipv6_addr: "fd01::1", parent_device_ipv6: "fd00::2" };
 const NO_V4 = { mac: "", ipv4_addr: "", parent_device_ip: "" };
 const NO_V6 = { mac_v6: "", ipv6_addr: "", parent_device_ipv6: "" };
 const expectedVteps = (fields: object): unknown => ({

@@ -90,8 +90,8 @@ sequence(
     },
     {
       name: "explicit MAC address",
-      kvs: [...REMOTE, tunnel(R1, "66:74:c5:72:3f:01", "VXLANTunnelMACAddr")],
-      expect: { others: { vteps: vtep(R1, "192.168.0.2", "10.0.1.0", "66:74:c5:72:3f:01") } },
+      kvs: [...REMOTE, tunnel(R1, "66:00:00:00:00:2a", "VXLANTunnelMACAddr")],
+      expect: { others: { vteps: vtep(R1, "192.168.0.2", "10.0.1.0", "66:00:00:00:00:2a") } },
     },
   ],
   VXLAN,
@@ -102,15 +102,15 @@ sequence(
   [
     {
       name: "unencapsulated pool and block on a node without an IPv6 address",
-      kvs: [...REMOTE, pool("feed:beef::/64"), block("feed:beef::/122", R1)],
+      kvs: [...REMOTE, pool("fd20:30::/64"), block("fd20:30::/122", R1)],
       expect: {
         others: {
           routes: routes({
             ...HOST_ROUTES,
             ...POOL_ROUTE,
             "10.0.1.0/29": WORKLOAD_R1,
-            "feed:beef::/64": { ip_pool_type: "NO_ENCAP" },
-            "feed:beef::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "NO_ENCAP", dst_node_name: R1 },
+            "fd20:30::/64": { ip_pool_type: "NO_ENCAP" },
+            "fd20:30::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "NO_ENCAP", dst_node_name: R1 },
           }),
         },
       },
@@ -118,17 +118,17 @@ sequence(
     {
       name: "IPv6 only",
       kvs: [
-        node(R1, { bgp: { ipv6Address: "dead:beef:1::2/96" } }),
-        pool("feed:beef::/64", { vxlan_mode: "always" }),
-        block("feed:beef::/122", R1),
-        tunnel(R1, "feed:beef::1", "IPv6VXLANTunnelAddr"),
+        node(R1, { bgp: { ipv6Address: "2001:db8:1::2/96" } }),
+        pool("fd20:30::/64", { vxlan_mode: "always" }),
+        block("fd20:30::/122", R1),
+        tunnel(R1, "fd20:30::1", "IPv6VXLANTunnelAddr"),
       ],
       expect: {
         others: {
           routes: routes({
-            "dead:beef:1::2/128": hostRoute(R1, "dead:beef:1::2"),
-            "feed:beef::/64": { ip_pool_type: "VXLAN" },
-            "feed:beef::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "VXLAN", ...toNode(R1, "dead:beef:1::2") },
+            "2001:db8:1::2/128": hostRoute(R1, "2001:db8:1::2"),
+            "fd20:30::/64": { ip_pool_type: "VXLAN" },
+            "fd20:30::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "VXLAN", ...toNode(R1, "2001:db8:1::2") },
           }),
           vteps: {
             [R1]: {
@@ -137,9 +137,9 @@ sequence(
               mac: "",
               ipv4_addr: "",
               parent_device_ip: "",
-              mac_v6: "66:a0:68:c9:4c:79",
-              ipv6_addr: "feed:beef::1",
-              parent_device_ipv6: "dead:beef:1::2",
+              mac_v6: "66:37:ac:c9:f5:74",
+              ipv6_addr: "fd20:30::1",
+              parent_device_ipv6: "2001:db8:1::2",
             },
           },
         },
@@ -173,7 +173,7 @@ sequence(
             "10.0.1.0/29": WORKLOAD_R1,
             "10.0.1.2/32": BORROWED_R2,
           }),
-          vteps: { ...VTEP_1, ...vtep(R2, "192.168.0.3", "10.0.2.0", "66:40:18:59:1f:16") },
+          vteps: { ...VTEP_1, ...vtep(R2, "192.168.0.3", "10.0.2.0", "66:42:c7:19:de:58") },
         },
       },
     },
@@ -236,7 +236,7 @@ sequence(
       expect: {
         others: {
           routes: routes({ ...HOST_ROUTES, ...POOL_ROUTE, "10.0.0.0/29": ON_HOST, "10.0.0.2/32": BORROWED_FROM_LOCAL }),
-          vteps: vtep(HOST, "192.168.0.1", "10.0.0.0", "66:48:f6:56:dc:f1"),
+          vteps: vtep(HOST, "192.168.0.1", "10.0.0.0", "66:d9:a6:88:99:8b"),
         },
       },
     },

@@ -37,8 +37,8 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
   ["a selector", { src_selector: "b=='b'" }, { src_ip_set_ids: [sel('b == "b"')] }],
   [
     "a selector and its negation",
-    { src_selector: "a == 'b'", "!src_selector": "has(foo3)" },
-    { src_ip_set_ids: ["s:K3HM8E1cp6rIuu-KqW_xSlJkQigfFJduE5WlBw"] },
+    { src_selector: "a == 'b'", "!src_selector": "has(canary)" },
+    { src_ip_set_ids: ["s:k4tXvORadxhurZ1X9JxsBmQFaO2_zN5rY3dYuw"] },
   ],
   [
     "negations alone",

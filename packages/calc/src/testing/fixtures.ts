@@ -133,43 +133,43 @@ export const setId = {
 // Endpoints shared by most sequence tests.
 
 const ENDPOINT_1 = {
-  labels: labelMap({ id: "loc-ep-1", a: "a", b: "b" }),
-  profile_ids: ["prof-1", "prof-2", "prof-missing"],
+  labels: labelMap({ id: "local-1", a: "a", b: "b" }),
+  profile_ids: ["profile-1", "profile-2", "profile-absent"],
   ports: [
-    { name: "tcpport", protocol: "tcp", port: 8080 },
-    { name: "tcpport2", protocol: "tcp", port: 1234 },
-    { name: "udpport", protocol: "udp", port: 9091 },
+    { name: "http", protocol: "tcp", port: 8080 },
+    { name: "metrics", protocol: "tcp", port: 1234 },
+    { name: "syslog", protocol: "udp", port: 9091 },
   ],
 } as const;
 
-export const EP1_NETS: readonly string[] = ["10.0.0.1/32", "10.0.0.2/32", "fc00:fe11::1/128", "fc00:fe11::2/128"];
-export const EP2_NETS: readonly string[] = ["10.0.0.2/32", "10.0.0.3/32", "fc00:fe11::2/128", "fc00:fe11::3/128"];
+export const EP1_NETS: readonly string[] = ["10.0.0.1/32", "10.0.0.2/32", "fd10:1::1/128", "fd10:1::2/128"];
+export const EP2_NETS: readonly string[] = ["10.0.0.2/32", "10.0.0.3/32", "fd10:1::2/128", "fd10:1::3/128"];
 
-export const EP1: KV = workload("wl1/ep1", {
+export const EP1: KV = workload("web/ep1", {
   ...ENDPOINT_1,
   name: "cali1",
-  mac: "01:02:03:04:05:06",
+  mac: "02:00:00:00:00:01",
   ipv4_nets: EP1_NETS.slice(0, 2),
   ipv6_nets: EP1_NETS.slice(2),
 });
 
-export const EP2: KV = workload("wl2/ep2", {
+export const EP2: KV = workload("db/ep2", {
   name: "cali2",
-  labels: labelMap({ id: "loc-ep-2", a: "a", b: "b2" }),
-  profile_ids: ["prof-2", "prof-3"],
+  labels: labelMap({ id: "local-2", a: "a", b: "b2" }),
+  profile_ids: ["profile-2", "profile-3"],
   ipv4_nets: EP2_NETS.slice(0, 2),
   ipv6_nets: EP2_NETS.slice(2),
   ports: [
-    { name: "tcpport", protocol: "tcp", port: 8080 },
-    { name: "tcpport2", protocol: "tcp", port: 2345 },
-    { name: "udpport", protocol: "udp", port: 9090 },
+    { name: "http", protocol: "tcp", port: 8080 },
+    { name: "metrics", protocol: "tcp", port: 2345 },
+    { name: "syslog", protocol: "udp", port: 9090 },
   ],
 });
 
 export const HEP1: KV = hostEndpoint("ep1", {
   ...ENDPOINT_1,
   expected_ipv4_addrs: ["10.0.0.1", "10.0.0.2"],
-  expected_ipv6_addrs: ["fc00:fe11::1", "fc00:fe11::2"],
+  expected_ipv6_addrs: ["fd10:1::1", "fd10:1::2"],
 });
 
 export const POLICY_1: KV = policy("pol-1", {

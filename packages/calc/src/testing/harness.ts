@@ -76,7 +76,7 @@ export class GraphHarness {
   }
 }
 
-export const HOST = "localhostname";
+export const HOST = "own-node";
 
 /** Returns named variants of a state sequence: reversed, merged, split and interleaved with empty states. */
 function expand(states: readonly State[]): [string, readonly State[]][] {

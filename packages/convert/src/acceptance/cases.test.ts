@@ -72,7 +72,7 @@ function podOf({ annotations = {}, metadata = {}, status = {}, ports = [], accou
   return {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { name: "podA", namespace: "default", annotations, ...metadata },
+    metadata: { name: "cart-0", namespace: "default", annotations, ...metadata },
     spec: { nodeName: "node-1", serviceAccountName: account, containers: [{ ports }] },
     status,
   } as PodResource;
@@ -137,7 +137,7 @@ const KUBERNETES_POLICIES: Readonly<Record<string, Call>> = {
   namespaceSelector: (input: LabelSelector | null) => namespaceSelectorText(input),
   mergePorts: (input: readonly KubernetesPort[]) => mergePorts(input),
   policy: (spec: object) => {
-    const metadata = { name: "test.policy", namespace: "default" };
+    const metadata = { name: "web.ingress", namespace: "default" };
     const { resource, issues } = toV3({
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",

@@ -4,25 +4,25 @@ import type { EntityRule } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
 import { type AppliesTo, appliesToSelector, entitySelector } from "./selector.ts";
 
-const S = "mylabel == 'selectme'";
+const S = "app == 'cart'";
 const NS = "projectcalico.org/namespace";
 const SA = "projectcalico.org/serviceaccount";
-const Q = 'pcns.name == "testing"';
-const R = 'pcsa.role == "development"';
+const Q = 'pcns.stage == "qa"';
+const R = 'pcsa.duty == "deploy"';
 
 const APPLIES: readonly (readonly [spec: AppliesTo, namespace: string, want: string])[] = [
   [{}, "ns1", `${NS} == 'ns1'`],
   [{ selector: S }, "ns1", `(${S}) && ${NS} == 'ns1'`],
-  [{ selector: S, serviceAccountSelector: "role == 'development'" }, "ns2", `((${S}) && ${NS} == 'ns2') && ${R}`],
+  [{ selector: S, serviceAccountSelector: "duty == 'deploy'" }, "ns2", `((${S}) && ${NS} == 'ns2') && ${R}`],
   [{ serviceAccountSelector: "all()" }, "ns2", `(${NS} == 'ns2') && all()`],
   [{}, "", ""],
   [{ selector: S }, "", S],
   [{ selector: S, serviceAccountSelector: "all()" }, "", `(${S}) && has(${SA})`],
   [{ serviceAccountSelector: "all()" }, "", `has(${SA})`],
-  [{ selector: S, namespaceSelector: "name == 'testing'" }, "", `(${S}) && ${Q}`],
-  [{ namespaceSelector: "name == 'testing'" }, "", Q],
+  [{ selector: S, namespaceSelector: "stage == 'qa'" }, "", `(${S}) && ${Q}`],
+  [{ namespaceSelector: "stage == 'qa'" }, "", Q],
   [
-    { selector: S, namespaceSelector: "name == 'testing'", serviceAccountSelector: "role == 'development'" },
+    { selector: S, namespaceSelector: "stage == 'qa'", serviceAccountSelector: "duty == 'deploy'" },
     "",
     `((${S}) && ${Q}) && ${R}`,
   ],
@@ -45,21 +45,21 @@ const SIDES: readonly (readonly [side: EntityRule, namespace: string, want: stri
   [{ nets: ["10.0.0.0/8"] }, "ns2", ""],
   [{ selector: S }, "ns2", `(${NS} == 'ns2') && (${S})`],
   [{ notSelector: S }, "ns", `${NS} == 'ns'`],
-  [{ namespaceSelector: "key == 'value'", selector: "has(t)" }, "ns", '(pcns.key == "value") && (has(t))'],
+  [{ namespaceSelector: "env == 'qa'", selector: "has(t)" }, "ns", '(pcns.env == "qa") && (has(t))'],
   [{ namespaceSelector: "a == 'v'" }, "ns", 'pcns.a == "v"'],
   [
-    { namespaceSelector: "!has(key) || (has(key) && !key in {'value'})" },
+    { namespaceSelector: "has(pci) || (!has(env) && !team in {'ads'})" },
     "ns",
-    '(!has(pcns.key) || (has(pcns.key) && !pcns.key in {"value"}))',
+    '(has(pcns.pci) || (!has(pcns.env) && !pcns.team in {"ads"}))',
   ],
   [
-    { serviceAccounts: { names: ["sa1", "sa2"], selector: "key == 'value1'" } },
+    { serviceAccounts: { names: ["sa1", "sa2"], selector: "team == 'ops'" } },
     "n",
-    `(${NS} == 'n') && ((pcsa.key == "value1") && (${SA} in {"sa1", "sa2"}))`,
+    `(${NS} == 'n') && ((pcsa.team == "ops") && (${SA} in {"sa1", "sa2"}))`,
   ],
   [{ serviceAccounts: { names: ["sa1"] } }, "", `${SA} in {"sa1"}`],
   [{ serviceAccounts: { names: ["sa1"] }, selector: S }, "n", `(${NS} == 'n') && ((${SA} in {"sa1"}) && (${S}))`],
-  [{ namespaceSelector: "global()", selector: "has(label3)" }, "n", `(!has(${NS})) && (has(label3))`],
+  [{ namespaceSelector: "global()", selector: "has(edge)" }, "n", `(!has(${NS})) && (has(edge))`],
   [{ namespaceSelector: "all()" }, "n", `has(${NS})`],
   [{ namespaceSelector: "!global()" }, "n", `has(${NS})`],
   [{ serviceAccounts: {} }, "", ""],

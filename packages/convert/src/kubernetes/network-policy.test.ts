@@ -12,10 +12,10 @@ function convert(spec: unknown): { spec: NetworkPolicySpec; fields: readonly str
   const { resource, issues } = toV3<NetworkPolicyResource>({
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: { name: "test.policy", namespace: "shop", annotations: { a: "b" } },
+    metadata: { name: "web.ingress", namespace: "shop", annotations: { a: "b" } },
     spec,
   });
-  assert.deepEqual(resource?.metadata, { name: "test.policy", namespace: "shop" });
+  assert.deepEqual(resource?.metadata, { name: "web.ingress", namespace: "shop" });
   assert.ok(resource.spec);
   return { spec: resource.spec, fields: fieldsOf(issues) };
 }
@@ -41,8 +41,8 @@ const POD_SELECTORS: readonly (readonly [selector: Parameters<typeof podSelector
   [{}, PODS],
   [undefined, PODS],
   [{ matchLabels: { b: "2", a: "1" } }, `${PODS} && a == '1' && b == '2'`],
-  [{ matchExpressions: [{ key: "toast", operator: "Exists" }] }, `${PODS} && has(toast)`],
-  [{ matchExpressions: [{ key: "toast", operator: "DoesNotExist" }] }, `${PODS} && ! has(toast)`],
+  [{ matchExpressions: [{ key: "canary", operator: "Exists" }] }, `${PODS} && has(canary)`],
+  [{ matchExpressions: [{ key: "canary", operator: "DoesNotExist" }] }, `${PODS} && ! has(canary)`],
   [{ matchExpressions: [{ key: "k", operator: "In", values: ["b", "a"] }] }, `${PODS} && k in { 'b', 'a' }`],
   [{ matchExpressions: [{ key: "k", operator: "NotIn", values: ["b"] }] }, `${PODS} && k not in { 'b' }`],
 ];
@@ -54,10 +54,7 @@ for (const [selector, want] of POD_SELECTORS) {
 test("namespaceSelectorText() distinguishes an empty selector from an absent selector", () => {
   assert.equal(namespaceSelectorText({}), "all()");
   assert.equal(namespaceSelectorText(undefined), "");
-  assert.equal(
-    namespaceSelectorText({ matchLabels: { namespaceRole: "dev", namespaceFoo: "bar" } }),
-    "namespaceFoo == 'bar' && namespaceRole == 'dev'",
-  );
+  assert.equal(namespaceSelectorText({ matchLabels: { team: "ads", env: "qa" } }), "env == 'qa' && team == 'ads'");
 });
 
 const MERGES: readonly (readonly [ports: readonly KubernetesPort[], want: readonly (string | number)[]])[] = [
@@ -128,10 +125,10 @@ test("normalizes the order of the policy types and defaults to Ingress", () => {
 
 const BAD_RULES: readonly (readonly [what: string, rule: unknown, field: string])[] = [
   ["a port below 1", { ports: [{ port: -50 }] }, "spec.ingress[0].ports[0].port"],
-  ["a port range written as a string", { ports: [{ port: "-50:-1" }] }, "spec.ingress[0].ports[0].port"],
+  ["a port range written as a string", { ports: [{ port: "-9:-2" }] }, "spec.ingress[0].ports[0].port"],
   ["a protocol that has no ports", { ports: [{ port: 1, protocol: "ICMP" }] }, "spec.ingress[0].ports[0].protocol"],
   ["an endPort below its port", { ports: [{ port: 9, endPort: 8 }] }, "spec.ingress[0].ports[0].endPort"],
-  ["an invalid CIDR", { from: [{ ipBlock: { cidr: "/55" } }] }, "spec.ingress[0].from[0].ipBlock.cidr"],
+  ["an invalid CIDR", { from: [{ ipBlock: { cidr: "/24" } }] }, "spec.ingress[0].from[0].ipBlock.cidr"],
   [
     "an invalid except CIDR",
     { from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.1.0.0/16", "x"] } }] },

@@ -4,7 +4,7 @@ import type { KubernetesNodeResource } from "@bulrush/model";
 import { convertKubernetesNode } from "./node.ts";
 import { nodeAnnotations } from "./node-annotations.ts";
 
-const KEY = "jlkVyQYooZYzI2wFfNhSZez5eWh44yfq1wKVjLvSXgY=";
+const KEY = "YSBwdWJsaWMga2V5IGZvciBCdWxydXNoJ3MgdGVzdHM=";
 
 function node(annotations: Readonly<Record<string, string>>, rest: Partial<KubernetesNodeResource> = {}) {
   const prefixed = Object.entries(annotations).map(([name, value]) => [`projectcalico.org/${name}`, value]);
@@ -127,7 +127,7 @@ test("convertKubernetesNode() ignores invalid annotations with a warning", () =>
     node({
       IPv4Address: "fd00::1/64",
       ASNumber: "x",
-      RouteReflectorClusterID: "300.34.3.1",
+      RouteReflectorClusterID: "192.0.2.256",
       labels: "{",
       WireguardPublicKey: "k",
     }),

@@ -50,8 +50,8 @@ const ADDRESSES: readonly (readonly [what: string, parts: PodParts, want: readon
   ["uses status.podIP", { status: { podIP: "192.168.0.1" } }, ["192.168.0.1/32"]],
   [
     "uses the podIPs annotation",
-    { annotations: { [`${CNI}podIPs`]: "192.168.0.1/32,fd5f:8067::1/128" } },
-    ["192.168.0.1/32", "fd5f:8067::1/128"],
+    { annotations: { [`${CNI}podIPs`]: "192.168.0.1/32,fd00:7::1/128" } },
+    ["192.168.0.1/32", "fd00:7::1/128"],
   ],
   ["uses the podIP annotation", { annotations: { [`${CNI}podIP`]: "10.0.0.1/32" } }, ["10.0.0.1/32"]],
   ["uses the AWS pod-ips annotation", { annotations: { "vpc.amazonaws.com/pod-ips": "10.0.0.9" } }, ["10.0.0.9/32"]],
@@ -196,7 +196,7 @@ test("convertPod() masks the allowed source prefixes", () => {
 
 for (const [description, parts] of [
   ["an empty source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '[""]' }, status: POD_IP }],
-  ["an invalid source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '["gumbo"]' }, status: POD_IP }],
+  ["an invalid source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '["garbage"]' }, status: POD_IP }],
   ["a subnet as the pod IP", { annotations: { [`${CNI}podIPs`]: "10.0.0.0/24" } }],
   ["one invalid address among several", { status: { podIPs: [{ ip: "10.0.0.1" }, { ip: "x" }] } }],
   ["an invalid pod IP", { status: { podIP: "10.0.0.300" } }],

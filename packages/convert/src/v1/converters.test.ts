@@ -38,7 +38,7 @@ test("NetworkSet: masks CIDRs, adds the namespace label and profile, and drops t
   const result = applyState(createTracker("NetworkSet"), "NetworkSet", "s", {
     namespace: "ns",
     labels: { a: "b" },
-    spec: { nets: ["10.2402.0.0/16", "1.2.3.4/24", "::1"] },
+    spec: { nets: ["10.256.0.0/16", "1.2.3.4/24", "::1"] },
   });
   assert.deepEqual(valuesByPath(result), {
     "/calico/v1/netset/ns%2fs": {

@@ -11,7 +11,7 @@ const NODE_SPEC = {
   vxlanTunnelMACAddrV6: "66:00:00:00:00:02",
   wireguard: { interfaceIPv4Address: "10.0.0.3" },
 };
-const PUBLIC_KEY = "jlkVyQYooZYzI2wFfNhSZez5eWh44yfq1wKVjLvSXgY=";
+const PUBLIC_KEY = "YSBwdWJsaWMga2V5IGZvciBCdWxydXNoJ3MgdGVzdHM=";
 
 test("Node: emits five host config keys, a WireGuard key and the resource", () => {
   const out = convert("Node", "n", { spec: NODE_SPEC, status: { wireguardPublicKey: PUBLIC_KEY } });

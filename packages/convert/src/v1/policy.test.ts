@@ -159,7 +159,7 @@ const DENY_TCP_80: Rule = { action: "deny", protocol: "tcp", dst_ports: [80] };
 /** Test cases as [invalid ingress rule, reported field, expected fail-closed rules]. */
 const INVALID_RULES: readonly (readonly [rule: object, field: string, want: readonly Rule[]])[] = [
   [{ action: "Allow", source: { selector: "a ==" } }, "source.selector", []],
-  [{ action: "Allow", source: { nets: ["10.2402.0.0/16", "1.2.3.4/24"] } }, "source.nets[0]", []],
+  [{ action: "Allow", source: { nets: ["10.256.0.0/16", "1.2.3.4/24"] } }, "source.nets[0]", []],
   [{ action: "Allow", source: { notNets: ["1.2.3.4/33"] } }, "source.notNets[0]", []],
   [{ action: "Allow", sorce: { nets: ["10.0.0.0/8"] } }, "sorce", []],
   [{ action: "Allow", destination: { prots: [80] } }, "destination.prots", []],

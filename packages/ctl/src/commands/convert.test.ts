@@ -56,11 +56,11 @@ test("convert names interfaces by FELIX_INTERFACEPREFIX, as Typha does", async (
   const pod = JSON.stringify({
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { name: "podname", namespace: "namespace" },
+    metadata: { name: "search-2", namespace: "shop" },
     spec: { nodeName: "n", containers: [{ name: "main" }] },
     status: { phase: "Running", podIPs: [{ ip: "10.0.0.1" }] },
   });
-  const { code, out } = await runCli(["convert", "-f", "-"], pod, { FELIX_INTERFACEPREFIX: "eni,veth,foo" });
+  const { code, out } = await runCli(["convert", "-f", "-"], pod, { FELIX_INTERFACEPREFIX: "eni,tap,lxc" });
   assert.equal(code, 0);
-  assert.ok(out.includes('"eni82111e10a96"'), out);
+  assert.ok(out.includes('"eni07f0b75eb78"'), out);
 });

@@ -20,9 +20,9 @@ tests:
   - { from: [guest/monitor, either/own, 203.0.113.200], to: either/web, port: 80, expect: deny }
   - { from: [203.0.113.7, guest/any], to: outside/web, port: 80, expect: allow }
   - { from: 203.0.113.7, to: outside/other, port: 80, expect: deny }
-  - { from: one-port/monitor, to: one-port/api, port: 5000, expect: allow }
+  - { from: one-port/monitor, to: one-port/api, port: 9102, expect: allow }
   - { from: one-port/monitor, to: one-port/api, port: 8000, expect: deny }
-  - { from: [one-port/other, guest/monitor], to: one-port/api, port: 5000, expect: deny }
+  - { from: [one-port/other, guest/monitor], to: one-port/api, port: 9102, expect: deny }
   - { from: [many/search, many/api, many/stock], to: many/db, port: 80, expect: allow }
   - { from: many/front, to: many/db, port: 80, expect: deny }
   - { from: no-egress/shut, to: [no-egress/other, guest/any, 8.8.8.8], ports: [53, 80], expect: deny }

@@ -2,7 +2,7 @@
 # Common NetworkPolicy recipes, one per namespace. Peers in a list are ORed; selectors within a peer are ANDed.
 apiVersion: v1
 kind: Namespace
-metadata: { name: guest, labels: { purpose: testing } }
+metadata: { name: guest, labels: { stage: trial } }
 ---
 apiVersion: v1
 kind: Pod
@@ -12,13 +12,13 @@ status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: monitor, namespace: guest, labels: { role: monitoring } }
+metadata: { name: monitor, namespace: guest, labels: { duty: scrape } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: prod, labels: { purpose: production } }
+metadata: { name: prod, labels: { stage: live } }
 ---
 apiVersion: v1
 kind: Pod
@@ -28,7 +28,7 @@ status: { phase: Running, podIP: 10.0.0.4, podIPs: [{ ip: 10.0.0.4 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: monitor, namespace: prod, labels: { role: monitoring } }
+metadata: { name: monitor, namespace: prod, labels: { duty: scrape } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.5, podIPs: [{ ip: 10.0.0.5 }] }
 ---
@@ -196,7 +196,7 @@ metadata: { name: prod, namespace: one-space }
 spec:
   podSelector: { matchLabels: { app: web } }
   ingress:
-    - from: [{ namespaceSelector: { matchLabels: { purpose: production } } }]
+    - from: [{ namespaceSelector: { matchLabels: { stage: live } } }]
 ---
 apiVersion: v1
 kind: Namespace
@@ -210,7 +210,7 @@ status: { phase: Running, podIP: 10.0.0.19, podIPs: [{ ip: 10.0.0.19 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: monitor, namespace: both-at-once, labels: { role: monitoring } }
+metadata: { name: monitor, namespace: both-at-once, labels: { duty: scrape } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.20, podIPs: [{ ip: 10.0.0.20 }] }
 ---
@@ -220,7 +220,7 @@ metadata: { name: both, namespace: both-at-once }
 spec:
   podSelector: { matchLabels: { app: web } }
   ingress:
-    - from: [{ namespaceSelector: { matchLabels: { purpose: production } }, podSelector: { matchLabels: { role: monitoring } } }]
+    - from: [{ namespaceSelector: { matchLabels: { stage: live } }, podSelector: { matchLabels: { duty: scrape } } }]
 ---
 apiVersion: v1
 kind: Namespace
@@ -234,7 +234,7 @@ status: { phase: Running, podIP: 10.0.0.21, podIPs: [{ ip: 10.0.0.21 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: monitor, namespace: either, labels: { role: monitoring } }
+metadata: { name: monitor, namespace: either, labels: { duty: scrape } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.22, podIPs: [{ ip: 10.0.0.22 }] }
 ---
@@ -251,8 +251,8 @@ spec:
   podSelector: { matchLabels: { app: web } }
   ingress:
     - from:
-        - namespaceSelector: { matchLabels: { purpose: production } }
-        - podSelector: { matchLabels: { role: monitoring } }
+        - namespaceSelector: { matchLabels: { stage: live } }
+        - podSelector: { matchLabels: { duty: scrape } }
         - ipBlock: { cidr: 203.0.113.0/24, except: [203.0.113.128/25] }
 ---
 apiVersion: v1
@@ -297,7 +297,7 @@ status: { phase: Running, podIP: 10.0.0.26, podIPs: [{ ip: 10.0.0.26 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: monitor, namespace: one-port, labels: { role: monitoring } }
+metadata: { name: monitor, namespace: one-port, labels: { duty: scrape } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.27, podIPs: [{ ip: 10.0.0.27 }] }
 ---
@@ -313,8 +313,8 @@ metadata: { name: metrics, namespace: one-port }
 spec:
   podSelector: { matchLabels: { app: api } }
   ingress:
-    - ports: [{ port: 5000 }]
-      from: [{ podSelector: { matchLabels: { role: monitoring } } }]
+    - ports: [{ port: 9102 }]
+      from: [{ podSelector: { matchLabels: { duty: scrape } } }]
 ---
 apiVersion: v1
 kind: Namespace

@@ -110,8 +110,8 @@ const INVALID_DOCUMENTS: readonly (readonly [title: string, text: string, want: 
   ],
   [
     "a name with uppercase letters",
-    TIER.replace("name: t", "name: tHiNg"),
-    /^error f\.yaml:4: Tier tHiNg: metadata\.name: Expected/,
+    TIER.replace("name: t", "name: Audit"),
+    /^error f\.yaml:4: Tier Audit: metadata\.name: Expected/,
   ],
   [
     "a namespace that attempts selector injection",

@@ -3,7 +3,7 @@ import type { Codec } from "./codec.ts";
 
 /**
  * The fields of a Pod that network policy needs; the decoder skips the others. Numbers are from `generated.proto` in
- * k8s.io/api/core/v1 and k8s.io/apimachinery. Implicit presence omits zero values, as the JSON form does.
+ * k8s.io/api/core/v1 and k8s.io/apimachinery (Apache-2.0). Implicit presence omits zero values, as the JSON form does.
  */
 const { root } = protobuf.parse(
   `edition = "2023";

@@ -153,7 +153,7 @@ describe("parseKey()", () => {
     "/calico/v1/policy/GlobalNetworkPolicy/ns/g",
     "/calico/v1/policy/constructor/ns/g",
     "/calico/v1/policy/profile//rules",
-    "/calico/v1/ipam/v4/pool/577559",
+    "/calico/v1/ipam/v4/pool/no-cidr",
     "/calico/v1/ipam/v4/pool/a-b",
     "/calico/v1/ipam/v4/pool/fd00::-64",
     "/calico/v1/ipam/v6/pool/10.0.0.0-8",

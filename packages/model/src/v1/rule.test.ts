@@ -60,7 +60,7 @@ describe("the v1 rule schema rejects", () => {
     [{ "!icmp_code": 1 }, "!icmp_code"],
     ...SIDES.flatMap((side): [unknown, string][] => [
       [{ [`${side}_net`]: "10.0.0.0/33" }, `${side}_net`],
-      [{ [`${side}_nets`]: ["10.0.0.0/8", "10.2402.0.0/16"] }, `${side}_nets[1]`],
+      [{ [`${side}_nets`]: ["10.0.0.0/8", "10.256.0.0/16"] }, `${side}_nets[1]`],
       [{ [`${side}_nets`]: [""] }, `${side}_nets[0]`],
       [{ [`${side}_nets`]: "10.0.0.0/8" }, `${side}_nets`],
       [{ [`!${side}_nets`]: [7] }, `!${side}_nets[0]`],

@@ -93,9 +93,9 @@ describeCases("ports", [
 describeCases("networks", [
   ingress({ source: { nets: ["10.0.0.0/8", "10.0.0.1", "10.0.0.1/32"] } }),
   ingress({ source: { nets: ["fd00::/8"] }, destination: { notNets: ["fd01::/16"] } }),
-  ingress({ source: { nets: ["10.2402.0.0/16"] } }, "source.nets[0]"),
+  ingress({ source: { nets: ["10.256.0.0/16"] } }, "source.nets[0]"),
   ingress({ source: { nets: ["10.0.0.1/8"] } }, "source.nets[0]"),
-  ingress({ source: { nets: ["/55"] } }, "source.nets[0]"),
+  ingress({ source: { nets: ["/24"] } }, "source.nets[0]"),
   ingress({ source: { notNets: ["0.0.0.0/0"] } }, "source.notNets[0]"),
   ingress({ source: { notNets: ["::/0"] } }, "source.notNets[0]"),
   ingress({ source: { nets: ["0.0.0.0/0"] } }),

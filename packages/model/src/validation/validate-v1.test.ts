@@ -141,7 +141,7 @@ describe("validateV1() rejects an invalid value and reports its field", () => {
     [{ type: "ProfileLabels", name: "p" }, { a: 1 }, "a"],
     [SET, { nets: ["10.0.0.1/33"] }, "nets[0]"],
     [POOL, { ...GOOD_POOL, cidr: "10.0.0.1/16" }, "cidr"],
-    [POOL, { ...GOOD_POOL, cidr: "169.254.5.0/24" }, "cidr"],
+    [POOL, { ...GOOD_POOL, cidr: "169.254.128.0/20" }, "cidr"],
     [POOL, { ...GOOD_POOL, cidr: "fe80::/64" }, "cidr"],
     [POOL, { ...GOOD_POOL, vxlan_mode: "Always" }, "vxlan_mode"],
     [BLOCK, { cidr: "10.0.0.0/26", allocations: [0], attributes: [] }, "allocations[0]"],

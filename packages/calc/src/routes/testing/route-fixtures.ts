@@ -3,8 +3,8 @@ import type { Block, IPPool, NodeResource } from "@bulrush/model";
 import type { RouteUpdate } from "@bulrush/proto";
 import { HOST, type KV, type State } from "../../testing/harness.ts";
 
-export const R1: string = "remotehostname";
-export const R2: string = "remotehostname2";
+export const R1: string = "peer-node-1";
+export const R2: string = "peer-node-2";
 export const VXLAN: Readonly<Record<string, boolean>> = { vxlanEnabled: true, vxlanEnabledV6: true };
 
 export function node(name: string, spec: NodeResource["spec"]): KV {
@@ -103,7 +103,7 @@ export const HOST_ROUTES: Readonly<Record<string, RouteFields>> = {
 export const POOL: KV = pool("10.0.0.0/16", { vxlan_mode: "always", masquerade: false });
 export const POOL_ROUTE: Record<string, RouteFields> = { "10.0.0.0/16": { ip_pool_type: "VXLAN" } };
 export const TUNNEL_1: KV = tunnel(R1, "10.0.1.0");
-export const R1_MAC: string = "66:3e:ca:a4:db:65";
+export const R1_MAC: string = "66:0d:2c:f3:83:2e";
 export const BLOCK_1: KV = block("10.0.1.0/29", R1);
 export const VTEP_1: Record<string, unknown> = vtep(R1, "192.168.0.2", "10.0.1.0", R1_MAC);
 export const REMOTE: State = [...HOST_KVS, POOL, BLOCK_1, TUNNEL_1];

@@ -15,15 +15,15 @@ const SEQUENCES = IS_LONG ? 10_000 : 200;
 test("the brute-force model produces known IP set IDs", () => {
   const ids = [
     setId({ kind: "selector", selector: "all()" }),
-    setId({ kind: "named-port", selector: "all()", protocol: "tcp", port: "tcpport" }),
-    setId({ kind: "service", service: "default/svc", withPorts: true }),
-    setId({ kind: "service", service: "default/svc", withPorts: false }),
+    setId({ kind: "named-port", selector: "all()", protocol: "tcp", port: "http" }),
+    setId({ kind: "service", service: "shop/cart", withPorts: true }),
+    setId({ kind: "service", service: "shop/cart", withPorts: false }),
   ];
   assert.deepEqual(ids, [
     "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug",
-    "n:RMAIMXhhyW5sWWm_0o9euzK6TlyAbtjf6Ta9Jw",
-    "svc:Jhwii46PCMT5NlhWsUqZmv7al8TeHFbNQMhoVg",
-    "svcnoport:T03S_6hogdrGKrNFBcbKTFsH_uKwDHEo8JddOg",
+    "n:cl9_Kgeu4H0OGLbhovVR3NBLUOZscKeMK1Mu4A",
+    "svc:whfywhJOILB-_z1R002xyIPi8OAx5NseyDvddw",
+    "svcnoport:_3kvS4vpE69vGibofPE6tv0EbrhmMBHnDFo7NA",
   ]);
 });
 

@@ -105,8 +105,8 @@ export function randomVtepSetting(d: Choices): KV {
     ["IPv4VXLANTunnelAddr", d.pick(V4)],
     ["IPv4VXLANTunnelAddr", d.pick(V4)],
     ["IPv6VXLANTunnelAddr", d.pick(V6)],
-    ["VXLANTunnelMACAddr", "00:0a:74:9d:68:16"],
-    ["VXLANTunnelMACAddrV6", "00:0a:74:9d:68:17"],
+    ["VXLANTunnelMACAddr", "02:00:00:00:00:16"],
+    ["VXLANTunnelMACAddrV6", "02:00:00:00:00:17"],
   ] as const);
   return { key: { type: "HostConfig", hostname: d.pick(HOSTS), name }, value };
 }

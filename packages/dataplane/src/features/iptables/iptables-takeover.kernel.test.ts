@@ -27,8 +27,8 @@ add chain ip filter cali-FORWARD
 add chain ip filter cali-from-wl
 add rule ip filter cali-FORWARD iifname "cali*" counter jump cali-from-wl
 add rule ip filter cali-from-wl counter drop
-insert rule ip filter FORWARD counter jump cali-FORWARD comment "cali:wUHhoiAYhphO9Mso"
-add rule ip filter FORWARD meta mark & 0x10000 == 0x10000 counter accept comment "cali:S93hcgKJrXEqnTfs"
+insert rule ip filter FORWARD counter jump cali-FORWARD comment "cali:JumpRuleHash0002"
+add rule ip filter FORWARD meta mark & 0x10000 == 0x10000 counter accept comment "cali:AcceptRuleHash01"
 add chain ip nat cali-POSTROUTING
 insert rule ip nat POSTROUTING jump cali-POSTROUTING`;
 

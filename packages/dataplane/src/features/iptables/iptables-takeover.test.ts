@@ -29,10 +29,10 @@ function addLeftovers(host: FakeHost): void {
       .addChain(FILTER, "felix-old")
       .addChain(FILTER, "DOCKER")
       .addRule(FILTER, "cali-FORWARD", jump("cali-from-wl"))
-      .addRule(FILTER, "FORWARD", jump("cali-FORWARD", "cali:wUHhoiAYhphO9Mso"))
+      .addRule(FILTER, "FORWARD", jump("cali-FORWARD", "cali:JumpRuleHash0002"))
       .addRule(FILTER, "FORWARD", jump("DOCKER"))
       .addRule(FILTER, "FORWARD", jump("felix-old"))
-      .addRule(FILTER, "FORWARD", accept("cali:S93hcgKJrXEqnTfs"))
+      .addRule(FILTER, "FORWARD", accept("cali:AcceptRuleHash01"))
       .addRule(FILTER, "FORWARD", accept("kubernetes forwarding rules"))
       .addRule(FILTER, "DOCKER", accept("cali is only a word here")),
   );
@@ -119,9 +119,9 @@ it("planRemoval() recognizes Felix's marker in an iptables comment match", () =>
   const match = (name: string, text: string): string =>
     `unknown match 0x${Buffer.from(`\u000c\u0000\u0001\u0000${name}\0${text}\0`).toString("hex")}`;
   const keys = [
-    `${match("comment", "cali:S93hcgKJrXEqnTfs")}; immediate 0 accept`,
+    `${match("comment", "cali:AcceptRuleHash01")}; immediate 0 accept`,
     `${match("comment", "mine")}; immediate 0 accept`,
-    `${match("comment", "not of cali:S93hcgKJrXEqnTfs")}; immediate 0 accept`,
+    `${match("comment", "not of cali:AcceptRuleHash01")}; immediate 0 accept`,
     `${match("mark", "cali:")}; immediate 0 accept`,
   ];
   const base = { type: "filter", hook: "input", priority: 0, policy: "accept" } as const;

@@ -133,7 +133,7 @@ for (const [version, isTrusted] of [
   ["3.5.7", false],
   ["3.5.8", true],
   ["3.6.0", true],
-  ["gumbo", false],
+  ["garbage", false],
 ] as const) {
   test(`next() requests progress when idle and ${isTrusted ? "trusts" : "ignores"} the revision from etcd ${version}`, async () => {
     const fixture = await createFixture({ version });
@@ -208,7 +208,7 @@ const CANCELLATIONS: readonly (readonly [string, Parameters<ScriptedWatch["send"
     { canceled: true, cancel_reason: "rpc error: etcdserver: permission denied" },
     "DATASTORE_UNAUTHORIZED",
   ],
-  ["for an unknown reason", { canceled: true, cancel_reason: "gumbo" }, "DATASTORE_FAILED"],
+  ["for an unknown reason", { canceled: true, cancel_reason: "garbage" }, "DATASTORE_FAILED"],
 ];
 
 for (const [name, response, code] of CANCELLATIONS) {

@@ -4,8 +4,9 @@ import { DatastoreError } from "../../../api/errors.ts";
 import type * as etcd from "./messages.ts";
 
 /**
- * The subset of https://github.com/etcd-io/etcd/blob/v3.6.8/api/etcdserverpb/rpc.proto that we use. Counters are
- * `int64` and decode to numbers. Random IDs need all 64 bits: they are `uint64` here and decode to bigints.
+ * The subset of https://github.com/etcd-io/etcd/blob/v3.6.8/api/etcdserverpb/rpc.proto (Apache-2.0) that we use.
+ * Counters are `int64` and decode to numbers. Random IDs need all 64 bits: they are `uint64` here and decode to
+ * bigints.
  */
 const { root } = protobuf.parse(
   `edition = "2023";

@@ -39,9 +39,9 @@ const PODS: readonly Row[] = [
   ["a pod with podIP", pod({ status: { podIP: "192.168.0.1" } }), ips, ["192.168.0.1/32"]],
   [
     "a pod with a podIPs annotation",
-    pod({ annotations: { [`${CNI}/podIPs`]: "192.168.0.1/32,fd5f:8067::1/128" } }),
+    pod({ annotations: { [`${CNI}/podIPs`]: "192.168.0.1/32,fd00:7::1/128" } }),
     ips,
-    ["192.168.0.1/32", "fd5f:8067::1/128"],
+    ["192.168.0.1/32", "fd00:7::1/128"],
   ],
   [
     "a pod whose status overrides its annotation",
@@ -70,13 +70,13 @@ const PODS: readonly Row[] = [
   ["an unscheduled pod", pod({ spec: { nodeName: "" } }), (item) => item, undefined],
   [
     "a pod with a service account",
-    pod({ metadata: { name: "podA", namespace: "default" }, spec: { serviceAccountName: "test.foo" } }),
+    pod({ metadata: { name: "cart-0", namespace: "default" }, spec: { serviceAccountName: "ci.runner" } }),
     (item) => [specOf(item)["interfaceName"], specOf(item)["profiles"]],
-    ["cali7f94ce7c295", ["kns.default", "ksa.default.test.foo"]],
+    ["cali05642a27821", ["kns.default", "ksa.default.ci.runner"]],
   ],
   [
     "a pod with invalid source prefixes",
-    pod({ annotations: { [`${CNI}/allowedSourcePrefixes`]: '["gumbo"]' } }),
+    pod({ annotations: { [`${CNI}/allowedSourcePrefixes`]: '["garbage"]' } }),
     (item) => [item?.value, item?.issues?.[0]?.severity],
     [undefined, "error"],
   ],
@@ -86,7 +86,7 @@ function policy(spec: object): StoredObject {
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: { name: "test.policy", namespace: "n" },
+    metadata: { name: "web.ingress", namespace: "n" },
     spec,
   };
 }
@@ -104,11 +104,11 @@ const POLICIES: readonly Row[] = [
       specOf(item)["tier"],
       specOf(item)["order"],
     ],
-    ["test.policy", ORCHESTRATOR, ["Ingress"], "default", 1000],
+    ["web.ingress", ORCHESTRATOR, ["Ingress"], "default", 1000],
   ],
   [
     "an invalid ipBlock",
-    policy({ podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "/55" } }] }] }),
+    policy({ podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "/24" } }] }] }),
     (item) => [specOf(item)["ingress"], formatPath(item?.issues?.[0]?.path ?? [])],
     [[], "spec.ingress[0].from[0].ipBlock.cidr"],
   ],
@@ -183,8 +183,8 @@ test("with usePodCIDR a node's tunnel address comes from its pod CIDR", async (t
 });
 
 test("interface names use the first of several configured prefixes", async (t) => {
-  const { server, driver } = await driverFixture(t, { interfacePrefix: "eni,veth,foo" });
-  server.put(pod({ metadata: { name: "podname", namespace: "namespace" } }));
+  const { server, driver } = await driverFixture(t, { interfacePrefix: "eni,tap,lxc" });
+  server.put(pod({ metadata: { name: "search-2", namespace: "shop" } }));
   const [item] = (await listAll(driver, "WorkloadEndpoint")).items;
-  assert.equal(specOf(item)["interfaceName"], "eni82111e10a96");
+  assert.equal(specOf(item)["interfaceName"], "eni07f0b75eb78");
 });

@@ -247,7 +247,7 @@ export function driverCompliance(
       const stream = await watchFrom(driver, "WorkloadEndpoint", revision);
       await server.put(pod("unscheduled", {}));
       await server.put(pod("on-host", { nodeName: "node-1", hostNetwork: true }));
-      await server.put(pod("bad", { nodeName: "node-1" }, { "cni.projectcalico.org/podIPs": "gumbo" }));
+      await server.put(pod("bad", { nodeName: "node-1" }, { "cni.projectcalico.org/podIPs": "garbage" }));
       await server.put(pod("good", { nodeName: "node-1" }, { "cni.projectcalico.org/podIP": "10.65.0.2/32" }));
       const [bad, good] = await readChanges(stream, 2);
       stream.close();
