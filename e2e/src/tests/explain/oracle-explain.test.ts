@@ -6,11 +6,21 @@ import { IS_LONG, SEED } from "@bulrush/testkit";
 import type { Cell } from "../../harness/lab/cells.ts";
 import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { networkPolicyCases, sampleCases } from "../../harness/oracles/network-policy-cases.ts";
+import type { ClusterState } from "../../harness/oracles/network-policy-evaluator.ts";
 import { cellsOf, resourcesOf } from "../../harness/oracles/network-policy-fixture.ts";
+
+/**
+ * Returns the flows to check. If no policy mentions ports, the short form takes every sixth flow. Pods have seven
+ * ports, so that still covers every pair of pods, each time with another port.
+ */
+function flowsOf(state: ClusterState): Cell[] {
+  const isComplete = IS_LONG || JSON.stringify(state.policies).includes('"ports"');
+  return cellsOf(state).filter((_, i) => isComplete || i % 6 === 0);
+}
 
 const CASES = networkPolicyCases().map(({ steps, ...rest }) => ({
   ...rest,
-  steps: steps.map((state) => ({ state, cells: cellsOf(state) })),
+  steps: steps.map((state) => ({ state, cells: flowsOf(state) })),
 }));
 
 function findMismatches(evaluator: FlowEvaluator, cells: readonly Cell[]): string[] {
