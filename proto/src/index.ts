@@ -56,12 +56,12 @@ export type { KV } from "./sync/kv.ts";
 export { CLIENT_MESSAGE_LIMITS, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
 export {
   degradedIdentitySummary,
+  type NodeProblem,
   problemText,
-  type ProtectionReport,
   protectionReport,
-  type ReportedProblem,
   truncateProblem,
-} from "./sync/protection-report.ts";
+  truncateText,
+} from "./sync/problem.ts";
 export {
   type Ack,
   type AddressChange,
@@ -94,8 +94,8 @@ export * as gob from "./sync/gob.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
-export { BGP_INFO, bgpReport, type BgpState } from "./sync/bgp-report.ts";
-export { NODE_REPORT_LIMITS, type NodeReport } from "./sync/reports.ts";
+export { BGP_INFO, bgpReport } from "./sync/bgp-report.ts";
+export { NODE_REPORT_LIMITS, type NodeReport, type Report } from "./sync/reports.ts";
 export {
   type AgedLookup,
   FLOW_LIMITS,

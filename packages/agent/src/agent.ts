@@ -8,6 +8,7 @@ import {
   type DataplaneEvents,
   type FlowBatch,
   type FromDataplane,
+  NOT_ASSESSED,
   type StandaloneReport,
   type Resolution,
 } from "@bulrush/dataplane";
@@ -22,7 +23,7 @@ import {
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import { type ConfigUpdate, type Encapsulation, protectionReport, type Sandbox } from "@bulrush/proto";
+import { type ConfigUpdate, type Encapsulation, type Sandbox } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
@@ -590,12 +591,10 @@ export class Agent {
   #reportNode(): void {
     const { FlowLogsLocalReporter, ShadowMode } = this.#options.settings.current.values;
     if (ShadowMode) return;
-    const { protection, notices = [] } = this.#health.dataplaneStatus ?? {};
+    const { protection = NOT_ASSESSED, notices = [] } = this.#health.dataplaneStatus ?? {};
     const flowLogs = FlowLogsLocalReporter === "Enabled";
     const stateError = this.#options.state?.report().detail;
-    this.#source.reportNode?.(
-      nodeReport(flowLogs, protection?.problems ?? [], this.rejected.list(), notices, stateError),
-    );
+    this.#source.reportNode?.(nodeReport(flowLogs, protection, this.rejected.list(), notices, stateError));
   }
 
   #isInputStale(): boolean {
@@ -618,7 +617,6 @@ export class Agent {
         this.#protectionLog.update(protection.problems, status.notices ?? []);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);
-        this.#source.reportProtection?.(protectionReport(protection));
         this.#reportNode();
       },
       onFlows: (batch) => {

@@ -3,6 +3,7 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
+import { bgpReport } from "@bulrush/proto";
 import { canonicalCidr } from "@bulrush/ip";
 import type { JsonObject } from "@bulrush/model";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
@@ -161,7 +162,7 @@ export class Controller {
       this.#logged = new Set(problems);
     }
     const sessions = (router.state?.sessions ?? []).map((session) => ({ source: "unknown", ...session }));
-    stream.client.reportBgp({ sessions, problems });
+    stream.client.report({ bgp: bgpReport({ sessions, problems }) });
 
     // BIRD starts with the previous pod's configuration, whose sessions say nothing about the new one.
     let awaited: string | undefined;

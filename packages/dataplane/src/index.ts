@@ -14,6 +14,8 @@ export type {
 } from "./api/host-report.ts";
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
 export {
+  countUnprotected,
+  NOT_ASSESSED,
   POD_NOTICE_KINDS,
   type PodNotice,
   PROTECTION_PROBLEM_KINDS,

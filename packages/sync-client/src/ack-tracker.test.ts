@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/testkit";
-import { AckSender } from "./ack-sender.ts";
 import { AckTracker } from "./ack-tracker.ts";
 
 test("AckTracker maps client marks to server sequence numbers", () => {
@@ -56,28 +54,4 @@ test("an ack is clean only if the consumer said so for its sequence number", () 
   tracker.ack(second);
   tracker.ack(first, true);
   assert.deepEqual(tracker.message(), { type: "ack", sequence: 2 });
-});
-
-test("AckSender sends immediately when idle, then only the latest ack once per interval", async () => {
-  const clock = new ManualClock(1000);
-  const tracker = new AckTracker();
-  tracker.startEpoch("a");
-  const sender = new AckSender(tracker, clock, 100);
-  const sent: number[] = [];
-  sender.ack(tracker.mark(1));
-  assert.equal(sent.length, 0, "nothing is sent while disconnected");
-  sender.connect(({ sequence }) => {
-    sent.push(sequence);
-  });
-  for (const sequence of [2, 3, 4]) sender.ack(tracker.mark(sequence));
-  assert.deepEqual(sent, [2]);
-  await clock.advance(99);
-  assert.deepEqual(sent, [2]);
-  await clock.advance(1);
-  assert.deepEqual(sent, [2, 4]);
-  sender.ack(tracker.mark(5));
-  sender.disconnect();
-  await clock.advance(1000);
-  assert.deepEqual(sent, [2, 4]);
-  assert.equal(clock.pending, 0);
 });

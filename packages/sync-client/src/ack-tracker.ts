@@ -1,4 +1,4 @@
-import type { Ack, ProtectionReport } from "@bulrush/proto";
+import type { Ack } from "@bulrush/proto";
 
 /**
  * The maximum number of unacknowledged sequence numbers to track. Acks are cumulative, so the oldest can be dropped.
@@ -12,8 +12,6 @@ const MAX_PENDING = 1024;
  * Invariant: `#pending` is sorted by both mark and sequence number, and all entries belong to `#epoch`.
  */
 export class AckTracker {
-  /** The report of which local pods are protected by policy. Every ack includes it, even after a switch of servers. */
-  protection: ProtectionReport | undefined;
   #epoch: string | undefined;
   #nextMark = 1;
   #pending: { readonly mark: number; readonly sequence: number }[] = [];
@@ -27,14 +25,8 @@ export class AckTracker {
 
   /** Returns the ack to send, or undefined if no update from the current server's stream has been applied yet. */
   message(): Ack | undefined {
-    const { applied, protection } = this;
-    if (applied === undefined) return undefined;
-    return {
-      type: "ack",
-      sequence: applied,
-      ...(this.#isClean && { isClean: true }),
-      ...(protection && { protection }),
-    };
+    if (this.#applied === undefined) return undefined;
+    return { type: "ack", sequence: this.#applied, ...(this.#isClean && { isClean: true }) };
   }
 
   /** Records the epoch (the ID of the server's cache instance) of a new stream. Resets the ack state if it changed. */

@@ -2,7 +2,6 @@ import { assert, CodedError, messageOf } from "@bulrush/base";
 import type { FlowName, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
-import { AckSender } from "./ack-sender.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
 import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
@@ -19,15 +18,7 @@ import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
 import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
-import {
-  type Ping,
-  type Welcome,
-  bgpReport,
-  type BgpState,
-  type ProtectionReport,
-  type NodeReport,
-  type ScopeRequest,
-} from "@bulrush/proto";
+import { type Ping, type Welcome, type Report, type ScopeRequest } from "@bulrush/proto";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
@@ -35,8 +26,6 @@ const MAX_CONCURRENT_DIALS = 3;
 const WELCOME_WAIT_MS = 5000;
 /** The delay between parallel connection attempts while no server responds. */
 const DIAL_STAGGER_MS = 1000;
-/** The minimum interval between acks. */
-const ACK_INTERVAL_MS = 100;
 /** How long a stream must last to reset the reconnect backoff. */
 const STABLE_AFTER_MS = 10_000;
 /** The minimum interval between warnings about unrecognized keys. */
@@ -87,7 +76,6 @@ class Client implements SyncClient {
     newestRevision: undefined,
   };
   readonly #delivery: Delivery;
-  readonly #acks: AckSender;
   readonly #reports: ReportSender;
   readonly #state: StateTracker;
   readonly #clientId: string;
@@ -143,8 +131,7 @@ class Client implements SyncClient {
       suppressedUpdates: this.#stream.buffer.suppressedUpdates,
       synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
-    this.#acks = new AckSender(this.#stream.acks, options.clock, ACK_INTERVAL_MS);
-    this.#reports = new ReportSender(clock);
+    this.#reports = new ReportSender(this.#stream.acks, clock);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
       callbacks: this.#wrapCallbacks(),
@@ -195,17 +182,8 @@ class Client implements SyncClient {
     this.#link?.session.sendScope();
   }
 
-  reportProtection(report: ProtectionReport): void {
-    this.#acks.reportProtection(report);
-  }
-
-  reportBgp(state: BgpState): void {
-    const bgp = bgpReport(state);
-    this.reportNode({ type: "node-report", flowLogs: false, unprotectedPods: 0, rejected: [], omitted: 0, bgp });
-  }
-
-  reportNode(report: NodeReport): void {
-    this.#reports.reportNode(report);
+  report(report: Report): void {
+    this.#reports.report(report);
   }
 
   async lookUpNames(lookups: readonly NameLookup[]): Promise<(FlowName | undefined)[]> {
@@ -214,7 +192,7 @@ class Client implements SyncClient {
   }
 
   ack(sequence: number, isClean?: boolean): void {
-    this.#acks.ack(sequence, isClean);
+    this.#reports.ack(sequence, isClean);
   }
 
   /** Runs the connection loop, retrying every failure until the client is stopped. */
@@ -389,14 +367,7 @@ class Client implements SyncClient {
     this.#freshness.onWelcome(welcome);
     this.#detach();
     this.#flows = new FlowChannel(this.#options, (each) => link.connection.send(each));
-    // A node report precedes the next ack, so that the server never sees a rejected policy as applied without error.
-    this.#acks.connect((ack) => {
-      this.#reports.sendNodeReport();
-      link.connection.send(ack);
-    });
     this.#reports.connect(link.connection);
-    // After a reconnect, the session repeats the last ack immediately, without the callback above.
-    this.#reports.sendNodeReport();
     this.#state.recordWelcome(link.address, welcome, previous !== undefined);
     if (previous !== undefined)
       this.#log?.info("Moved to another sync server", {
@@ -442,7 +413,6 @@ class Client implements SyncClient {
 
   /** Stops the senders and timers that belong to one connection. */
   #detach(): void {
-    this.#acks.disconnect();
     this.#reports.disconnect();
     this.#flows?.close();
     this.#staleTimer.stop();

@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { AddressChange, BgpState, ProtectionReport, ScopeRequest, SyncerType, NodeReport } from "@bulrush/proto";
+import type { AddressChange, ScopeRequest, SyncerType, Report } from "@bulrush/proto";
 import type { FlowName, FlowQuery, FlowRecord, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
@@ -146,14 +146,10 @@ export interface SyncClient {
   /** Acknowledges that all updates up to `sequence` are applied. Outdated acks are ignored. See `Ack.isClean`. */
   ack(sequence: number, isClean?: boolean): void;
   /**
-   * Sets the report of which local pods are protected by policy. Every later ack to the server includes the report, and
-   * a changed report is sent without waiting for the next update.
+   * Sets the client's report, which must fit in a client frame. Each server receives it ahead of the next ack, or else
+   * after 100 ms.
    */
-  reportProtection(report: ProtectionReport): void;
-  /** Sets the node report, which must be within NODE_REPORT_LIMITS. Each server receives it. */
-  reportNode(report: NodeReport): void;
-  /** Sets the BGP state that `status` and the console show. It is truncated, and sent at most once per second. */
-  reportBgp(state: BgpState): void;
+  report(report: Report): void;
   /**
    * Asks the server for names, and resolves with one result per lookup. Never rejects. A result is undefined if the
    * caller should ask again later: the name has not settled, or no server has answered.

@@ -183,9 +183,6 @@ export class Session {
     this.#staleSinceMs = welcome.staleSinceMs;
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
-    // The server tracks acks per connection, so repeat the last ack after a reconnect to the same server.
-    const ack = stream.acks.message();
-    if (ack !== undefined) this.#options.send(ack);
     this.sendScope();
   }
 

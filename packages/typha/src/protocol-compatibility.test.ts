@@ -20,6 +20,7 @@ import {
 } from "@bulrush/proto";
 import { createSyncClient } from "@bulrush/sync-client";
 import { ManualClock, waitFor } from "@bulrush/testkit";
+import { testReport } from "@bulrush/proto/testing";
 import { WebSocketServer } from "ws";
 import { FakeTransport } from "./testing/fake-transport.ts";
 import { memoryServer } from "./testing/memory-server.ts";
@@ -31,7 +32,9 @@ const RETIRED_PATH = /\/livemigrations\//;
 const RETIRED_KEY = { type: "Resource", kind: "BGPFilter", namespace: "", name: "stand-in" } as const;
 /** The index of the connection to the second server. */
 const MOVED = 2;
-const PROTECTION = { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 };
+const REPORT = testReport({
+  protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
+});
 
 /** The frames that each side sent on one connection, in base64. */
 interface Connection {
@@ -71,7 +74,7 @@ async function runServer(batches: Batches, index: number, [hello = "", ...replie
   await received("ping");
   for (const reply of replies) transport.sendBytes(bytesOf(reply));
   const session = must(server.sessions()[0], "the session");
-  const progress = session.stream?.progress();
+  const progress = { ...session.stream?.progress(), ...session.report };
   if (index === EPOCHS.length - 1) session.goodbye("draining", "Shutting down");
   server.close();
   return { frames: transport.frames.map((frame) => frame.toString("base64")), progress };
@@ -102,7 +105,7 @@ async function runClient(batches: Batches, respond: (index: number, hello: strin
       onSequence: (sequence) => client.ack(sequence),
     },
   });
-  client.reportProtection(PROTECTION);
+  client.report(REPORT);
   client.start();
   try {
     for (const index of batches.keys()) {
@@ -184,7 +187,7 @@ for (const version of readdirSync(VERSIONS)) {
     for (const [index, { client, server }] of readSession(version).entries()) {
       const { frames, progress } = await runServer(readBatches(version), index, client);
       assert.deepEqual(normalize(frames), normalize(server));
-      assert.partialDeepStrictEqual(progress, { appliedSequence: index + 1, protection: PROTECTION });
+      assert.partialDeepStrictEqual(progress, { appliedSequence: index + 1, ...REPORT });
     }
   });
 }

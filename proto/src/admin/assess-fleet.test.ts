@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BGP_INFO, bgpReport } from "../sync/bgp-report.ts";
 import { SHADOW_AGENT_INFO } from "../sync/message.ts";
+import { testReport } from "../testing/reports.ts";
 import { assessFleet, type ClusterFacts, type FleetFacts, type HealthScope } from "./assess-fleet.ts";
 import type { PeerState, ReplicaReport } from "./fleet-schemas.ts";
 import type { ClientView } from "./schemas.ts";
@@ -23,7 +24,7 @@ function agent(hostname: string, overrides: Partial<ClientView> = {}): ClientVie
     serverSequence: 1,
     sentSequence: 1,
     appliedSequence: 1,
-    protection: { workloads: 2, problems: [], omitted: 0 },
+    ...testReport({ protection: { workloads: 2, problems: [], omitted: 0 } }),
     lagMs: 0,
     bytesSent: 0,
     duplicate: false,
@@ -76,12 +77,7 @@ const assess = (replicas: FleetFacts["replicas"], facts: Partial<FleetFacts> = {
 const OK = serving(agent("a"));
 const DOWN = { name: "u", address: "u:1", error: "refused", isTerminating: false };
 const REJECTED = replica({ objects: [{ subject: "NetworkPolicy x/p", message: "bad", isRejected: true }] });
-const FAILED_CLOSED = {
-  flowLogs: false,
-  unprotectedPods: 9,
-  rejected: [{ policy: "NetworkPolicy x/p", reason: "r" }],
-  omitted: 0,
-};
+const FAILED_CLOSED = [{ policy: "NetworkPolicy x/p", reason: "r" }];
 const UNPROTECTED = {
   workloads: 9,
   problems: [{ kind: "UnprotectedPod", subject: "x/p", message: "m", remedy: "r" }],
@@ -99,7 +95,7 @@ const [OWN, OTHER] = [rollout("NetworkPolicy x/p"), rollout("NetworkPolicy y/p")
 const matching = (replica: Replica, sequence = 1): Replica => ({ ...replica, compared: { lacking: [], sequence } });
 const failedClosed = (policies: readonly string[], omitted = 0) => {
   const rejected = policies.map((policy) => ({ policy: `NetworkPolicy ${policy}`, reason: "r" }));
-  return matching(serving(agent("a", { nodeReport: { flowLogs: false, unprotectedPods: 0, rejected, omitted } })));
+  return matching(serving(agent("a", testReport({ rejected, omitted }))));
 };
 
 const cases: readonly [
@@ -129,18 +125,12 @@ const cases: readonly [
     "AgentDuplicate",
     true,
   ],
-  ["an unprotected pod", [serving(agent("a", { protection: UNPROTECTED }))], "UnprotectedPod", false],
+  ["an unprotected pod", [serving(agent("a", testReport({ protection: UNPROTECTED })))], "UnprotectedPod", false],
   ["an object that two replicas reject", [OK, REJECTED, REJECTED], "ObjectRejected", false],
   [
     "a policy that failed closed",
-    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, unprotectedPods: 0 } }))],
+    [serving(agent("a", testReport({ rejected: FAILED_CLOSED })))],
     "PolicyFailedClosed",
-    false,
-  ],
-  [
-    "unprotected pods that no ack names yet",
-    [serving(agent("a", { nodeReport: { ...FAILED_CLOSED, rejected: [] } }))],
-    "UnprotectedPod",
     false,
   ],
   ["an agent that has applied nothing yet", [serving(agent("a", { appliedSequence: null }))], "AgentStarting", false],
@@ -176,7 +166,7 @@ const cases: readonly [
   ["an agent whose name is not its node's", [serving(agent("a.example.com"))], "AgentMissing", false],
   [
     "an unprotected host whose name another host uses",
-    [serving(agent("a", { clientId: "other", protection: UNPROTECTED })), OK],
+    [serving(agent("a", { clientId: "other", ...testReport({ protection: UNPROTECTED }) })), OK],
     "UnprotectedPod AgentDuplicate",
     false,
   ],
@@ -269,7 +259,7 @@ const cases: readonly [
   ],
   [
     "a rollout to selected nodes while others are broken",
-    [matching(serving(agent("a"), agent("b", { protection: UNPROTECTED, appliedSequence: 0 })))],
+    [matching(serving(agent("a"), agent("b", { ...testReport({ protection: UNPROTECTED }), appliedSequence: 0 })))],
     "",
     true,
     { nodes: ["a", "b", "c"], ...inCluster({ unreadyAgents: [{ ...UNREADY, node: "c" }] }) },
@@ -283,7 +273,9 @@ for (const [title, replicas, kinds, healthy, facts, scope] of cases)
   });
 
 test("assessFleet() counts each node once, including the pods that its report omits", () => {
-  const affected = serving(agent("a", { protection: UNPROTECTED, nodeReport: FAILED_CLOSED }));
+  const affected = serving(
+    agent("a", testReport({ protection: UNPROTECTED, unprotectedPods: 9, rejected: FAILED_CLOSED })),
+  );
   const { agents, pods, rejectedObjects } = assess([affected, affected, REJECTED], { nodes: ["a", "b"] });
   assert.deepEqual(agents, { expected: 2, connected: 1, missing: 1, unknown: 0, lagging: 0 });
   assert.deepEqual([pods, rejectedObjects], [{ running: 9, unprotected: 9 }, 1]);
@@ -301,13 +293,16 @@ test("assessFleet() keeps the error of a rollout's object among many warnings ab
 
 test("assessFleet() bounds and escapes the problems of 5,000 hostile agents without hiding a missing one", () => {
   const clients = Array.from({ length: 5000 }, (_, i) =>
-    agent(`n${i}`, {
-      protection: {
-        workloads: 1,
-        problems: [{ kind: `k${i}`, subject: "", message: "\u001b[2J", remedy: "" }],
-        omitted: 0,
-      },
-    }),
+    agent(
+      `n${i}`,
+      testReport({
+        protection: {
+          workloads: 1,
+          problems: [{ kind: `k${i}`, subject: "", message: "\u001b[2J", remedy: "" }],
+          omitted: 0,
+        },
+      }),
+    ),
   );
   const { problems, omittedProblems } = assess([replica({ clients })]);
   assert.deepEqual([problems.length, omittedProblems, problems[0]?.kind], [500, 4501, "AgentMissing"]);

@@ -137,22 +137,15 @@ export function assessFleet(facts: FleetFacts, scope: HealthScope = {}): FleetVi
       ...(unexpected.length > 0 && { unexpected: unexpected.length }),
     },
     pods: {
-      running: sum(agents, ({ protection }) => protection?.workloads ?? 0),
-      unprotected: sum(agents, unprotectedPods),
+      running: sum(agents, ({ nodeReport }) => nodeReport?.protection.workloads ?? 0),
+      unprotected: sum(agents, ({ nodeReport }) => nodeReport?.unprotectedPods ?? 0),
     },
     ...(bgp && { bgp: bgp.totals }),
     usage: usageOf(states, clients),
     rejectedObjects: new Set(objects.flatMap(({ severity, subject }) => (severity === "error" ? subject : []))).size,
     ...(rejected.length > 0 && { rejectedClients: rejected.length }),
     problems,
-    omittedProblems:
-      all.length -
-      problems.length +
-      sum(
-        agents,
-        ({ protection, nodeReport }) => Math.min(1e6, protection?.omitted ?? 0) + (nodeReport?.omitted ?? 0),
-      ) +
-      sum(agents, ({ nodeReport }) => nodeReport?.notices?.omitted ?? 0),
+    omittedProblems: all.length - problems.length + sum(agents, omittedProblems),
   };
 }
 
@@ -190,11 +183,9 @@ function latestReport(a: ClientView, b: ClientView): ClientView {
   return a.connectedAt > b.connectedAt ? a : b;
 }
 
-function unprotectedPods({ nodeReport, protection }: ClientView): number {
-  return Math.max(
-    nodeReport?.unprotectedPods ?? 0,
-    protection?.problems.filter(({ kind }) => kind === "UnprotectedPod").length ?? 0,
-  );
+/** Returns the number of an agent's problems and notices that did not fit in its report. */
+export function omittedProblems({ nodeReport: report }: ClientView): number {
+  return report === undefined ? 0 : report.protection.omitted + report.omitted + (report.notices?.omitted ?? 0);
 }
 
 function discoveryProblems({ replicas, discoveryError, nodes }: FleetFacts): FleetProblem[] {
@@ -394,8 +385,7 @@ function duplicateAgent(node: string, connections: readonly ClientView[]): Fleet
   ];
 }
 
-function agentProblems(agent: ClientView): FleetProblem[] {
-  const { hostname, protection, appliedSequence, unappliedMs = 0 } = agent;
+function agentProblems({ hostname, nodeReport, appliedSequence, unappliedMs = 0 }: ClientView): FleetProblem[] {
   // This is an error because an agent that crashes before each first report never starts to lag.
   if (appliedSequence === null && unappliedMs <= MAX_UNAPPLIED_MS)
     return [
@@ -406,19 +396,7 @@ function agentProblems(agent: ClientView): FleetProblem[] {
         "Check again in a few seconds",
       ),
     ];
-  const problems = protection?.problems ?? [];
-  const count = unprotectedPods(agent);
-  // The count and the problems arrive in separate messages.
-  if (problems.length === 0 && count > 0)
-    return [
-      error(
-        "UnprotectedPod",
-        hostname,
-        `Node ${hostname} has ${pluralize(count, "unprotected pod")}`,
-        `Run bulrushctl debug endpoints --node ${hostname}`,
-      ),
-    ];
-  return problems.map(({ kind, subject, message, remedy }) =>
+  return (nodeReport?.protection.problems ?? []).map(({ kind, subject, message, remedy }) =>
     error(kind, kind === "UnprotectedPod" ? subject : hostname, `Node ${hostname}: ${message}`, remedy),
   );
 }

@@ -1,7 +1,8 @@
 /** Schemas of the admin API routes that cover all replicas, and the types derived from them. */
 import * as v from "valibot";
 import { flowQuery } from "../flows/schemas.ts";
-import { client, count, doc, type Infer, propagation, status, timestamp } from "./schemas.ts";
+import { doc, type Infer } from "../schema.ts";
+import { client, count, propagation, status, timestamp } from "./schemas.ts";
 
 const certificate = v.object({
   role: v.picklist(["server", "ca", "client"]),

@@ -8,6 +8,7 @@ export {
   type HealthScope,
   isAgent,
   isEnforcingAgent,
+  omittedProblems,
 } from "./assess-fleet.ts";
 export { type PolicyStatus, RolloutAssessment } from "./assess-rollout.ts";
 export { connectionLimit, limitOf, toleratedDifference } from "./connection-limit.ts";
@@ -36,7 +37,6 @@ export type {
   CompareRequest,
   CompareResponse,
   ConnectionLimit,
-  Infer,
   LimitForecast,
   LimitSettings,
   LimitsView,
@@ -59,3 +59,4 @@ export type {
   RolloutRequest,
 } from "./fleet-schemas.ts";
 export { flowQuery, flowRecord, recordedFlow } from "../flows/schemas.ts";
+export type { Infer } from "../schema.ts";

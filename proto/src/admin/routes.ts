@@ -1,12 +1,12 @@
 import * as v from "valibot";
 import { flowQuery, flowRecord } from "../flows/schemas.ts";
+import { doc } from "../schema.ts";
 import { fleet, fleetClients, fleetState, peerFlowQuery, peerState, rollout, rolloutRequest } from "./fleet-schemas.ts";
 import {
   caches,
   clients,
   compareRequest,
   compareResponse,
-  doc,
   forecast,
   forecastQuery,
   serverLoad,

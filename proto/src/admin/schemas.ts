@@ -1,59 +1,13 @@
 /** Request and response schemas of Typha's HTTP API, and the types derived from them. */
 import * as v from "valibot";
 import { SYNCER_TYPES } from "@bulrush/model";
-
-type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
-
-/** The type of a value that has passed `Schema`. */
-export type Infer<Schema> = Schema extends v.GenericSchema ? DeepReadonly<v.InferOutput<Schema>> : unknown;
-
-/** Attaches the description that the OpenAPI document shows. */
-export function doc<Input, Output>(
-  schema: v.GenericSchema<Input, Output>,
-  description: string,
-): v.GenericSchema<Input, Output> {
-  return v.pipe(schema, v.description(description));
-}
+import { doc, type Infer } from "../schema.ts";
+import { reportSections } from "../sync/reports.ts";
 
 export const count: v.GenericSchema<number> = v.pipe(v.number(), v.integer(), v.minValue(0));
 export const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimestamp());
 const syncer = v.picklist(SYNCER_TYPES);
 const syncStatus = v.picklist(["wait-for-ready", "resync", "in-sync"]);
-
-const problem = v.object({ kind: v.string(), subject: v.string(), message: v.string(), remedy: v.string() });
-
-const protection = v.object({
-  workloads: doc(count, "Running local pods, protected or not."),
-  problems: v.array(problem),
-  omitted: doc(count, "Problems that did not fit in the report."),
-});
-
-const nodeReport = v.object({
-  flowLogs: v.boolean(),
-  unprotectedPods: count,
-  rejected: doc(v.array(v.object({ policy: v.string(), reason: v.string() })), "Policies that failed closed."),
-  omitted: doc(count, "Policies that did not fit in rejected."),
-  notices: v.exactOptional(
-    v.object({
-      listed: doc(
-        v.array(problem),
-        "BlockedPod, StateNotSaved, AddressRefused, ConnectionsKept and DomainNamesIgnored notices, then at most one DegradedIdentity notice for the node.",
-      ),
-      omitted: doc(count, "BlockedPod notices that did not fit in listed."),
-    }),
-  ),
-});
-
-const bgpReport = v.object({
-  sessions: doc(
-    v.array(v.object({ address: v.string(), source: v.string(), state: v.string(), error: v.string() })),
-    "Up to 32 sessions. Those that are not established come first.",
-  ),
-  problems: doc(v.array(v.string()), "Up to 10 problems."),
-  sessionCount: count,
-  establishedCount: count,
-  problemCount: count,
-});
 
 export const client = v.object({
   connectionId: doc(v.string(), "Appears in the logs of both sides."),
@@ -68,9 +22,7 @@ export const client = v.object({
   serverSequence: doc(count, "Newest sequence in the cache."),
   sentSequence: doc(count, "Last sequence written to the socket."),
   appliedSequence: doc(v.nullable(count), "Last sequence that the client acknowledged."),
-  protection: v.exactOptional(doc(protection, "From the last acknowledgment. Only agents report it.")),
-  nodeReport: v.exactOptional(doc(nodeReport, "Only agents report it.")),
-  bgp: v.exactOptional(doc(bgpReport, "Only bulrush-bgp reports it.")),
+  ...reportSections,
   unappliedMs: v.exactOptional(
     doc(count, "Age of the oldest change not yet acknowledged, or of the connection before its first acknowledgment."),
   ),

@@ -1,6 +1,7 @@
 /** The flow record as agents store it and Typha serves it. See docs/design/flows.md. */
 import * as v from "valibot";
-import { count, doc, type Infer } from "../admin/schemas.ts";
+import { count } from "../admin/schemas.ts";
+import { doc, type Infer } from "../schema.ts";
 
 const optionalText = (description: string) => v.exactOptional(doc(v.string(), description));
 const unixMs = v.pipe(count, v.maxValue(8.64e15), v.description("Unix milliseconds."));

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import type { Infer } from "../admin/schemas.ts";
+import { doc, type Infer } from "../schema.ts";
 import { ascii, list, uint } from "./schema.ts";
 
 /** The lengths of a report's lists, and of its texts in ASCII characters. */
@@ -20,7 +20,7 @@ const session = v.object({
 type ReportedSession = Infer<typeof session>;
 
 export const bgp = v.object({
-  sessions: list(session, BGP_REPORT_LIMITS.sessions),
+  sessions: doc(list(session, BGP_REPORT_LIMITS.sessions), "Those that are not established come first."),
   /** Sentences that name the object at fault but not this node, so that equal problems of many nodes can be combined. */
   problems: list(ascii(BGP_REPORT_LIMITS.problem), BGP_REPORT_LIMITS.problems),
   sessionCount: uint(1_000_000),
@@ -31,7 +31,7 @@ export const bgp = v.object({
 export type BgpReport = Infer<typeof bgp>;
 
 /** The sessions and problems that `bulrush-bgp` reports for its node. */
-export type BgpState = Pick<BgpReport, "sessions" | "problems">;
+type BgpState = Pick<BgpReport, "sessions" | "problems">;
 
 /** The `info` in the hello of `bulrush-bgp`. */
 export const BGP_INFO = "bulrush-bgp";

@@ -1,6 +1,6 @@
 /** The messages of the flow record. Each side sends a reply only when it is asked. */
 import * as v from "valibot";
-import type { Infer } from "../admin/schemas.ts";
+import type { Infer } from "../schema.ts";
 import { ascii, list, milliseconds, text, truncated, uint } from "./schema.ts";
 
 /** Limits of the flow messages. Sizes are in bytes. */

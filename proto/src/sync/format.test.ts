@@ -51,9 +51,9 @@ function stepsOf(shape: Shape): readonly Shape[] {
   return shape.pipe?.flatMap(stepsOf) ?? [shape, ...(shape.wrapped === undefined ? [] : stepsOf(shape.wrapped))];
 }
 
-/** Describes a field and its parts with their bounds, such as `ack.protection.problems[].kind: string max_length 64`. */
+/** Describes a field and its parts with their bounds, such as `nodeReport.rejected[].policy: string max_length 400`. */
 function describeField(path: string, shape: Shape): string[] {
-  const steps = stepsOf(shape).filter(({ type }) => type !== "custom" && type !== "unknown");
+  const steps = stepsOf(shape).filter(({ type }) => !["custom", "unknown", "description"].includes(type));
   const words = steps.flatMap(({ type, requirement, options = [] }) => [
     type === "transform" ? "truncated" : type,
     ...(typeof requirement === "number" || requirement instanceof RegExp ? [requirement] : options),

@@ -1,10 +1,9 @@
 import * as v from "valibot";
 import { SYNCER_TYPES, type SyncerType } from "@bulrush/model";
-import type { Infer } from "../admin/schemas.ts";
+import type { Infer } from "../schema.ts";
 import { flowPage, flowRequest, nameReply, nameRequest } from "./flow-messages.ts";
 import type { KV } from "./kv.ts";
-import { protection } from "./protection-report.ts";
-import { nodeReport } from "./reports.ts";
+import { report } from "./reports.ts";
 import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./schema.ts";
 
 /**
@@ -19,7 +18,7 @@ import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./sc
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
  *    |  scope (if the stream is scoped)  ->
- *    |  node-report  ->
+ *    |  report  ->
  *    |  name-request  ->  <-- name-reply      <-- flow-request  flow-page  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
@@ -184,11 +183,6 @@ const pong = v.object({ type: v.literal("pong"), pingSentAtMs: milliseconds });
 const ack = v.object({
   type: v.literal("ack"),
   sequence: uint(),
-  /**
-   * Whether policy is enforced for the node's pods, as of `sequence` or later. The agent repeats its last ack when this
-   * report changes.
-   */
-  protection: v.exactOptional(protection),
   /** True if the node has deleted the flows of every released address that it received before reaching `sequence`. */
   isClean: v.exactOptional(v.boolean()),
 });
@@ -246,7 +240,7 @@ export type Goodbye = Infer<typeof goodbye>;
 
 /** The messages of each side, by their number on the wire. Never reuse a number for another message. */
 export const MESSAGES = {
-  client: { 1: hello, 2: pong, 3: ack, 4: nodeReport, 6: scopeUpdate, 7: nameRequest, 8: flowPage },
+  client: { 1: hello, 2: pong, 3: ack, 4: report, 6: scopeUpdate, 7: nameRequest, 8: flowPage },
   server: {
     16: welcome,
     17: snapshotChunk,

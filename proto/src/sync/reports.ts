@@ -1,45 +1,49 @@
 import * as v from "valibot";
-import type { Infer } from "../admin/schemas.ts";
+import { doc, type Infer } from "../schema.ts";
 import { bgp } from "./bgp-report.ts";
-import { reportedProblem } from "./protection-report.ts";
+import { nodeProblem, protection } from "./problem.ts";
 import { list, text, uint } from "./schema.ts";
 
 /**
- * Size limits of a node report. Lengths are in UTF-16 code units. The rejected policies always fit in a client frame,
- * and the sender must limit the notices to the bytes that remain.
+ * Size limits of a node report. Lengths are in UTF-8 bytes. The problems and the rejected policies always fit in a client
+ * frame, and the sender must limit the notices to the bytes that remain.
  */
 export const NODE_REPORT_LIMITS = { rejected: 10, policy: 400, reason: 500, notices: 20 } as const;
 
 const count = uint(1_000_000);
-const rejection = v.object({ policy: text(0, NODE_REPORT_LIMITS.policy), reason: text(0, NODE_REPORT_LIMITS.reason) });
-
-export const nodeReport = v.object({
-  type: v.literal("node-report"),
-  /** Whether the agent records flows. */
-  flowLogs: v.boolean(),
-  /** Number of running pods on which policy is not enforced, including those that the ack's report omits. */
-  unprotectedPods: count,
-  /** Policies that failed closed on the node. `policy` has the form `Kind namespace/name` or `Kind name`. */
-  rejected: list(rejection, NODE_REPORT_LIMITS.rejected),
-  /** Number of policies that did not fit in `rejected`. */
-  omitted: count,
-  /** Pods that need attention although the agent is ready. Absent if there are none. */
-  notices: v.exactOptional(
-    v.object({
-      /**
-       * BlockedPod, StateNotSaved, AddressRefused, ConnectionsKept and DomainNamesIgnored notices, then at most one
-       * DegradedIdentity notice for the whole node.
-       */
-      listed: list(reportedProblem, NODE_REPORT_LIMITS.notices),
-      /** Number of BlockedPod notices that did not fit in `listed`. */
-      omitted: count,
-    }),
-  ),
-  /** Only `bulrush-bgp` sends this field, and it leaves the others empty. */
-  bgp: v.exactOptional(bgp),
+const rejection = v.object({
+  policy: doc(text(0, NODE_REPORT_LIMITS.policy), "Has the form `Kind namespace/name` or `Kind name`."),
+  reason: text(0, NODE_REPORT_LIMITS.reason),
 });
+
+const notices = v.object({
+  listed: doc(
+    list(nodeProblem, NODE_REPORT_LIMITS.notices),
+    "BlockedPod, StateNotSaved, AddressRefused, ConnectionsKept and DomainNamesIgnored notices, then at most one DegradedIdentity notice for the node.",
+  ),
+  omitted: doc(count, "BlockedPod notices that did not fit in listed."),
+});
+
+const nodeReport = v.object({
+  flowLogs: doc(v.boolean(), "Whether the agent records flows."),
+  protection,
+  unprotectedPods: doc(count, "Running pods on which policy is not enforced, including those that protection omits."),
+  rejected: doc(list(rejection, NODE_REPORT_LIMITS.rejected), "Policies that failed closed."),
+  omitted: doc(count, "Policies that did not fit in rejected."),
+  notices: v.exactOptional(doc(notices, "What needs attention although the agent is ready. Absent if nothing does.")),
+});
+/** An agent's status beyond its acks. */
+export type NodeReport = Infer<typeof nodeReport>;
+
+/** The fields of a report. The admin API shows them unchanged, so a new field is declared only here. */
+export const reportSections = {
+  nodeReport: v.exactOptional(doc(nodeReport, "Only agents report it.")),
+  bgp: v.exactOptional(doc(bgp, "Only bulrush-bgp reports it.")),
+};
+
+export const report = v.object({ type: v.literal("report"), ...reportSections });
 /**
- * An agent's status beyond its acks. The agent sends it on each connection, and again when it changes. A change precedes
+ * A client's status beyond its acks. The client sends it on each connection, and again when it changes. A change precedes
  * the next ack, so the report is at least as recent as the acknowledged sequence number.
  */
-export type NodeReport = Infer<typeof nodeReport>;
+export type Report = Omit<Infer<typeof report>, "type">;

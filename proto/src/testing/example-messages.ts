@@ -19,14 +19,17 @@ export const EXAMPLE_MESSAGES: { readonly [M in SyncMessage as M["type"]]: M } =
     addressesSinceMs: TIMESTAMP_MS,
   },
   pong: { type: "pong", pingSentAtMs: TIMESTAMP_MS },
-  ack: { type: "ack", sequence: 301, isClean: true, protection: { workloads: 2, problems: [problem], omitted: 0 } },
-  "node-report": {
-    type: "node-report",
-    flowLogs: true,
-    unprotectedPods: 2,
-    rejected: [{ policy: "p", reason: "r" }],
-    omitted: 0,
-    notices: { listed: [problem], omitted: 3 },
+  ack: { type: "ack", sequence: 301, isClean: true },
+  report: {
+    type: "report",
+    nodeReport: {
+      flowLogs: true,
+      protection: { workloads: 2, problems: [problem], omitted: 0 },
+      unprotectedPods: 2,
+      rejected: [{ policy: "p", reason: "r" }],
+      omitted: 0,
+      notices: { listed: [problem], omitted: 3 },
+    },
     bgp: {
       sessions: [{ address: "a", source: "m", state: "s", error: "" }],
       problems: ["p"],

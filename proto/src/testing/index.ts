@@ -1,1 +1,2 @@
 export { testFlow, testPeer, testRecord } from "./flows.ts";
+export { testReport } from "./reports.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, test } from "node:test";
-import { SHADOW_AGENT_INFO } from "@bulrush/proto";
+import { bgpReport, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { Page } from "puppeteer-core";
 import { launchPage, rowsOf, skipWithoutBrowser, waitForText, watchFaults } from "./browser.ts";
 import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
@@ -152,7 +152,7 @@ test("the node page shows the BGP sessions and problems that another Typha recei
     { address: "fd00::2", source: "mesh", state: "Established", error: "" },
     { address: "192.0.2.1", source: "BGPPeer rack-1", state: "Active", error: HOSTILE },
   ];
-  client.reportBgp({ sessions, problems: ["BGPPeer rack-2: Secret bgp does not exist"] });
+  client.report({ bgp: bgpReport({ sessions, problems: ["BGPPeer rack-2: Secret bgp does not exist"] }) });
   await openPage("#/node?name=elm");
   await waitForText(page, /Secret bgp does not exist[\s\S]*BGP sessions \(1 of 2 established\)/);
   assert.deepEqual(await rowsOf(page, "BGP sessions"), sessions.toReversed().map(Object.values));

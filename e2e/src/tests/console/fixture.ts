@@ -8,6 +8,7 @@ import type { SyncClient } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { startTestTypha, type TestTypha } from "@bulrush/typha/testing";
+import { testReport } from "@bulrush/proto/testing";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { verifyingPlan } from "../../load/load-plan.ts";
 import { LoadWorker } from "../../load/load-worker.ts";
@@ -95,8 +96,7 @@ export async function startConsoleFixture({
       }),
     }),
   );
-  for (const client of clients)
-    client.reportNode({ type: "node-report", flowLogs: true, unprotectedPods: 0, rejected: [], omitted: 0 });
+  for (const client of clients) client.report(testReport({ flowLogs: true }));
   const load = new LoadWorker(
     {
       ...verifyingPlan({ servers, tls: {}, verifying: 0 }),

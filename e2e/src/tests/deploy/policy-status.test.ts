@@ -11,6 +11,7 @@ import { formatDeadline } from "@bulrush/model";
 import { type SyncClient, tlsOptions } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
 import { freePorts, IS_LONG, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
+import { testReport } from "@bulrush/proto/testing";
 import { execa } from "execa";
 import { parse, stringify } from "yaml";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
@@ -220,16 +221,15 @@ describe("policy status", { skip: skipWithoutKube() }, () => {
   });
 
   test("reports the problems that arise without a change to the policy", async () => {
-    const report = { type: "node-report", flowLogs: false, unprotectedPods: 0, omitted: 0 } as const;
     const rejected = [{ policy: "KubernetesNetworkPolicy shop/web", reason: "Too many rules" }];
     const tier = await kube.admin.create(policy(CALICO, "Tier", "team", {}));
     const tiered = await kube.admin.create(calico("team.web", { tier: "team" }));
     await expectDescribed(tiered, "Enforced on 3 of 3 nodes");
     await kube.admin.delete(tier);
-    agentOn("fir").client.reportNode({ ...report, rejected });
+    agentOn("fir").client.report(testReport({ rejected }));
     await expectDescribed(tiered, "Rejected: Tier team does not exist (generation 1)");
     await expectDescribed(native("web"), "Failed closed on fir: Too many rules (generation 1)");
-    agentOn("fir").client.reportNode({ ...report, rejected: [] });
+    agentOn("fir").client.report(testReport());
     await expectDescribed(native("web"), "Enforced on 3 of 3 nodes (generation 1)");
   });
 

@@ -1,13 +1,15 @@
 import type { Rejection } from "@bulrush/calc";
-import type { PodNotice, ProtectionProblem } from "@bulrush/dataplane";
+import { countUnprotected, type PodNotice, type Protection } from "@bulrush/dataplane";
 import { objectName } from "@bulrush/model";
 import {
   CLIENT_MESSAGE_LIMITS,
   degradedIdentitySummary,
   NODE_REPORT_LIMITS,
   type NodeReport,
-  type ReportedProblem,
+  type NodeProblem,
+  protectionReport,
   truncateProblem,
+  truncateText,
 } from "@bulrush/proto";
 
 /** Most nodes have the same notices of these kinds, so each lists only a few. */
@@ -19,7 +21,7 @@ const MAX_PER_KIND = 3;
  */
 export function nodeReport(
   flowLogs: boolean,
-  problems: readonly ProtectionProblem[],
+  protection: Protection,
   rejections: readonly Rejection[],
   notices: readonly PodNotice[],
   stateError = "",
@@ -29,18 +31,17 @@ export function nodeReport(
   const rejected = [...new Set([...onePerNamespace, ...rejections.slice(0, limits.rejected)])]
     .slice(0, limits.rejected)
     .map((rejection) => ({
-      policy: objectName(rejection).slice(0, limits.policy).toWellFormed(),
-      reason: rejection.reason.slice(0, limits.reason).toWellFormed(),
+      policy: truncateText(objectName(rejection), limits.policy),
+      reason: truncateText(rejection.reason, limits.reason),
     }));
-  const unprotectedPods = new Set(problems.flatMap(({ kind, subject }) => (kind === "UnprotectedPod" ? subject : [])))
-    .size;
+  const unprotectedPods = countUnprotected(protection);
   const omitted = rejections.length - rejected.length;
-  const report = { type: "node-report", flowLogs, unprotectedPods, rejected, omitted } as const;
+  const report = { flowLogs, protection: protectionReport(protection), unprotectedPods, rejected, omitted };
   const all = stateError === "" ? notices : [...notices, stateNotSaved(stateError)];
   return all.length === 0 ? report : { ...report, notices: noticesWithin(report, all) };
 }
 
-function stateNotSaved(reason: string): ReportedProblem {
+function stateNotSaved(reason: string): NodeProblem {
   return {
     kind: "StateNotSaved",
     subject: "StateDir",
@@ -50,7 +51,7 @@ function stateNotSaved(reason: string): ReportedProblem {
 }
 
 /** Selects the notices that fit in one frame with the rest of the report, BlockedPod first. */
-function noticesWithin(report: NodeReport, notices: readonly ReportedProblem[]): NonNullable<NodeReport["notices"]> {
+function noticesWithin(report: NodeReport, notices: readonly NodeProblem[]): NonNullable<NodeReport["notices"]> {
   const blocked = notices.filter(({ kind }) => kind === "BlockedPod");
   const others = ["StateNotSaved", "AddressRefused", "ConnectionsKept", "DomainNamesIgnored"].flatMap((listedKind) =>
     notices.filter(({ kind }) => kind === listedKind).slice(0, MAX_PER_KIND),

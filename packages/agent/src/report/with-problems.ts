@@ -1,9 +1,9 @@
 import type { DataplaneState } from "@bulrush/calc";
 import { type Flow, type FlowVerdict, podsOfFlow } from "@bulrush/verdict";
-import type { ReportedProblem } from "@bulrush/proto";
+import type { NodeProblem } from "@bulrush/proto";
 
 /** A flow's policy verdict, with any enforcement problems that can make real traffic behave differently. */
-export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ReportedProblem[] };
+export type AgentVerdict = FlowVerdict & { readonly problems?: readonly NodeProblem[] };
 
 const BETWEEN_NODES: ReadonlySet<string> = new Set(["TunnelUnavailable", "StaleNodeAddress"]);
 
@@ -15,7 +15,7 @@ export function withProblems(
   verdict: FlowVerdict,
   state: DataplaneState,
   flow: Flow,
-  all: readonly ReportedProblem[],
+  all: readonly NodeProblem[],
 ): AgentVerdict {
   const pods = podsOfFlow(state, flow);
   const problems = all.filter(({ kind, subject }) => {

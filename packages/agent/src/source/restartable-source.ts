@@ -41,7 +41,6 @@ export function restartableSource(
       staticNamespaces = namespaces;
       source.setStaticNamespaces?.(namespaces);
     },
-    reportProtection: (report) => source.reportProtection?.(report),
     reportNode: (report) => source.reportNode?.(report),
     report: () => source.report(),
     async restart(whileStopped) {

@@ -1,5 +1,5 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
-import type { AddressChange, ProtectionReport, NodeReport } from "@bulrush/proto";
+import type { AddressChange, NodeReport } from "@bulrush/proto";
 import type { ServerAddress, SyncClient, SyncClientOptions } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
@@ -51,11 +51,7 @@ export interface Source {
   ack(sequence: number, isClean?: boolean): void;
   /** Asks Typha for the policy of static pods in these namespaces. May be called before `start`. Absent without Typha. */
   setStaticNamespaces?(namespaces: readonly string[]): void;
-  /**
-   * Reports to Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly.
-   */
-  reportProtection?(report: ProtectionReport): void;
-  /** Reports the node's rejected policies and flow log setting to Typha. Absent without Typha. */
+  /** Reports the node's problems, rejected policies and flow log setting to Typha. Absent without Typha. */
   reportNode?(report: NodeReport): void;
   /** Names the addresses of flows. Absent without Typha. */
   readonly lookUpNames?: SyncClient["lookUpNames"];

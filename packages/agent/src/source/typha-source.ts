@@ -100,8 +100,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
           logger.warn("Too many namespaces have static pods; some pods need a mirror pod to get policy", { omitted });
         client.setScope({ allPeers, namespaces: namespaces.slice(0, MAX_SCOPE_NAMESPACES) });
       },
-      reportProtection: (report) => client.reportProtection(report),
-      reportNode: (report) => client.reportNode(report),
+      reportNode: (nodeReport) => client.report({ nodeReport }),
       lookUpNames: (lookups) => client.lookUpNames(lookups),
       report: () => describe(client.state()),
     };

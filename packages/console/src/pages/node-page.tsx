@@ -1,4 +1,11 @@
-import { assessFleet, bgpReports, type FleetState, isAgent, isEnforcingAgent } from "@bulrush/proto/admin";
+import {
+  assessFleet,
+  bgpReports,
+  type FleetState,
+  isAgent,
+  isEnforcingAgent,
+  omittedProblems,
+} from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { GraphBar } from "../components/graph-bar.tsx";
 import { Pending } from "../components/pending.tsx";
@@ -61,7 +68,8 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
             },
             {
               name: "Unprotected pods",
-              value: agent.protection ? formatCount(pods.unprotected) : "Not reported",
+              value:
+                agent.nodeReport && agent.appliedSequence !== null ? formatCount(pods.unprotected) : "Not reported",
               tone: pods.unprotected > 0 ? "bad" : "good",
             },
           ]}
@@ -69,7 +77,7 @@ function Agent({ node, state }: { readonly node: string; readonly state: FleetSt
       )}
       <Problems
         problems={problems.filter(({ message }) => !general.has(message))}
-        omittedProblems={(agent?.protection?.omitted ?? 0) + (agent?.nodeReport?.omitted ?? 0)}
+        omittedProblems={agent === undefined ? 0 : omittedProblems(agent)}
       />
     </>
   );

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { testReport } from "@bulrush/proto/testing";
 import { policyManifest, runTypha } from "../testing/running-typha.ts";
 import { type CliResult, runCli } from "../testing/run-cli.ts";
 
@@ -124,7 +125,7 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   const typha = await runTypha(t, CLUSTER, { TYPHA_AGENTNODESELECTOR: "pool == 'main'" });
   const agent = typha.connectAgent("node-a");
   const problem = { kind: "UnprotectedPod", subject: "shop/db", message: "Pod shop/db is open\x1b", remedy: "Fix it" };
-  agent.reportProtection({ workloads: 3, problems: [problem], omitted: 2 });
+  agent.report(testReport({ protection: { workloads: 3, problems: [problem], omitted: 2 } }));
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin];
   const { code, err } = await runUntil(
     [...argv, "--timeout", "0"],
@@ -132,7 +133,7 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   );
   assert.equal(code, 1);
   assert.match(err, /UnprotectedPod: Node node-a: Pod shop\/db is open\\u001b\n {2}Remedy: Fix it\n.*2 more/s);
-  agent.reportProtection({ workloads: 3, problems: [], omitted: 0 });
+  agent.report(testReport({ protection: { workloads: 3, problems: [], omitted: 0 } }));
   assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
 });
 
@@ -141,7 +142,7 @@ test("wait fails if a node has failed one of its policies closed, and ignores ot
   const agent = typha.connectAgent("node-a");
   const report = (policy: string, omitted = 0): void => {
     const rejected = [{ policy, reason: "Too many rules" }];
-    agent.reportNode({ type: "node-report", flowLogs: false, unprotectedPods: 0, rejected, omitted });
+    agent.report(testReport({ rejected, omitted }));
   };
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin];
   report("NetworkPolicy guest/first");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BGP_INFO } from "@bulrush/proto";
+import { BGP_INFO, bgpReport } from "@bulrush/proto";
 import type { FleetView } from "@bulrush/proto/admin";
 import { addressServers } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
@@ -82,12 +82,14 @@ test("in BGP mode, status needs each node's report, and shows its sessions and p
   await expect(/is unhealthy.*error: BGPMissing: .*node-a/s);
   const up = { address: "10.0.0.2", source: "mesh", state: "Established", error: "" };
   const down = { address: "10.0.0.1", source: "BGPPeer tor", state: "Active", error: "Bad peer AS" };
-  bgp.reportBgp({ sessions: [...Array.from({ length: 999 }, () => up), down], problems: [] });
+  bgp.report({ bgp: bgpReport({ sessions: [...Array.from({ length: 999 }, () => up), down], problems: [] }) });
   await expect(/is healthy.*999 of 1000 sessions.*warning: BGPSessionDown: .*10.0.0.1 \(BGPPeer tor: Bad peer AS\)/s);
   const long = "\u20ac".repeat(5000);
-  bgp.reportBgp({
-    sessions: Array.from({ length: 99 }, () => ({ address: long, source: long, state: long, error: long })),
-    problems: Array.from({ length: 99 }, (_, i) => `Secret ${i} ${long}`),
+  bgp.report({
+    bgp: bgpReport({
+      sessions: Array.from({ length: 99 }, () => ({ address: long, source: long, state: long, error: long })),
+      problems: Array.from({ length: 99 }, (_, i) => `Secret ${i} ${long}`),
+    }),
   });
   await expect(/is unhealthy.*error: BGPProblem: On node node-a: Secret 0 .*error: BGPSessionDown/s);
   await bgp.stop();

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { ReportedProblem } from "@bulrush/proto";
+import type { NodeProblem } from "@bulrush/proto";
 import type { FleetView } from "@bulrush/proto/admin";
 import { waitFor } from "@bulrush/testkit";
+import { testReport } from "@bulrush/proto/testing";
 import { runCli } from "../testing/run-cli.ts";
 import { runTypha } from "../testing/running-typha.ts";
 
@@ -24,7 +25,7 @@ const pod = (name: string, nodeName: string, podIP?: string): object => ({
 });
 
 /** Starts a Typha with three pods, and an agent on node-a that has reported `listed`. */
-async function cluster(t: TestContext, listed: readonly ReportedProblem[], omitted = 0) {
+async function cluster(t: TestContext, listed: readonly NodeProblem[], omitted = 0) {
   const items = [
     { apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } },
     pod("web", "node-a", "10.0.0.1"),
@@ -32,8 +33,7 @@ async function cluster(t: TestContext, listed: readonly ReportedProblem[], omitt
     pod("far", "node-b", "10.0.1.1"),
   ];
   const typha = await runTypha(t, { "all.json": JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
-  const report = { type: "node-report", flowLogs: false, unprotectedPods: 0, rejected: [], omitted: 0 } as const;
-  typha.connectAgent("node-a").reportNode({ ...report, notices: { listed, omitted } });
+  typha.connectAgent("node-a").report(testReport({ notices: { listed, omitted } }));
   const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: typha.directory };
   const ctl = (command: string, stdin = "", admin = typha.admin) =>
     runCli([...command.split(" "), "--admin", admin], stdin, env);

@@ -1,6 +1,6 @@
 import { messageOf, pluralize, printable } from "@bulrush/base";
 import { type Flow, type FlowText, podsOfFlow } from "@bulrush/verdict";
-import { problemText, type ReportedProblem } from "@bulrush/proto";
+import { problemText, type NodeProblem } from "@bulrush/proto";
 import type { ClientView, FleetClientsView } from "@bulrush/proto/admin";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -32,7 +32,7 @@ export async function readBlockedPods(
   const nodeOf = new Map(
     updates.flatMap(({ key }) => (key.type === "WorkloadEndpoint" ? [[key.workload, key.hostname]] : [])),
   );
-  const noticesOf = (pod: string): ReportedProblem[] =>
+  const noticesOf = (pod: string): NodeProblem[] =>
     reports
       // An invalid Pod has no endpoint, so its node is unknown.
       .filter(({ hostname }) => hostname === (nodeOf.get(pod) ?? hostname))

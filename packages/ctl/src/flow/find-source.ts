@@ -2,7 +2,7 @@ import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/verdict";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import { isPolicyKind, KIND_BY_KEY, lookupKind } from "@bulrush/model";
-import type { ReportedProblem } from "@bulrush/proto";
+import type { NodeProblem } from "@bulrush/proto";
 import type { CommandIo } from "../cli/io.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
@@ -24,7 +24,7 @@ export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" |
    * Problems on the node, such as an unprotected or blocked pod, that can affect the flow. Set only with --agent or
    * --live.
    */
-  readonly problems?: readonly ReportedProblem[];
+  readonly problems?: readonly NodeProblem[];
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];

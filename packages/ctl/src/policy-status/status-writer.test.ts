@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PolicyVersion, Rollout } from "@bulrush/proto/admin";
+import { testReport } from "@bulrush/proto/testing";
 import { type PolicyObject, StatusWriter, TICK_MS } from "./status-writer.ts";
 
 type Agent = Rollout["agents"][number];
@@ -172,7 +173,7 @@ test("a truncated report makes the status unknown in the namespaces that it may 
   const cluster = await enforced(12);
   const report = (policies: string[]): Partial<Agent> => {
     const rejected = policies.map((id) => ({ policy: `NetworkPolicy ${id}`, reason: "too large" }));
-    return { nodeReport: { flowLogs: false, unprotectedPods: 0, rejected, omitted: 1 } };
+    return testReport({ rejected, omitted: 1 });
   };
   cluster.agents.set("n1", report(Array.from({ length: 10 }, (_, i) => `ns0/other${i}`)));
   await cluster.run(20_000);
@@ -190,7 +191,7 @@ test("a node's reason does not reveal another namespace or its objects", async (
   const rejected = [
     { policy: "NetworkPolicy a/b", reason: "namespace a omits namespace ab, and ab/pay, hr/a and a/db" },
   ];
-  cluster.agents.set("n0", { nodeReport: { flowLogs: false, unprotectedPods: 0, rejected, omitted: 0 } });
+  cluster.agents.set("n0", testReport({ rejected }));
   cluster.apply("a/b");
   assert.deepEqual(await cluster.run(2000), [
     "Failed closed on n0: namespace a omits namespace (hidden), and (hidden), (hidden) and a/db (generation 1)",

@@ -1,3 +1,5 @@
+import type { NodeProblem } from "@bulrush/proto";
+
 /** Every kind of {@link ProtectionProblem}. These are also the `kind` label values of the agent's metric. */
 export const PROTECTION_PROBLEM_KINDS = [
   "UnprotectedPod",
@@ -12,16 +14,8 @@ export const PROTECTION_PROBLEM_KINDS = [
   "InvalidManifest",
 ] as const;
 
-/** A condition on this node that leaves pod or host traffic unprotected or cut off. `kind` and `subject` identify it. */
-export interface ProtectionProblem {
-  readonly kind: (typeof PROTECTION_PROBLEM_KINDS)[number];
-  /** The affected object: a pod, as `namespace/name`, an address, or the name of a host, HostEndpoint, file, device or firewall chain. */
-  readonly subject: string;
-  /** Description of the problem: a sentence that names the subject, without a final period. */
-  readonly message: string;
-  /** Recommended operator action: an imperative sentence, without a final period. */
-  readonly remedy: string;
-}
+/** A condition on this node that leaves pod or host traffic unprotected or cut off. */
+export type ProtectionProblem = NodeProblem<(typeof PROTECTION_PROBLEM_KINDS)[number]>;
 
 /** Every kind of {@link PodNotice}. These are also the `kind` label values of the agent's metric. */
 export const POD_NOTICE_KINDS = [
@@ -42,9 +36,7 @@ export const POD_NOTICE_KINDS = [
  * - `ConnectionsKept`: a recent recheck kept connections with an uncertain verdict. `subject` is the node.
  * - `DomainNamesIgnored`: domain name rules open nothing for a pod that uses an untrusted resolver, or a host endpoint.
  */
-export interface PodNotice extends Omit<ProtectionProblem, "kind"> {
-  readonly kind: (typeof POD_NOTICE_KINDS)[number];
-}
+export type PodNotice = NodeProblem<(typeof POD_NOTICE_KINDS)[number]>;
 
 /** The local pod count and the reasons why policy is not enforced on this node. Any reason makes the agent unready. */
 export interface Protection {
@@ -56,8 +48,12 @@ export interface Protection {
 /** The policy enforcement status to report for local pods before the dataplane has first programmed the kernel. */
 export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
 
+/** Returns the number of running local pods on which policy is not enforced. */
+export function countUnprotected({ problems }: Protection): number {
+  return new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject)).size;
+}
+
 /** Returns a phrase such as "14 of 14 local pods protected". */
-export function protectionSummary({ workloads, problems }: Protection): string {
-  const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
-  return `${workloads - unprotected.size} of ${workloads} local pods protected`;
+export function protectionSummary(protection: Protection): string {
+  return `${protection.workloads - countUnprotected(protection)} of ${protection.workloads} local pods protected`;
 }

@@ -32,10 +32,11 @@ export async function openApiDocument(): Promise<object> {
 }
 
 function withJsonSchemas(schema: FastifySchema): FastifySchema {
-  const convert = (part: unknown): object => toJsonSchema(part as GenericSchema, { typeMode: "input" });
-  const responses = Object.entries(schema.response ?? {}).map(([status, body]) => [status, convert(body)]);
+  const convert = (part: unknown, typeMode: "input" | "output"): object =>
+    toJsonSchema(part as GenericSchema, { typeMode });
+  const responses = Object.entries(schema.response ?? {}).map(([status, body]) => [status, convert(body, "output")]);
   const converted: FastifySchema = { ...schema, response: Object.fromEntries(responses) };
   for (const part of ["params", "querystring", "body"] as const)
-    if (schema[part] !== undefined) converted[part] = convert(schema[part]);
+    if (schema[part] !== undefined) converted[part] = convert(schema[part], "input");
   return converted;
 }

@@ -122,7 +122,7 @@ function clientView(
   duplicate: boolean,
   nowMs: number,
 ): ClientView | undefined {
-  const { hello, stream, nodeReport } = session;
+  const { hello, stream } = session;
   if (hello === undefined || stream === undefined) return undefined;
   const progress = stream.progress();
   const unappliedSinceMs = progress.appliedSequence === undefined ? session.connectedAtMs : progress.unappliedSinceMs;
@@ -139,18 +139,7 @@ function clientView(
     serverSequence: cache.head.sequence,
     sentSequence: progress.sentSequence,
     appliedSequence: progress.appliedSequence ?? null,
-    ...(progress.protection && { protection: progress.protection }),
-    ...(nodeReport?.bgp && { bgp: nodeReport.bgp }),
-    ...(nodeReport &&
-      !nodeReport.bgp && {
-        nodeReport: {
-          flowLogs: nodeReport.flowLogs,
-          unprotectedPods: nodeReport.unprotectedPods,
-          rejected: nodeReport.rejected,
-          omitted: nodeReport.omitted,
-          ...(nodeReport.notices && { notices: nodeReport.notices }),
-        },
-      }),
+    ...session.report,
     unappliedMs: Math.max(0, Math.round(nowMs - (unappliedSinceMs ?? nowMs))),
     lagMs: Math.round(progress.lagMs),
     bytesSent: progress.bytesSent,

@@ -10,7 +10,7 @@ import {
   MIN_PROTOCOL_VERSION,
   type NameReply,
   type NameRequest,
-  type NodeReport,
+  type Report,
   PROTOCOL_VERSION,
   ProtoError,
   type RejectCode,
@@ -123,7 +123,7 @@ export class ClientSession {
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
-  #nodeReport: NodeReport | undefined;
+  #report: Report = {};
 
   constructor(context: SessionContext, transport: Transport, id: string, handshakeDeadlineMs: number) {
     this.#context = context;
@@ -142,8 +142,8 @@ export class ClientSession {
     return this.#hello;
   }
 
-  get nodeReport(): NodeReport | undefined {
-    return this.#nodeReport;
+  get report(): Report {
+    return this.#report;
   }
 
   get stream(): ClientStream | undefined {
@@ -366,8 +366,9 @@ export class ClientSession {
       this.reject("bad-message", `Received ${message.type} before the welcome`);
     } else if (message.type === "pong") {
       this.#stream?.onPong();
-    } else if (message.type === "node-report") {
-      this.#nodeReport = message;
+    } else if (message.type === "report") {
+      const { type: _, ...report } = message;
+      this.#report = report;
     } else if (message.type === "name-request") {
       this.#context.onNameRequest(this, message);
     } else if (message.type === "hello") {

@@ -1,12 +1,5 @@
 import { type Clock, pushAll } from "@bulrush/base";
-import {
-  type Ack,
-  frameMessage,
-  type GoodbyeCode,
-  type ProtectionReport,
-  type ScopeRequest,
-  type SyncerType,
-} from "@bulrush/proto";
+import { type Ack, frameMessage, type GoodbyeCode, type ScopeRequest, type SyncerType } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { LagMonitor } from "./lag-monitor.ts";
 import type { Opening } from "./opening.ts";
@@ -51,7 +44,6 @@ export interface StreamProgress {
   readonly appliedSequence: number | undefined;
   /** Unix time of the oldest change after `appliedSequence`, if there is one. */
   readonly unappliedSinceMs: number | undefined;
-  readonly protection: ProtectionReport | undefined;
   /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
@@ -232,7 +224,6 @@ export class ClientStream {
       appliedSequence:
         this.#lastAck && (this.#cursor?.appliedSequence(this.#lastAck.sequence) ?? this.#lastAck.sequence),
       unappliedSinceMs: this.#lastAck && this.#cursor?.unappliedSinceMs(this.#lastAck.sequence),
-      protection: this.#lastAck?.protection,
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
       inSnapshot: state.type === "opening" || state.type === "snapshot",
