@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, it } from "node:test";
 import type { PolicyID, PortRange } from "@bulrush/proto";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, skipWithoutDscp } from "@bulrush/testkit";
 import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, ipSet, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
@@ -17,7 +17,7 @@ const times = <T>(length: number, item: (i: number) => T): T[] => Array.from({ l
 const port = (first: number, last = first): PortRange => ({ first, last });
 const PORTS = times(500, (i) => port(1001 + 2 * i));
 
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   let lab: KernelLab;
   let running: KernelDataplane;
   const pod = (name: "a" | "b", ...policies: PolicyID[]) =>
@@ -120,9 +120,7 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(await reachable(), [true, true]);
   });
 
-  it("keeps enforcing policy when pods with a DSCP claim unusual addresses", async () => {
-    await running.stop();
-    running = startKernelDataplane(SETTINGS);
+  it("keeps enforcing policy when pods with a DSCP claim unusual addresses", { skip: skipWithoutDscp() }, async () => {
     const v4 = ["0.0.0.0", "0.0.0.1", "127.0.0.1", "224.0.0.1", "255.255.255.254", "255.255.255.255", "0.0.0.0"];
     const v6 = ["::", "::1", "::ffff:0.0.0.1", "::ffff:0:1", "fe80::1", "ff02::1", `${"ffff:".repeat(7)}ffff`];
     const many = times(5000, (i) => `10.70.${i >> 7}.${(i & 127) * 2}`);
@@ -133,7 +131,7 @@ kernelTests(import.meta.filename, () => {
         qos_policies: [{ destination: "", dscp }],
       }),
     );
-    await running.send(policy(OTHER, ALLOW), pod("b", OTHER), ...ghosts, IN_SYNC);
+    await running.send(policy(OTHER, ALLOW), pod("b", OTHER), ...ghosts);
     assert.equal(await reaches("b"), true);
     for (const family of ["ip", "ip6"] as const) {
       const chains = [...(running.kernel.nft.readTable(family, "calico")?.chains.keys() ?? [])].join();
@@ -151,4 +149,6 @@ kernelTests(import.meta.filename, () => {
     const outcomes = ["127.0.0.1", "127.9.9.9", "169.254.0.9"].map((address) => lab.connect("a", address, 9097));
     assert.deepEqual(await Promise.all(outcomes), ["timeout", "timeout", "connected"]);
   });
-});
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });
