@@ -11,7 +11,8 @@ import { createLargest } from "./fit.ts";
 import { Fixture, type Measurement } from "./fixture.ts";
 import { generateTemplates } from "./generator.ts";
 
-const MAX_DELAY_MS = 2000;
+/** A very large set is written in one transaction, which takes seconds. Writing it in steps could widen a policy. */
+const MAX_DELAY_MS = 5000;
 const MAX_GROWTH_MB = 200;
 /** The machine counts as quiet if other programs keep fewer CPUs than this busy between the clusters. */
 const MAX_BUSY_CPUS = 0.5;
@@ -22,7 +23,7 @@ const MAX_BUSY_CPUS = 0.5;
  * others get them all at once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
- * enforced. On a quiet machine, also fails if a delay exceeds 2 s or a process grows by more than 200 MB.
+ * enforced. On a quiet machine, also fails if a delay exceeds 5 s or a process grows by more than 200 MB.
  */
 export const hostileTenant: Scenario = {
   name: "hostile-tenant",
