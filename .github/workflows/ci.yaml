@@ -4,15 +4,20 @@ on:
   push:
     branches: [main]
   workflow_call:
+    inputs:
+      part:
+        description: Run this part of `npm run test:full` instead of .ci/run.
+        type: string
+        default: ""
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.ref }}-${{ inputs.part }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ inputs.part && 360 || 120 }}
     # The real cluster needs root on Debian 12, the host's cgroups and its kernel modules. See e2e/README.md.
     container:
       image: node:24-bookworm
@@ -40,6 +45,12 @@ jobs:
           apt-get install -qqy kmod
           modprobe --all br_netfilter nf_conntrack nf_tables overlay vxlan
       - run: .ci/run
+        if: ${{ !inputs.part }}
+      - run: npm run test:full -- "$PART"
+        if: inputs.part
+        env:
+          PART: ${{ inputs.part }}
+          BULRUSH_SEED: ${{ github.run_number }}
       - name: Upgrade from the previous release and roll back
-        if: github.ref_type == 'tag'
+        if: github.ref_type == 'tag' && !inputs.part
         run: npm run e2e -- release --quick

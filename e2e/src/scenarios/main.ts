@@ -2,11 +2,7 @@ import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
-import { LimitError, type Scenario, type ScenarioFigures, skipReason } from "./scenario.ts";
-import { SUITES } from "./scenario.ts";
-
-/** Exit code of a skipped test, as in Automake and Meson. */
-const EXIT_SKIPPED = 77;
+import { EXIT_SKIPPED, LimitError, type Scenario, type ScenarioFigures, skipReason, SUITES } from "./scenario.ts";
 
 const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--suite X] [--only X] [--seed N]
        npm run e2e -- --list
@@ -18,8 +14,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30,
                domain-names on the real cluster: 1000)
-  --network X  Run real-cluster, no-harm, hostile-node, mistakes, adopt, conformance, release or domain-names on one
-               pod network: ${NETWORKS.join(", ")}
+  --network X  Run a scenario of the real cluster on one pod network: ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 

@@ -43,14 +43,19 @@ async function checkPolicies(cluster: Cluster, mode: ProxyMode): Promise<number>
   return paths;
 }
 
-async function shortInstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
-  await addNodes(cluster, network, 2);
-  await install(cluster, network);
+/** The short form, after the install. Needs at least two nodes, and no pods or policies in the default namespace. */
+export async function enforceAndUninstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
   await expectAuthentication(cluster);
   await deployWorkloads(cluster);
   const paths = await checkPolicies(cluster, "iptables");
   await uninstall(cluster, network);
   return { paths };
+}
+
+async function shortInstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
+  await addNodes(cluster, network, 2);
+  await install(cluster, network);
+  return enforceAndUninstall(cluster, network);
 }
 
 async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record<string, number>> {

@@ -34,6 +34,7 @@ import { revocation } from "./revocation/scenario.ts";
 import { rollingRestart } from "./rolling-restart.ts";
 import { semanticsKernel } from "./semantics-kernel.ts";
 import type { Scenario } from "./scenario.ts";
+import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
 import { staleTypha } from "./stale-typha.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
@@ -78,6 +79,7 @@ export const SCENARIOS: readonly Scenario[] = [
   mistakes,
   adopt,
   bgp,
+  sharedClusters,
   fleet,
   guides,
   release,

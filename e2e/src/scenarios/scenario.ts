@@ -2,6 +2,9 @@ import { skipWithoutNamespaces } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import type { Network } from "../harness/real-cluster/install.ts";
 
+/** Exit code of a skipped scenario, as in Automake and Meson. */
+export const EXIT_SKIPPED = 77;
+
 /** Options for one scenario run, from the command line. */
 export interface ScenarioOptions {
   /** Seed for the scenario's random choices. */

@@ -93,11 +93,15 @@ async function enforce(cluster: Cluster, application: Application, unobserved: r
   await application.expect("dropped", unobserved, DROP_TIMEOUT);
 }
 
-async function adoptOn(cluster: Cluster, network: Network, { quick, seed }: ScenarioOptions): Promise<ScenarioFigures> {
+/** Installs Bulrush and adopts policy. The cluster must have two nodes. */
+export async function adoptOn(
+  cluster: Cluster,
+  network: Network,
+  { quick, seed }: ScenarioOptions,
+): Promise<ScenarioFigures> {
   const application = new Application(cluster);
   const unobserved = unobservedCalls(UNOBSERVED_CALLS, seededRandom(seed));
   await cluster.apply(...BASE_OBJECTS);
-  await addNodes(cluster, network, 2);
   await observe(cluster, application, network);
   await showGuide(cluster, "suggest-policies");
   const policies = readDraft(cluster);
@@ -129,7 +133,10 @@ export const adopt: Scenario = {
     const defaults: Network[] = options.quick ? ["flannel-like"] : ["flannel-like", "bulrush"];
     const figures: Record<string, number | string> = {};
     for (const network of options.network ? [options.network] : defaults) {
-      const result = await withCluster((cluster) => adoptOn(cluster, network, options));
+      const result = await withCluster(async (cluster) => {
+        await addNodes(cluster, network, 2);
+        return adoptOn(cluster, network, options);
+      });
       for (const [name, value] of Object.entries(result)) figures[`${network}.${name}`] = value;
     }
     return figures;

@@ -1,5 +1,6 @@
 import { messageOf } from "@bulrush/base";
 import { progress } from "../../harness/real-cluster/cache.ts";
+import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { type Network, skipWithoutRoot } from "../../harness/real-cluster/install.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
@@ -46,6 +47,16 @@ async function attack(testbed: Testbed, options: ScenarioOptions): Promise<Scena
   return { ...figures, tunnels: [...kinds].join() };
 }
 
+/** Adds three nodes to an empty cluster, installs Bulrush and attacks it. Leaves the cluster healthy. */
+export async function installAndAttack(
+  cluster: Cluster,
+  network: Network,
+  options: ScenarioOptions,
+): Promise<ScenarioFigures> {
+  using testbed = await Testbed.deploy(cluster, network);
+  return await attack(testbed, options);
+}
+
 export const hostileNode: Scenario = {
   name: "hostile-node",
   summary: "A node's credentials and forged packets divert no traffic, bypass no policy and cut off no other node",
@@ -57,10 +68,7 @@ export const hostileNode: Scenario = {
     const figures: Record<string, number | string> = {};
     for (const network of networks) {
       progress(`Network: ${network}`);
-      const result = await withCluster(async (cluster) => {
-        using testbed = await Testbed.deploy(cluster, network);
-        return await attack(testbed, options);
-      });
+      const result = await withCluster((cluster) => installAndAttack(cluster, network, options));
       for (const [name, value] of Object.entries(result)) figures[`${network}.${name}`] = value;
     }
     return figures;

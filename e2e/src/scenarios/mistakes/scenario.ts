@@ -122,6 +122,16 @@ async function writeWithoutTypha(cluster: Cluster): Promise<void> {
   await kubectl(cluster, "delete networkpolicies.projectcalico.org/db");
 }
 
+/** Needs Bulrush on three nodes, and no policies. Leaves policies, HostEndpoints and a FelixConfiguration behind. */
+export async function makeMistakes(cluster: Cluster): Promise<Record<"answers" | "statusMs" | "revertMs", number>> {
+  const answers = await expectRefusalsAndWarnings(cluster);
+  const statusMs = await measureStatus(cluster);
+  await confirmChange(cluster);
+  const revertMs = await revertLockout(cluster);
+  await writeWithoutTypha(cluster);
+  return { answers, statusMs, revertMs };
+}
+
 export const mistakes: Scenario = {
   name: "mistakes",
   summary: "On a real cluster, kubectl shows refusals, warnings and status, and an unconfirmed deny-all reverts itself",
@@ -131,11 +141,7 @@ export const mistakes: Scenario = {
     withCluster(async (cluster) => {
       await addNodes(cluster, network, 3);
       await install(cluster, network);
-      const answers = await expectRefusalsAndWarnings(cluster);
-      const statusMs = await measureStatus(cluster);
-      await confirmChange(cluster);
-      const revertMs = await revertLockout(cluster);
-      await writeWithoutTypha(cluster);
+      const { answers, statusMs, revertMs } = await makeMistakes(cluster);
       // The short form also runs on busy machines, so it only prints the times.
       for (const [name, ms] of quick ? [] : Object.entries({ statusMs, revertMs }))
         assert.ok(ms <= MAX_DELAY_MS, `${name} is ${ms}, above the limit of ${MAX_DELAY_MS}`);

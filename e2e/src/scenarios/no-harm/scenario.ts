@@ -8,7 +8,7 @@ import { failuresOf, formatTimings, type Target, targetsOf } from "./report.ts";
 import { type Observation, type Size, Testbed } from "./testbed.ts";
 
 export const FULL: Size = { singly: 11, reused: 4, burst: 60 };
-const QUICK: Size = { singly: 3, reused: 3, burst: 8 };
+export const QUICK: Size = { singly: 3, reused: 3, burst: 8 };
 
 function assertNone(failures: readonly string[], condition: string): void {
   assert(failures.length === 0, `${failures.length} pods failed ${condition}:\n${failures.join("\n")}`);
