@@ -264,6 +264,12 @@ function sameRange(a: Interval, b: Interval): boolean {
   return compareBytes(a.first, b.first) === 0 && compareBytes(a.last, b.last) === 0;
 }
 
+/** Compares only neighbors in sorted order, because comparing all pairs takes seconds for a large set. */
+function hasOverlap(ranges: readonly Interval[]): boolean {
+  const sorted = ranges.toSorted((a, b) => compareBytes(a.first, b.first));
+  return sorted.slice(1).some(({ first }, index) => compareBytes(first, (sorted[index] as Interval).last) <= 0);
+}
+
 function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]): boolean {
   const set = findSet(table, shape.name);
   if (set.kind !== "set") reject("EINVAL");
@@ -271,13 +277,11 @@ function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]
   for (const text of texts) {
     const range = rangeOf(set.shape, text);
     const existing = elements.get(hex(range.first));
-    if (existing !== undefined && sameRange(existing.range, range)) continue;
-    for (const other of set.shape.interval ? elements.values() : [])
-      if (compareBytes(range.first, other.range.last) <= 0 && compareBytes(other.range.first, range.last) <= 0)
-        reject("EEXIST");
-    elements.set(hex(range.first), { range });
-    if (set.shape.size !== undefined && elements.size > set.shape.size) reject("ENFILE");
+    if (existing === undefined) elements.set(hex(range.first), { range });
+    else if (!sameRange(existing.range, range)) reject("EEXIST");
   }
+  if (set.shape.interval && hasOverlap([...elements.values()].map(({ range }) => range))) reject("EEXIST");
+  if (set.shape.size !== undefined && elements.size > set.shape.size) reject("ENFILE");
   table.sets.set(shape.name, { ...set, elements });
   return elements.size !== set.elements.size;
 }
