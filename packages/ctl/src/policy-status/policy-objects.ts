@@ -53,11 +53,11 @@ export async function watchPolicies(access: ClusterAccess, source: PolicySource,
   const listAndWatch = async (apiVersion: string): Promise<void> => {
     const collection = { apiVersion, plural: KIND_BY_KEY[kind].plural, isMetadataOnly: target !== "condition" };
     const read = (object: unknown): PolicyObject => toPolicy(access, source, collection, object as ApiObject);
-    let { items: listed, revision } = await listAll(transport, collection, signal, read);
+    const { items: listed, revision: listedAt } = await listAll(transport, collection, signal, read);
     writer.replace(kind, isFirst && target === "event" ? await withEvents(access, kind, listed) : listed, isFirst);
     listed.length = 0;
     isFirst = false;
-    for (;;) {
+    for (let revision = listedAt; ; ) {
       for await (const events of await openWatch(transport, collection, { revision, signal }))
         for (const event of events) {
           if (event.type === "error") throw event.error;
