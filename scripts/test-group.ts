@@ -3,6 +3,8 @@ import { pathToFileURL } from "node:url";
 import { restartTestRandom, SEED } from "@bulrush/testkit";
 import fc from "fast-check";
 
+const EXIT_TIMEOUT_MS = 60_000;
+
 /**
  * Runs test files one after the other in this process, so that they load their modules only once. Each file becomes a
  * suite with the file's path as its name, which also confines the file's hooks to its own tests.
@@ -23,4 +25,9 @@ export async function runTestFiles(files: readonly string[]): Promise<void> {
       }
     });
   }
+  // Without this, a leak would be reported only at the timeout of the whole process, and without a hint.
+  setTimeout(() => {
+    process.stderr.write(`The tests have ended, but left these open: ${process.getActiveResourcesInfo().join(", ")}\n`);
+    process.exit(1);
+  }, EXIT_TIMEOUT_MS).unref();
 }

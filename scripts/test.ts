@@ -50,6 +50,9 @@ const SUITES = new Map([
   ["boot", { includes: bootsVm, filesPerCore: 1, testTimeoutSeconds: 3600 }],
 ]);
 
+/** Timeout for all tests of a package that share a process. */
+const MAX_PACKAGE_SECONDS = 780;
+
 function usageError(message: string): never {
   process.stderr.write(`${message}\n`);
   process.exit(2);
@@ -117,7 +120,7 @@ function planProcesses(): Map<string, readonly string[]> {
 
 if (values.long) process.env["BULRUSH_LONG_TESTS"] = "1";
 process.env["BULRUSH_SEED"] ??= "1";
-process.env["BULRUSH_TEST_FILE_TIMEOUT"] ??= String(suite.testTimeoutSeconds + 120);
+process.env["BULRUSH_TEST_FILE_TIMEOUT"] ??= String(Math.max(suite.testTimeoutSeconds, MAX_PACKAGE_SECONDS) + 120);
 process.env["BULRUSH_TEST_NODE"] = process.execPath;
 // Override process.execPath to run each test file under supervise-test.sh. The run() function of node:test has no
 // option for a wrapper command.

@@ -64,19 +64,22 @@ const fleets: readonly Case[] = [
   { servers: 1, nodes: 50, connections: 200 },
   { servers: 2, nodes: 75, connections: 300 },
   { servers: 3, nodes: 100, connections: 300 },
-  { servers: 3, nodes: 1000, connections: 1000 },
-  { servers: 1, nodes: 500, connections: 2000 },
   { servers: 2, nodes: 10, connections: 12 },
-  { servers: 7, nodes: 500, connections: 1500 },
   { servers: 2, nodes: 100, connections: 400, types: TYPES },
-  { servers: 1, nodes: 250, connections: 1000, types: TYPES },
   { servers: 3, nodes: 20, connections: 80, types: TYPES },
 ];
-for (const testCase of fleets) {
+/** A simulation takes time in proportion to the square of its connections. */
+const largeFleets: readonly Case[] = [
+  { servers: 3, nodes: 1000, connections: 1000 },
+  { servers: 1, nodes: 500, connections: 2000 },
+  { servers: 7, nodes: 500, connections: 1500 },
+  { servers: 1, nodes: 250, connections: 1000, types: TYPES },
+];
+for (const testCase of IS_LONG ? [...fleets, ...largeFleets] : fleets) {
   const { servers, connections, types = [] } = testCase;
   const kinds = types.length === 0 ? "" : ` of ${types.length} types`;
   test(`Balancer evens out ${connections} streams${kinds} within 5 minutes of scaling ${servers} replicas up or down`, async () => {
-    for (const seed of [1, 2]) {
+    for (const seed of IS_LONG ? [1, 2] : [1]) {
       const fleet = makeFleet({ ...testCase, seed });
       await fleet.run(3);
       fleet.resetCounters();
@@ -103,9 +106,9 @@ test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 re
   // per type is 2,000 nodes shared by the 19 replicas left after a failure, plus 20% headroom and one spare connection.
   const settings = { syncerTypes: 3, lower: 1 };
   const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
-  await fleet.run(10);
+  await fleet.run(IS_LONG ? 10 : 2);
   fleet.resetCounters();
-  await fleet.run(10);
+  await fleet.run(IS_LONG ? 10 : 1);
   assert.equal(fleet.sheds, 0);
   fleet.stop();
 });
@@ -159,7 +162,7 @@ test("Balancer converges after random scaling events and moves under 1% of strea
       fleet.stop();
     }),
     // Use a few runs with a fixed seed by default, because each run simulates many minutes of several replicas.
-    IS_LONG ? { numRuns: 300 } : { numRuns: 8, seed: 5629 },
+    IS_LONG ? { numRuns: 300 } : { numRuns: 4, seed: 5629 },
   );
   assert.ok(movedTwice < 0.01 * streams, `${movedTwice} of ${streams} moved twice`);
 });

@@ -35,7 +35,7 @@ import {
 import type { KV } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 
-const SEQUENCES = IS_LONG ? 3000 : 150;
+const SEQUENCES = IS_LONG ? 3000 : 30;
 const DEADLINE_MS = 1000;
 const BY_NAME = policy("by-name", { outbound_rules: [{ action: "allow", dst_domains: ["example.com"] }] });
 
@@ -210,8 +210,6 @@ function assertSame(actual: string, expected: string, where: string): void {
 
 test("a scoped stream gives the full stream's rules, sets, endpoints and routes after every KV", (t) => {
   const seen = new Set<string>();
-  t.diagnostic(`${SEQUENCES} sequences from seed ${SEED}`);
-  for (let seed = SEED; seed < SEED + SEQUENCES; seed++) check(seed, (kvs) => kvs, seen);
   const kinds = [
     "PeerGroup",
     "Regrouping",
@@ -223,6 +221,10 @@ test("a scoped stream gives the full stream's rules, sets, endpoints and routes 
     "pods outside the pod networks",
   ];
   const required = new Set([...kinds, "conflicting claims", "shed policies", "IPv6 ports"]);
+  let count = 0;
+  // Some seeds need more sequences than others to reach the rarest feature.
+  while (count < SEQUENCES || (!required.isSubsetOf(seen) && count < 1000)) check(SEED + count++, (kvs) => kvs, seen);
+  t.diagnostic(`${count} sequences from seed ${SEED}`);
   assert.deepEqual([...required.difference(seen)], [], "the random sequences did not cover these features");
 });
 

@@ -243,7 +243,7 @@ test("SyncListener accepts a fragmented hello", async () => {
 test("SyncListener reports a listen error and retries", async () => {
   const first = await serve(undefined);
   const logger = recordingLogger();
-  const clock = systemClock();
+  const clock = systemClock({ keepAlive: true });
   const metrics = createMetrics();
   const second = new SyncListener({
     host: "127.0.0.1",

@@ -10,7 +10,7 @@ import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/sett
 import { SyncServer } from "../server/sync-server.ts";
 import { certificateFile } from "./certificates.ts";
 
-/** A test sync server on a loopback port, with its logs and metrics. It is closed when the test file finishes. */
+/** A test sync server on a loopback port, with its logs and metrics. It is closed when the calling test or suite ends. */
 export interface ListeningServer {
   readonly port: number;
   readonly listener: SyncListener;
@@ -19,14 +19,6 @@ export interface ListeningServer {
   readonly logger: RecordingLogger;
   readonly metrics: Metrics;
 }
-
-const running: ListeningServer[] = [];
-after(() => {
-  for (const { listener, server } of running) {
-    listener.close();
-    server.close();
-  }
-});
 
 /** Starts a test sync server, without TLS if `rule` is undefined. `file` resolves the key, certificate and CA paths. */
 export async function serve(
@@ -79,8 +71,10 @@ export async function serve(
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
   });
   listener.start();
+  after(() => {
+    listener.close();
+    server.close();
+  });
   const { port } = await listener.listening;
-  const fixture: ListeningServer = { port, listener, server, cache, logger, metrics: registry };
-  running.push(fixture);
-  return fixture;
+  return { port, listener, server, cache, logger, metrics: registry };
 }
