@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { setOrDelete } from "@bulrush/base";
 import {
   applyDefaults,
   derivedVtepMac,
@@ -300,6 +302,14 @@ test("a newer range that overlaps an older one is ignored, and does not affect l
   }
 });
 
+test("of overlapping ranges of the same age, those of the first node by name win, and do not exclude each other", () => {
+  const blocks = [block("10.0.0.0/23", "n10", 1), block("10.0.1.0/26", "n1", 1), block("10.0.1.0/24", "n1", 1)];
+  for (const ordered of [blocks, blocks.toReversed()]) {
+    const kept = decide(ordered).updates.flatMap(({ key }) => (key.type === "Block" ? key.cidr : []));
+    assert.deepEqual(kept.sort(), ["10.0.1.0/24", "10.0.1.0/26"]);
+  }
+});
+
 test("a node cannot take another node's VXLAN MAC address or an older node's WireGuard key", () => {
   for (const mac of [derivedVtepMac("a", 4).toUpperCase(), "00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff"])
     assert.equal(decide([A, attacker({ set: { VXLANTunnelMACAddr: mac } })]).mentions("x", mac), false);
@@ -322,6 +332,82 @@ test("two nodes never keep the same WireGuard key or VXLAN MAC address, which th
       assert.equal(result.mentions("x", text), false, JSON.stringify([set, age]));
     }
   }
+});
+
+test("a node's annotation does not have the rank of its status, even if the status lacks that IP family", () => {
+  const web = pod("web", "a", { ips: ["fd00::5"] });
+  assert.deepEqual(decide([web, attacker({ set: { IPv6Address: "fd00::5" } })]).owners, ["web"]);
+  assert.deepEqual(decide([web, attacker({ addresses: ["fd00::5"] })]).owners, []);
+  const standalone = {
+    ...calico("Node", "x", { bgp: { ipv6Address: "fd00::5/64" } }),
+    apiVersion: "projectcalico.org/v3",
+  };
+  assert.deepEqual(decide([web, standalone]).owners, [], "without a status, the BGP address is primary");
+  assert.equal(decide([web, attacker({ set: { IPv6Address: "fd00::5" } })]).node("x").spec?.bgp, undefined);
+});
+
+test("a node may list its own pod's address, but keeps it only while that pod does", () => {
+  const x = attacker({ addresses: ["10.5.0.1"], cidr: undefined });
+  for (const isTerminating of [false, true]) {
+    const own = pod("own", "x", { ips: ["10.5.0.1"], day: 2, isTerminating });
+    const alone = decide([x, own]);
+    assert.deepEqual([alone.owners, alone.mentions("x", '"address":"10.5.0.1"'), alone.conflicts], [["own"], true, []]);
+    const contested = decide([x, own, pod("older", "a", { ips: ["10.5.0.1"], day: 1 })]);
+    assert.deepEqual([contested.owners, contested.mentions("x", "10.5.0.1")], [["older"], false]);
+  }
+});
+
+test("a pod CIDR gives a node no tunnel address inside another node's block", () => {
+  const x = attacker({ set: { IPv4VXLANTunnelAddr: "10.0.9.1" } });
+  const keeps = (cidr: string): boolean => decide([x, POOL, block(cidr, "a")]).mentions("x", '"ipv4VXLANTunnelAddr"');
+  assert.deepEqual(["10.0.9.0/26", "10.0.9.64/26"].map(keeps), [false, true]);
+});
+
+test("the nodes' subnet is a /24 or /64 with two nodes, by their status or annotation", () => {
+  for (const [address, cidr, sameSubnet, nextSubnet] of [
+    ["198.51.100.1", "198.51.100.0/30", "198.51.100.255", "198.51.101.0"],
+    ["2001:db8::1", "2001:db8::/126", "2001:db8::ffff:0:0:1", "2001:db8:0:1::1"],
+  ] as const) {
+    const attack = [node("a", { addresses: [address] }), attacker({ cidr }), pod("evil", "x", { ips: [address] })];
+    const owners = (options: NodeOptions) => decide([...attack, node("b", options)]).owners;
+    const set = { [address.includes(":") ? "IPv6Address" : "IPv4Address"]: sameSubnet };
+    const neighbors = [{ addresses: [sameSubnet] }, { set }, { addresses: [nextSubnet] }];
+    assert.deepEqual(neighbors.map(owners), [[], [], ["evil"]], address);
+  }
+});
+
+test("a tenant's conflicts do not push a node's conflict out of a bounded report", () => {
+  const pods = ["p1", "p2", "p3"].map((name) => pod(name, "a", { ips: ["10.5.0.1"] }));
+  const ownership = new AddressOwnership();
+  ownership.filter(updatesOf([...pods, attacker({ set: { IPv4VXLANTunnelAddr: "10.5.0.2" } })]).toReversed());
+  assert.deepEqual(ownership.conflicts(2).map(formatProblem), [
+    "Node x: Tunnel address 10.5.0.2 is outside the node's pod CIDRs and IPAM allocations; it is ignored",
+    "Pod shop/p1: Address 10.5.0.1 is also claimed by Pod shop/p2; the pod is blocked",
+  ]);
+});
+
+test("an endpoint that is not a pod keeps its address, even one that is allocated to another node", () => {
+  const spec = {
+    node: "b",
+    orchestrator: "bare",
+    workload: "vm",
+    endpoint: "eth0",
+    interfaceName: "cali1",
+    ipNetworks: ["10.0.1.5/32"],
+  };
+  const metadata = { name: "b-bare-vm-eth0", namespace: "shop" };
+  const { updates } = decide([
+    A,
+    WEB,
+    { apiVersion: "projectcalico.org/v3", kind: "WorkloadEndpoint", metadata, spec },
+  ]);
+  const nets = updates.flatMap(({ value }) => (value as WorkloadEndpoint).ipv4_nets ?? []);
+  assert.deepEqual(nets, ["10.0.1.5/32", "10.0.1.5/32"]);
+});
+
+test("a dual-stack pod that loses one address to another node is marked as disputed", () => {
+  const { endpoint } = decide([A, pod("dual", "b", { ips: ["192.0.2.1", "fd00::1"] })]);
+  assert.equal(hasDisputedAddresses(endpoint("dual")), true);
 });
 
 const someNode = fc.constantFrom("a", "b", "c");
@@ -375,6 +461,52 @@ test("the output depends only on the current objects, and no two pods ever have 
     }),
     { numRuns: 100 },
   );
+});
+
+test("an edit that changes any input of a decision takes effect at once, and so does its reversal", () => {
+  const rival = pod("rival", "b", { ips: ["10.5.0.1"], day: 2 });
+  const web = (options: PodOptions): Resource => pod("web", "a", { ips: ["10.5.0.1"], day: 1, ...options });
+  const tunnel = attacker({ cidr: undefined, set: { IPv4VXLANTunnelAddr: "10.0.7.1" } });
+  const dual = (address: string): Resource => web({ ips: [address, "fd00::1"] });
+  for (const [name, common, before, after] of [
+    ["one of two addresses", [rival], [dual("10.5.0.10")], [dual("10.5.0.1")]],
+    ["the number of addresses", [pod("v6", "b", { ips: ["fd00::1"], day: 2 })], [web({})], [dual("10.5.0.1")]],
+    ["the creation time", [rival], [web({})], [web({ day: 3 })]],
+    ["the deletion time", [rival], [web({})], [web({ isTerminating: true })]],
+    ["the labels of a blocked pod", [rival], [web({ day: 3 })], [web({ day: 3, labels: { a: "b" } })]],
+    ["a borrower", [tunnel, POOL], [block("10.0.7.0/26", "a", 1)], [block("10.0.7.0/26", "a", 1, "x")]],
+    ["the first block of a pool", [tunnel, POOL], [], [block("10.0.1.0/26", "a")]],
+    [
+      "a block of its own",
+      [tunnel, POOL, block("10.0.1.0/26", "a"), block("10.0.2.0/26", "a")],
+      [],
+      [block("10.0.7.0/26", "x")],
+    ],
+    [
+      "a second node in the subnet",
+      [node("a", { addresses: ["10.0.9.5"] }), attacker(), pod("evil", "x", { ips: ["10.0.9.5"] })],
+      [],
+      [node("b", { addresses: ["10.0.9.6"] })],
+    ],
+  ] as const) {
+    const ownership = new AddressOwnership();
+    const output = new Map<string, unknown>();
+    let stored: readonly Update[] = [];
+    for (const resources of [before, after, before]) {
+      const next = updatesOf([...common, ...resources]);
+      const deletions = stored.filter(({ path }) => !next.some((update) => update.path === path));
+      const changes = next.filter((update) => !stored.some((old) => isDeepStrictEqual(old, update)));
+      for (const { path, value } of ownership.filter([
+        ...deletions.map((old) => ({ ...old, value: undefined })),
+        ...changes,
+      ]))
+        setOrDelete(output, path, value);
+      stored = next;
+      const fresh = withOwnedAddresses(next);
+      assert.deepEqual(output, new Map(fresh.updates.map(({ path, value }) => [path, value])), name);
+      assert.deepEqual(ownership.conflicts(), fresh.problems, name);
+    }
+  }
 });
 
 test("a pool's addresses are ranked again when it is created or deleted, but not when it is rewritten", () => {

@@ -175,9 +175,11 @@ test("does not lint a policy that is too large for the quadratic checks, but sti
 
 test("a warning alone does not make a stored object count as invalid", () => {
   const terminating = { deletionTimestamp: "2030-01-01T00:00:00Z" };
-  const warned = object("FelixConfiguration", "default", { bpfEnabled: true }, terminating);
+  const warned = object("FelixConfiguration", "default", { settingOfTheFuture: true }, terminating);
   assert.deepEqual([admit(warned).allowed, admit(warned).warnings.length > 0], [true, true]);
-  assert.equal(admit(withMetadata(warned, { labels: { "not a key": "a" } }), warned).allowed, false);
+  const invalid = withMetadata(warned, { labels: { "not a key": "a" } });
+  assert.equal(admit(invalid, warned).allowed, false);
+  assert.equal(admit(withMetadata(invalid, { annotations: { a: "b" } }), invalid).allowed, true);
 });
 
 test("follows the changes of the stream", () => {
