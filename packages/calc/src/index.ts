@@ -15,7 +15,6 @@ export { podCidrsOf } from "./passthrough/node-metadata.ts";
 export type { LabeledItem } from "./sets/member-index.ts";
 export { claimsOf } from "./domains/claims.ts";
 export { hostNets, workloadNets } from "./sets/nets.ts";
-export { ipSetsOfRule, ipSetsOfRules } from "./state/references.ts";
 export { AddressLog } from "./scope/address-log.ts";
 export { ScopeIndex, type Subscription } from "./scope/scope-index.ts";
 export type { StreamPart } from "./scope/topics.ts";

@@ -1,4 +1,4 @@
-import { ipSetsOfRule } from "@bulrush/calc";
+import { ipSetsOfRule } from "@bulrush/calc/references";
 import { type Address, type Family, formatAddress } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { AddressTraits, Trait } from "../classes/address-traits.ts";

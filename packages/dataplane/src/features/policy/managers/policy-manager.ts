@@ -1,4 +1,4 @@
-import { ipSetsOfRules } from "@bulrush/calc";
+import { ipSetsOfRules } from "@bulrush/calc/references";
 import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
