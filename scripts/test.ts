@@ -23,8 +23,12 @@ const runsInVm = (file: string): boolean => file.endsWith(".vm.test.ts");
 const bootsVm = (file: string): boolean => file.endsWith(".boot.test.ts");
 const needsVm = (file: string): boolean => runsInVm(file) || bootsVm(file);
 
-/** A kernel test replaces its process to enter namespaces, and so may a test of another suite. */
-const sharesProcess = (file: string): boolean => isUnit(file) && !needsVm(file) && !file.endsWith(".kernel.test.ts");
+/**
+ * A kernel test replaces its process to enter namespaces, and so may a test of another suite. An isolated test observes
+ * its whole process, such as the heap or the loaded modules.
+ */
+const sharesProcess = (file: string): boolean =>
+  isUnit(file) && !needsVm(file) && !/\.(?:kernel|isolated)\.test\.ts$/.test(file);
 
 /** Kernel tests that skip on a kernel without WireGuard or VRFs. The vm suite runs them too. */
 const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-paths)\.kernel\.test\.ts$/;

@@ -21,6 +21,7 @@ class Daemon {
     this.#child = spawn(process.execPath, ["--conditions=bulrush-source", BIN, ...argv], {
       env: {
         PATH: process.env["PATH"],
+        NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
         FELIX_LOGFILEPATH: "none",
         FELIX_STATEDIR: "none",
         FELIX_ADMINSOCKETPATH: "none",

@@ -21,7 +21,8 @@ export class InternPool<T extends object> {
 
   /** @param size The number of slots, a power of two. */
   constructor(size: number, equals: (a: T, b: T) => boolean) {
-    this.#slots = Array.from({ length: size }, () => undefined);
+    // oxlint-disable-next-line unicorn/no-new-array -- Array.from() adds milliseconds to every conversion of manifests.
+    this.#slots = new Array<undefined>(size).fill(undefined);
     this.#equals = equals;
   }
 

@@ -43,7 +43,8 @@ export async function spawnCli(
   env: Readonly<Record<string, string>> = {},
 ): Promise<CliResult> {
   const run = execa({ input, extendEnv: false, stripFinalNewline: false, reject: false });
-  const options = { env: { PATH: process.env["PATH"], NO_COLOR: "1", ...env } };
+  const { PATH, NODE_COMPILE_CACHE } = process.env;
+  const options = { env: { PATH, NODE_COMPILE_CACHE, NO_COLOR: "1", ...env } };
   const {
     exitCode = -1,
     stdout,

@@ -69,6 +69,7 @@ function startDaemon(
     {
       stdio: ["ignore", "pipe", "inherit"],
       env: {
+        NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
         DATASTORE_TYPE: "file",
         BULRUSH_DATASTORE_DIR: directory,
         TYPHA_HEALTHENABLED: "true",
