@@ -7,6 +7,7 @@
  *
  *     71xx  deny `spy`, then allow all      72xx  allow all except `spy`      73xx  allow only `friend`
  */
+import { GUARDED_LABEL } from "./vocabulary.ts";
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
@@ -14,7 +15,6 @@ import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../lab/session.ts";
 import { Traffic, type TrafficFlow, type TrafficReport } from "../lab/traffic.ts";
 import { runningPod } from "../resources.ts";
-import { GUARDED_LABEL } from "./random-kubernetes.ts";
 
 const NAMESPACE = "guard";
 const VAULT_ADDRESSES = ["10.65.9.2", "fd65::9:2"] as const;

@@ -1,9 +1,14 @@
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "./defined-fields.ts";
-import { randomClusterPolicy, randomKubernetesPolicy } from "./random-kubernetes.ts";
-import { CALICO_POLICY_KINDS, randomCalicoPolicy, randomTier, TIERS } from "./random-policy.ts";
-import { SERVICES } from "./random-rule.ts";
+import {
+  CALICO_POLICY_KINDS,
+  randomCalicoPolicy,
+  randomClusterPolicy,
+  randomKubernetesPolicy,
+  randomTier,
+  TIERS,
+} from "./random-policy.ts";
 import { randomLabels } from "./random-selector.ts";
 import {
   ACCOUNT_LABELS,
@@ -13,10 +18,11 @@ import {
   NETS,
   POD_LABELS,
   POD_TEMPLATES,
-  PORT_NAMES,
   type PodTemplate,
+  PORT_NAMES,
   SERVED_PORTS,
   SERVICE_ACCOUNTS,
+  SERVICES,
 } from "./vocabulary.ts";
 
 /** A pod that currently exists in the generated cluster. */

@@ -17,6 +17,11 @@ export const NAMESPACE_LABELS: Readonly<Record<string, readonly string[]>> = {
 export const ACCOUNT_LABELS: Readonly<Record<string, readonly string[]>> = { rank: ["high", "low"] };
 export const SERVICE_ACCOUNTS = ["alpha", "beta"] as const;
 
+export const SERVICES = ["shop", "till"] as const;
+
+/** Namespace label that keeps random ClusterNetworkPolicies from selecting the pods with fixed verdicts (guard.ts). */
+export const GUARDED_LABEL = "guarded";
+
 export const PORT_NAMES = ["http", "admin", "dns"] as const;
 /** A port name that no pod defines. */
 export const UNUSED_PORT_NAME = "ghost";

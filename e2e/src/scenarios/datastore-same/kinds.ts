@@ -1,9 +1,13 @@
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "../../harness/random/defined-fields.ts";
-import { randomClusterPolicy, randomKubernetesPolicy } from "../../harness/random/random-kubernetes.ts";
-import { randomCalicoPolicy, randomTier, TIERS } from "../../harness/random/random-policy.ts";
-import { SERVICES } from "../../harness/random/random-rule.ts";
+import {
+  randomCalicoPolicy,
+  randomClusterPolicy,
+  randomKubernetesPolicy,
+  randomTier,
+  TIERS,
+} from "../../harness/random/random-policy.ts";
 import { randomLabels, randomSelector } from "../../harness/random/random-selector.ts";
 import {
   ACCOUNT_LABELS,
@@ -13,6 +17,7 @@ import {
   POD_LABELS,
   SERVED_PORTS,
   SERVICE_ACCOUNTS,
+  SERVICES,
 } from "../../harness/random/vocabulary.ts";
 
 /** Generates a valid resource of one kind. Names come from a small pool, so that many writes are updates. */

@@ -12,7 +12,7 @@ import { randomFlow } from "@bulrush/verdict/testing";
 import { computeConnectivity } from "./compute-connectivity.ts";
 import type { Peer } from "./connectivity.ts";
 
-const CLUSTERS = IS_LONG ? 3_000 : 150;
+const CLUSTERS = IS_LONG ? 3_000 : 50;
 const FLOWS = 150;
 const FAILSAFE = {
   FailsafeInboundHostPorts: [{ protocol: "tcp", port: 9, net: "10.0.0.0/30" }],
@@ -57,7 +57,7 @@ test("computeConnectivity() lists exactly the flows that explain() allows", (t) 
     }
   }
   t.diagnostic(`${CLUSTERS} clusters from seed ${SEED}: ${JSON.stringify(counts)}`);
-  assert.ok(Math.min(...Object.values(counts)) > 50, JSON.stringify(counts));
+  assert.ok(Math.min(...Object.values(counts)) > CLUSTERS / 3, JSON.stringify(counts));
 });
 
 /** Returns true for an external address, and for the only endpoint of a pod with its first address. */

@@ -1,16 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Random, seededRandom } from "@bulrush/base";
+import { seededRandom } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
+import { randomSpec, type Vocabulary } from "@bulrush/model/testing";
 import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
 import type { Resource, Update } from "@bulrush/model";
-import { IS_LONG, SEED } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { compareStates } from "./compare.ts";
 import type { FlowChange } from "./comparison.ts";
 import { sideChanges } from "./side-changes.ts";
 
-const ITERATIONS = IS_LONG ? 500 : 10;
-const FLOWS = 400;
+/** The number of flows that all comparisons evaluate together. One cluster can need a thousand times as many as another. */
+const MAX_WORK = IS_LONG ? 5_000_000 : 5000;
+const MAX_COMPARED_FLOWS = IS_LONG ? 1_000_000 : 3000;
+const POLICY_NAMES = IS_LONG ? ["p", "q", "r"] : ["p", "q"];
+const FLOWS = IS_LONG ? 400 : 150;
 
 const V3 = "projectcalico.org/v3";
 const PODS = ["a", "b", "c", "d", "e", "f"];
@@ -18,69 +22,34 @@ const NETS = ["10.1.0.0/16", "10.1.2.0/24", "10.1.2.3/32", "203.0.113.0/24", "0.
 const NAMESPACE = { apiVersion: "v1", kind: "Namespace", metadata: { name: "n" } } as Resource;
 const PORTS = [1, 22, 79, 80, 81, 443, 8080, 65535];
 
+const POLICIES: Vocabulary = {
+  values: {
+    order: [1, 2, 3],
+    action: ["Allow", "Allow", "Deny", "Pass", "Log"],
+    protocol: ["TCP", "TCP", "UDP", "ICMP", "SCTP"],
+    selector: ["all()", "app == 'x'", "app == 'y'", "app != 'x'", "has(role)", "role in {'r', 's'}"],
+    namespaceSelector: ["all()"],
+    serviceAccountSelector: ["all()"],
+    nets: NETS,
+    ports: [80, 443, "web", "80:443", "1:79"],
+    stagedAction: ["Set"],
+  },
+  chances: {
+    "spec.order": 1,
+    "spec.selector": 1,
+    "source.ports": 0.05,
+    "source.notPorts": 0.05,
+    services: 0.03,
+    serviceAccounts: 0.05,
+  },
+  maxLength: IS_LONG ? 3 : 1,
+};
+
 /** Generates random resources and flows from small value pools, so that rules often overlap. */
-class FixtureGenerator {
-  readonly #random: Random;
-
-  constructor(random: Random) {
-    this.#random = random;
-  }
-
-  chance(p: number): boolean {
-    return this.#random() < p;
-  }
-
-  pick<T>(list: readonly T[]): T {
-    return list[Math.floor(this.#random() * list.length)] as T;
-  }
-
-  some<T>(list: readonly T[], maxCount: number): T[] {
-    return Array.from({ length: 1 + Math.floor(this.#random() * maxCount) }, () => this.pick(list));
-  }
-
-  selector(): string {
-    return this.pick(["all()", "app == 'x'", "app == 'y'", "app != 'x'", "has(role)", "role in {'r', 's'}"]);
-  }
-
-  side(): object {
-    return {
-      ...(this.chance(0.4) && { selector: this.selector() }),
-      ...(this.chance(0.3) && { nets: this.some(NETS, 2) }),
-      ...(this.chance(0.15) && { notNets: this.some(NETS.slice(0, 4), 1) }),
-    };
-  }
-
-  rule(): object {
-    const protocol = this.pick(["TCP", "TCP", "UDP", "ICMP", "SCTP", undefined]);
-    const hasPorts = protocol !== undefined && protocol !== "ICMP";
-    const ports = (): object =>
-      this.chance(0.6)
-        ? { ports: this.some([80, 443, "web", "80:443", "1:79"], 2) }
-        : this.chance(0.2)
-          ? { notPorts: [80] }
-          : {};
-    return {
-      action: this.pick(["Allow", "Allow", "Deny", "Pass", "Log"]),
-      ...(protocol !== undefined && { protocol }),
-      ...(protocol === "ICMP" && this.chance(0.5) && { icmp: { type: this.pick([0, 8]) } }),
-      source: this.side(),
-      destination: { ...this.side(), ...(hasPorts && ports()) },
-    };
-  }
-
+class FixtureGenerator extends Choices {
   policy(name: string): Resource {
-    return {
-      apiVersion: V3,
-      kind: this.chance(0.15) ? "StagedGlobalNetworkPolicy" : "GlobalNetworkPolicy",
-      metadata: { name },
-      spec: {
-        order: this.pick([1, 2, 3]),
-        selector: this.selector(),
-        types: this.pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]),
-        ingress: this.chance(0.8) ? Array.from({ length: 2 }, () => this.rule()) : [],
-        egress: this.chance(0.8) ? Array.from({ length: 2 }, () => this.rule()) : [],
-      },
-    } as Resource;
+    const kind = this.chance(0.15) ? "StagedGlobalNetworkPolicy" : "GlobalNetworkPolicy";
+    return { apiVersion: V3, kind, metadata: { name }, spec: randomSpec(this, kind, POLICIES) };
   }
 
   pod(name: string, index: number): Resource {
@@ -129,16 +98,20 @@ class FixtureGenerator {
 }
 
 test("compareStates() reports every flow whose verdict changes, and only verdict changes", (t) => {
-  const counts = { changed: 0, same: 0, changes: 0 };
-  for (let seed = SEED; seed < SEED + ITERATIONS; seed++) {
+  const counts = { clusters: 0, changed: 0, same: 0, changes: 0 };
+  for (let seed = SEED, work = 0; work < MAX_WORK || counts.changed === 0; seed++) {
+    assert.ok(work < 20 * MAX_WORK, "no flow changed in any cluster");
     const generate = new FixtureGenerator(seededRandom(seed));
     const pods = [NAMESPACE, ...PODS.map((name, i) => generate.pod(name, i))];
-    const policies = ["p", "q", "r"].map((name) => generate.policy(name));
+    const policies = POLICY_NAMES.map((name) => generate.policy(name));
     const updatedPolicies = policies.flatMap((policy) =>
       generate.chance(0.5) ? [policy] : generate.chance(0.3) ? [] : [generate.policy(policy.metadata.name)],
     );
     const [before, after] = [stateOf([...pods, ...policies]), stateOf([...pods, ...updatedPolicies])];
-    const comparison = compareStates(before, after, 1_000_000);
+    const comparison = compareStates(before, after, MAX_COMPARED_FLOWS);
+    work += comparison.evaluatedFlows + 2 * FLOWS;
+    if (comparison.incomplete.some((reason) => reason.startsWith("stopped at the limit"))) continue;
+    counts.clusters++;
     assert.deepEqual(comparison.incomplete, [], `seed ${seed}`);
     counts.changes += comparison.changes.length;
     for (let i = 0; i < FLOWS; i++) {
@@ -163,9 +136,9 @@ test("compareStates() reports every flow whose verdict changes, and only verdict
       assert.ok(oldVerdict !== newVerdict && sides.length > 0, `seed ${seed}`);
   }
   t.diagnostic(
-    `${ITERATIONS} clusters: ${counts.changed} flows changed, ${counts.same} did not, ${counts.changes} changes reported`,
+    `${counts.clusters} clusters: ${counts.changed} flows changed, ${counts.same} did not, ${counts.changes} changes reported`,
   );
-  assert.ok(counts.changed > 100 && counts.same > 100 && counts.changes > 20, JSON.stringify(counts));
+  if (IS_LONG) assert.ok(counts.changed > 100 && counts.same > 100 && counts.changes > 20, JSON.stringify(counts));
 });
 
 function stateOf(resources: readonly Resource[]): { updates: readonly Update[]; explainer: Explainer } {

@@ -1,13 +1,18 @@
 /** Checks what the lint warnings claim about random policies against the verdicts of the calculation graph. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { addCount, seededRandom } from "@bulrush/base";
 import { convertResources, type ManifestResource } from "@bulrush/convert";
+import { randomSpec, type Vocabulary } from "@bulrush/model/testing";
 import { Explainer, type Flow, type FlowEnd, type FlowVerdict } from "@bulrush/verdict";
-import { applyDefaults, type JsonObject, type Resource, validateResource } from "@bulrush/model";
-import { testRandom } from "@bulrush/testkit";
+import { applyDefaults, type JsonObject, type PolicyKind, type Resource, validateResource } from "@bulrush/model";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { lint } from "./lint.ts";
 import { cnp, gnp, knp, np, pod, set, SHOP, tier, V3 } from "./testing/manifests.ts";
 import type { Warning, WarningCode } from "./warning.ts";
+
+const CHECKS_PER_CODE = IS_LONG ? 200 : 3;
+const MAX_ROUNDS = 1000 * CHECKS_PER_CODE;
 
 const running = (name: string, podIP: string): object => ({
   ...pod(name, { app: name }, { nodeName: "one" }),
@@ -37,58 +42,50 @@ const FLOWS: readonly Flow[] = ENDS.flatMap((source) =>
   ),
 );
 
-function randomPolicies(): object[] {
-  const pick = <T>(...choices: readonly T[]): T => choices[Math.floor(testRandom() * choices.length)] as T;
-  const some = <T>(create: () => T): T[] => Array.from({ length: pick(0, 1, 1, 2) }, create);
-  const app = (): string => pick("web", "db", "agent", "partner", "host", "none");
-  const selector = (): string => pick("all()", "all()", `app == '${app()}'`);
-  const podSelector = (): object => pick({}, { matchLabels: { app: app() } });
-  const types = (): string[] => pick(["Ingress"], ["Egress"], ["Ingress", "Egress"]);
-  const rule = (): object => ({
-    action: pick("Allow", "Deny", "Pass", "Log"),
-    ...pick<object>(
-      {},
-      {},
-      { protocol: "TCP" },
-      { protocol: pick("TCP", "UDP"), destination: { ports: [pick("http", "none")] } },
-      { [pick("source", "destination")]: { selector: selector() } },
+const APPS = ["web", "db", "agent", "partner", "host", "none"];
+
+/** Most rules have no condition or one, because most warnings are about those. */
+const POLICIES: Vocabulary = {
+  values: {
+    tier: ["default", "default", "deny", "pass", "absent"],
+    order: [1, 1000],
+    selector: APPS.flatMap((app) => ["all()", "all()", `app == '${app}'`]),
+    podSelector: APPS.flatMap((app) => [{}, { matchLabels: { app } }]),
+    namespaceSelector: ["all()", {}],
+    protocol: ["TCP", "TCP", "UDP"],
+    ports: [80, "http", "none"],
+  },
+  chances: {
+    "*": 0.03,
+    ...Object.fromEntries(
+      ["tier", "selector", "podSelector", "types", "policyTypes"].map((name) => [`spec.${name}`, 1]),
     ),
-  });
-  const calico = (): object => ({
-    tier: pick("default", "default", "deny", "pass", "absent"),
-    ...pick({}, { order: 1 }, { order: 1000 }),
-    selector: selector(),
-    types: types(),
-    ingress: some(rule),
-    egress: some(rule),
-  });
-  const kubernetesRule = (peers: string) => (): object => ({
-    [peers]: some(() => ({ podSelector: podSelector() })),
-    ports: some(() => ({ port: pick<string | number>(80, "http", "none") })),
-  });
+    ...Object.fromEntries(
+      ["ingress", "egress", "order", "from", "to", "port", "podSelector"].map((name) => [name, 0.75]),
+    ),
+    protocol: 0.35,
+    source: 0.3,
+    destination: 0.4,
+    selector: 0.3,
+    ports: 0.6,
+    "source.ports": 0.03,
+    applyOnForward: 0.3,
+    doNotTrack: 0.25,
+    pods: 0.5,
+  },
+  maxLength: 2,
+};
+
+function randomPolicies(choices: Choices): object[] {
+  const spec = (kind: PolicyKind): object => randomSpec(choices, kind, POLICIES);
   const create = [
-    (name: string) => gnp(name, calico()),
-    (name: string) => gnp(name, { ...calico(), applyOnForward: true, doNotTrack: pick(true, false) }),
-    (name: string) => np(name, calico(), pick("shop", "shop", "shop", "absent")),
-    (name: string) =>
-      knp(
-        {
-          podSelector: podSelector(),
-          policyTypes: types(),
-          ingress: some(kubernetesRule("from")),
-          egress: some(kubernetesRule("to")),
-        },
-        name,
-      ),
+    (name: string) => gnp(name, spec("GlobalNetworkPolicy")),
+    (name: string) => gnp(name, spec("GlobalNetworkPolicy")),
+    (name: string) => np(name, spec("NetworkPolicy"), choices.pick(["shop", "shop", "shop", "absent"])),
+    (name: string) => knp(spec("KubernetesNetworkPolicy"), name),
   ];
-  const subject = { pods: { namespaceSelector: {}, podSelector: podSelector() } };
-  const admin = cnp({
-    tier: pick("Admin", "Baseline"),
-    priority: 1,
-    subject,
-    ingress: [{ action: pick("Accept", "Deny"), from: [{ namespaces: {} }] }],
-  });
-  return [...["a", "a-b", "b"].map((name) => pick(...create)(name)), ...pick([], [], [admin])];
+  const admin = choices.chance(1 / 3) ? [cnp(spec("KubernetesClusterNetworkPolicy"))] : [];
+  return [...["a", "a-b", "b"].map((name) => choices.pick(create)(name)), ...admin];
 }
 
 function verdictsOf(resources: readonly Resource[]): readonly FlowVerdict[] {
@@ -176,17 +173,18 @@ const CLAIMS: Partial<Record<WarningCode, Claim>> = {
 };
 
 test("what a warning says about traffic agrees with the calculation graph", () => {
-  const checked = new Set<string>();
-  for (let round = 0; round < 100 || (checked.size < Object.keys(CLAIMS).length && round < 5000); round++) {
-    const policies = randomPolicies();
+  const choices = new Choices(seededRandom(SEED));
+  const remaining = new Map(Object.keys(CLAIMS).map((code) => [code, CHECKS_PER_CODE]));
+  for (let round = 0; remaining.size > 0 && round < MAX_ROUNDS; round++) {
+    const policies = randomPolicies(choices);
     const all = [...CLUSTER, ...policies]
       .map((object) => applyDefaults(object as Resource))
       .filter((resource) => validateResource(resource).length === 0);
     const entries = all.map((resource): ManifestResource => ({ resource, source: { file: "", document: 0, line: 0 } }));
     for (const warning of lint(entries, convertResources(all).updates)) {
       const claim = CLAIMS[warning.code];
-      if (claim === undefined) continue;
-      checked.add(warning.code);
+      if (claim === undefined || !remaining.has(warning.code)) continue;
+      addCount(remaining, warning.code, -1);
       try {
         claim(warning, all);
       } catch (cause) {
@@ -195,5 +193,5 @@ test("what a warning says about traffic agrees with the calculation graph", () =
       }
     }
   }
-  assert.deepEqual(checked, new Set(Object.keys(CLAIMS)));
+  assert.deepEqual([...remaining.keys()], [], "too few warnings of these codes");
 });

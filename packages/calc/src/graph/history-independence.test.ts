@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { anyKV, mixFields, type Step, steps } from "../testing/arbitraries.ts";
 import { freshState, HOST, type KV, GraphHarness, update } from "../testing/harness.ts";
 
-const RUNS = IS_LONG ? 10_000 : 400;
+const RUNS = IS_LONG ? 10_000 : 80;
 
 const CONFIG = { vxlanEnabled: true };
 

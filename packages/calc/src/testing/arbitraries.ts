@@ -1,4 +1,7 @@
+import { seededRandom } from "@bulrush/base";
 import type { EndpointPort, IPPool, NodeResource, PolicyKey, Rule, Value } from "@bulrush/model";
+import { randomV1Rule } from "@bulrush/model/testing";
+import { Choices } from "@bulrush/testkit";
 import fc from "fast-check";
 import {
   hostEndpoint,
@@ -42,39 +45,24 @@ const selector: fc.Arbitrary<string> = fc.oneof(
   },
 );
 
-const net = fc.constantFrom("10.0.0.0/8", "10.0.0.0/24", "10.0.0.1/32", "fd00::/64", "0.0.0.0/0", "::/0");
-const port = fc.constantFrom<(number | string)[]>(80, 443, "1000:2000", "web", "dns");
-const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
-  fc.option(arbitrary, { nil: undefined, freq: 3 });
+const NETS = ["10.0.0.0/8", "10.0.0.0/24", "10.0.0.1/32", "fd00::/64", "0.0.0.0/0", "::/0"];
+const net = fc.constantFrom(...NETS);
+const RULE_VALUES = {
+  nets: NETS,
+  ports: [80, 443, "1000:2000", "web", "dns"],
+  service: ["s1", "s2"],
+  service_ns: ["default"],
+};
+const RULE_CHANCES = { selector: 0.6, notSelector: 0.5, ports: 0.6, notPorts: 0.5, service: 0.5 };
 
-/** Generates valid rules, which have port matches only if their protocol supports ports. */
 const rule: fc.Arbitrary<Rule> = fc
-  .record({
-    action: fc.constantFrom<NonNullable<Rule["action"]>[]>("allow", "deny", "log", "next-tier"),
-    ip_version: optional(fc.constantFrom<(4 | 6)[]>(4, 6)),
-    protocol: optional(fc.constantFrom("tcp", "udp", "sctp", "icmp")),
-    "!protocol": optional(fc.constantFrom("tcp", "udp")),
-    src_selector: optional(selector),
-    dst_selector: optional(selector),
-    "!src_selector": optional(selector),
-    "!dst_selector": optional(selector),
-    src_nets: optional(fc.uniqueArray(net, { minLength: 1, maxLength: 2 })),
-    dst_nets: optional(fc.uniqueArray(net, { minLength: 1, maxLength: 2 })),
-    "!src_nets": optional(fc.uniqueArray(net, { minLength: 1, maxLength: 2 })),
-    src_ports: optional(fc.uniqueArray(port, { minLength: 1, maxLength: 2 })),
-    dst_ports: optional(fc.uniqueArray(port, { minLength: 1, maxLength: 2 })),
-    "!dst_ports": optional(fc.uniqueArray(port, { minLength: 1, maxLength: 2 })),
-    dst_service: optional(fc.constantFrom("s1", "s2")),
-    src_service: optional(fc.constantFrom("s1", "s2")),
-  })
-  .map(({ src_ports, dst_ports, ...rest }) => {
-    const portless = rest.protocol === undefined || rest.protocol === "icmp";
-    const draft: Record<string, unknown> = { ...rest, dst_service_ns: "default", src_service_ns: "default" };
-    if (portless) delete draft["!dst_ports"];
-    else Object.assign(draft, { src_ports, dst_ports });
-    for (const [name, value] of Object.entries(draft)) if (value === undefined) delete draft[name];
-    return draft as Rule;
-  });
+  .tuple(fc.nat(), fc.array(selector, { minLength: 1, maxLength: 3 }))
+  .map(([seed, selectors]) =>
+    randomV1Rule(new Choices(seededRandom(seed)), {
+      values: { ...RULE_VALUES, selector: selectors },
+      chances: RULE_CHANCES,
+    }),
+  );
 
 const rules = fc.array(rule, { maxLength: 3 });
 const ports = fc.uniqueArray(

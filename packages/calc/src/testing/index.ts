@@ -20,6 +20,7 @@ export {
   workload,
 } from "./fixtures.ts";
 export { type KV, GraphHarness, type State, update } from "./harness.ts";
+export { randomDataplaneRule } from "./random-dataplane-rule.ts";
 export { DEFAULT_CALC_CONFIG } from "../graph/config.ts";
 export { actualState } from "./brute-force/actual-state.ts";
 export { parametersOf } from "./brute-force/passthrough.ts";

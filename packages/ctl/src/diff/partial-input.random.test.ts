@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Comparison } from "@bulrush/analysis/diff";
 import { withAssumedBackends } from "@bulrush/analysis/repository";
-import { seededRandom } from "@bulrush/base";
+import { type Random, seededRandom } from "@bulrush/base";
 import { convertResources, withOwnedAddresses } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { IS_LONG, SEED, tempDirectory } from "@bulrush/testkit";
@@ -12,7 +12,9 @@ import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 
-const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (IS_LONG ? 3_000 : 120));
+const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (IS_LONG ? 3_000 : 8));
+/** One comparison can take seconds, so a short run stops it early. */
+const LIMIT = IS_LONG ? [] : ["--max-flows", "2000"];
 const ADDRESSES = [
   "10.0.0.99",
   "10.9.9.9",
@@ -43,8 +45,11 @@ function explainerOf(resources: readonly Resource[]): Explainer | undefined {
   return explainer;
 }
 
-/** Tries every flow between the ends that both complete clusters have, and returns one whose verdict differs. */
-function changedFlow(before: Explainer, after: Explainer): Flow | undefined {
+/** The share of the flows to try. Trying all of them takes seconds for each cluster. */
+const FLOW_SHARE = IS_LONG ? 1 : 0.05;
+
+/** Tries the flows between the ends that both complete clusters have, and returns one whose verdict differs. */
+function changedFlow(before: Explainer, after: Explainer, random: Random): Flow | undefined {
   const pods = [...before.state.workloadEndpoints.values()].map(({ id }) => id.workload);
   const ends: FlowEnd[] = [
     ...pods.filter((pod) => after.state.endpointsOfWorkload(pod).length > 0).map((workload) => ({ workload })),
@@ -56,6 +61,7 @@ function changedFlow(before: Explainer, after: Explainer): Flow | undefined {
   for (const source of ends)
     for (const destination of [...ends, { domain: "www.example.com" }])
       for (const traffic of source === destination ? [] : TRAFFIC) {
+        if (random() >= FLOW_SHARE) continue;
         const flow = { source, destination, ...traffic };
         if (before.explain(flow).verdict !== after.explain(flow).verdict) return flow;
       }
@@ -87,7 +93,7 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     const versions = [[original], isDeleted ? [] : [withOnePartOf(original, valid(mutated), random) as Resource]];
     if (random() < 0.5) versions.reverse();
     const [before, after] = versions.map((version) => explainerOf([...others, ...version]));
-    const flow = before && after && changedFlow(before, after);
+    const flow = before && after && changedFlow(before, after, random);
     if (flow === undefined) continue;
 
     const share = [0, 0.3, 0.7][Math.floor(random() * 3)] ?? 0;
@@ -97,13 +103,14 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
       writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...kept, ...version] }));
       return path;
     });
-    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
+    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json", ...LIMIT]);
     const context = JSON.stringify({
       flow,
       verdicts: [before, after].map((it) => it?.explain(flow).verdict),
       versions,
     });
     assert.ok(code !== 0 && out !== "", `BULRUSH_SEED=${seed}: ${context}\n${out}${err}`);
+    if (!IS_LONG && out.includes("raise --max-flows")) continue;
     const { changes, members } = JSON.parse(out) as Comparison;
     // A change to the network's layout may be incomplete. A change to a policy, a Namespace or a set may not.
     if (code === 2) assert.match(original.kind, LAYOUT_KINDS, `BULRUSH_SEED=${seed}: ${out}`);
@@ -114,8 +121,9 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
       counts.seenOnlyByMissingPeers++;
   }
   t.diagnostic(`seed ${SEED}, ${CLUSTERS} clusters: ${JSON.stringify(counts)}, kinds: ${[...changedKinds].join()}`);
-  assert.ok(
-    counts.seenOnlyByMissingPeers >= CLUSTERS / 20 && changedKinds.size >= 8,
-    "the generator covers too little",
-  );
+  if (IS_LONG)
+    assert.ok(
+      counts.seenOnlyByMissingPeers >= CLUSTERS / 20 && changedKinds.size >= 8,
+      "the generator covers too little",
+    );
 });

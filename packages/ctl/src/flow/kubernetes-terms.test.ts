@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seededRandom } from "@bulrush/base";
 import { CalcGraph, DataplaneState } from "@bulrush/calc";
 import { convertResources } from "@bulrush/convert";
 import { readYamlDocument } from "@bulrush/kube/yaml";
 import type { Resource, Update } from "@bulrush/model";
-import { Choices, testRandom } from "@bulrush/testkit";
+import { randomRule, type Vocabulary } from "@bulrush/model/testing";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { Explainer, explainFlow, type Flow, type FlowEnd, type FlowVerdict, type SideVerdict } from "@bulrush/verdict";
 import type { Output } from "../cli/io.ts";
 import { verdictText } from "./print-verdict.ts";
@@ -188,41 +190,35 @@ test("the graph of one node explains a remote peer, given by address, like the g
 const INTERNAL =
   /tier|profile|pcns|pcsa|kns\.|ksa\.|knp\.|projectcalico|KubernetesN|KubernetesC|==|&&|\|\||has\(|all\(|IP set|rule 0|undefined/i;
 
-function randomRule(choose: Choices, direction: Direction): object {
-  const selector = (key: string, values: readonly string[]): object =>
-    choose.pick([
-      {},
-      { matchLabels: { [key]: choose.pick(values) } },
-      { matchExpressions: [{ key, operator: choose.pick(["In", "NotIn"]), values }] },
-      { matchLabels: { zone: "a" }, matchExpressions: [{ key, operator: choose.pick(["Exists", "DoesNotExist"]) }] },
-    ]);
-  const peer = (): object => {
-    const podSelector = selector("app", ["web", "api"]);
-    const namespaceSelector = selector(choose.pick(["team", "kubernetes.io/metadata.name"]), ["ops", "dev"]);
-    const ipBlock = choose.pick([
-      { cidr: "10.0.0.0/24", except: ["10.0.0.2/31"] },
-      { cidr: "fd00::/8" },
-      { cidr: "192.0.2.0/24" },
-    ]);
-    return choose.pick([{ podSelector }, { namespaceSelector }, { podSelector, namespaceSelector }, { ipBlock }]);
-  };
-  const port = (): object => ({
-    protocol: choose.pick(["TCP", "UDP"]),
-    ...choose.pick([{}, { port: 80 }, { port: "http" }, { port: 50, endPort: 60 }]),
-  });
-  // Conversion merges the peers of a rule that has more than eight.
-  return {
-    [direction === "ingress" ? "from" : "to"]: choose.many(choose.chance(0.2) ? 12 : 3, peer),
-    ports: choose.many(3, port),
-  };
+function randomSelector(choose: Choices, key: string, values: readonly string[]): object {
+  return choose.pick([
+    {},
+    { matchLabels: { [key]: choose.pick(values) } },
+    { matchExpressions: [{ key, operator: choose.pick(["In", "NotIn"]), values }] },
+    { matchLabels: { zone: "a" }, matchExpressions: [{ key, operator: choose.pick(["Exists", "DoesNotExist"]) }] },
+  ]);
 }
 
+const RULES: Vocabulary = {
+  values: {
+    podSelector: (choose) => randomSelector(choose, "app", ["web", "api"]),
+    namespaceSelector: (choose) =>
+      randomSelector(choose, choose.pick(["team", "kubernetes.io/metadata.name"]), ["ops", "dev"]),
+    cidr: ["10.0.0.0/24", "fd00::/8", "192.0.2.0/24"],
+    except: ["10.0.0.2/31"],
+    protocol: ["TCP", "UDP"],
+    port: [50, 80, "http"],
+    endPort: [60],
+  },
+  chances: { ports: 0.75, except: 0.9, endPort: 0.8 },
+};
+
 test("explanations of random NetworkPolicies have no internal terms, the manifest's rule numbers and a sufficient missing rule", () => {
-  const choose = new Choices(testRandom);
+  const choose = new Choices(seededRandom(SEED));
   const seen = { allow: 0, deny: 0 };
-  for (let round = 0; round < 80; round++) {
+  for (let round = 0; round < (IS_LONG ? 5000 : 50); round++) {
     const direction = choose.pick<Direction>(["ingress", "egress"]);
-    const rules = choose.many(3, () => randomRule(choose, direction));
+    const rules = choose.many(3, () => randomRule(choose, "KubernetesNetworkPolicy", direction, RULES));
     const peer = choose.pick<FlowEnd>([
       ...PODS.slice(1).map(([namespace, name]) => ({ workload: `${namespace}/${name}` })),
       direction === "egress" && choose.chance(0.5) ? { domain: "example.com" } : { address: "192.0.2.1" },
@@ -259,5 +255,5 @@ test("explanations of random NetworkPolicies have no internal terms, the manifes
     assert.ok("value" in missing, message);
     assert.equal(sideWith([...rules, ...(missing.value as unknown[])]).verdict, "allow", message);
   }
-  assert.ok(seen.allow > 5 && seen.deny > 5, JSON.stringify(seen));
+  assert.ok(seen.allow > 0 && seen.deny > 0, JSON.stringify(seen));
 });

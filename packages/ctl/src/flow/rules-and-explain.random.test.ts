@@ -23,7 +23,7 @@ import {
   HOST_ENDPOINT_LAYOUTS,
 } from "../testing/random-host.ts";
 
-const ITERATIONS = IS_LONG ? 400 : 40;
+const ITERATIONS = IS_LONG ? 400 : 10;
 const FLOWS = 40;
 
 const SETTINGS = new Map([
@@ -106,7 +106,8 @@ function evaluateRuleset(
 for (const layout of HOST_ENDPOINT_LAYOUTS)
   test(`explain agrees with the rendered ruleset (host endpoints: ${layout})`, (t) => {
     const counts = { allow: 0, deny: 0 };
-    for (let seed = SEED; seed < SEED + ITERATIONS; seed++) {
+    const hasBoth = (): boolean => Math.min(counts.allow, counts.deny) > 2 * ITERATIONS;
+    for (let seed = SEED; seed < SEED + (hasBoth() ? 1 : 10) * ITERATIONS; seed++) {
       const random = seededRandom(seed);
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)] as T;
       const fixture = createFixture(random, layout);
@@ -136,5 +137,5 @@ for (const layout of HOST_ENDPOINT_LAYOUTS)
       }
     }
     t.diagnostic(`allowed ${counts.allow}, denied ${counts.deny}`);
-    assert.ok(counts.allow > 50 && counts.deny > 50, "expected more than 50 allowed and 50 denied flows");
+    assert.ok(hasBoth(), "expected more allowed and more denied flows");
   });

@@ -1,10 +1,27 @@
 import type { Resource } from "@bulrush/model";
+import { randomRule, type Vocabulary } from "@bulrush/model/testing";
+import { Choices } from "@bulrush/testkit";
 import { EDGE_CASES, type EdgeCaseValues } from "./edge-case-values.ts";
 
 /** Returns a random number in [0, 1). */
 type Random = () => number;
 
 const CALICO = "projectcalico.org/v3";
+
+const RULES: Vocabulary = {
+  values: {
+    nets: EDGE_CASES.net,
+    ports: (choices) => choices.many(18, () => choices.pick(EDGE_CASES.port)),
+    selector: EDGE_CASES.selector,
+    protocol: EDGE_CASES.protocol,
+    type: EDGE_CASES.number,
+    code: [...EDGE_CASES.number, null],
+    services: [{ name: "s", namespace: "x" }],
+    annotations: [{ "a b": "x".repeat(300), é: '"\n' }],
+  },
+  chances: { icmp: 0.2, notICMP: 0.1, nets: 0.4, ipVersion: 0.3, notProtocol: 0.2, domains: 0.03, http: 0.03 },
+  isUnchecked: true,
+};
 
 /** Generates resources for a node "host" whose fields have random edge-case and invalid values. */
 export function edgeCaseHost(random: Random): Resource[] {
@@ -21,30 +38,8 @@ export function edgeCaseHost(random: Random): Resource[] {
   const resource = (kind: string, name: string, spec: object, metadata: object = {}, apiVersion = CALICO): Resource =>
     ({ apiVersion, kind, metadata: { name, ...metadata }, spec }) as Resource;
 
-  const side = (): object =>
-    fields({
-      nets: [0.4, list("net", 3)],
-      notNets: [0.2, list("net", 3)],
-      ports: [0.4, list("port", 18)],
-      notPorts: [0.2, list("port", 18)],
-      selector: [0.3, valueOf("selector")],
-      notSelector: [0.2, valueOf("selector")],
-      namespaceSelector: [0.1, valueOf("selector")],
-      services: [0.1, () => ({ name: "s", namespace: "x" })],
-    });
-  const rule = (): object => ({
-    action: pick(["Allow", "Deny", "Pass", "Log"]),
-    ...fields({
-      protocol: [0.7, valueOf("protocol")],
-      notProtocol: [0.2, valueOf("protocol")],
-      ipVersion: [0.3, () => pick([4, 6])],
-      icmp: [0.2, () => ({ type: pick(EDGE_CASES.number), code: pick([...EDGE_CASES.number, null]) })],
-      notICMP: [0.1, () => ({ type: pick(EDGE_CASES.number) })],
-      metadata: [0.1, () => ({ annotations: { "a b": "x".repeat(300), é: '"\n' } })],
-    }),
-    source: side(),
-    destination: side(),
-  });
+  const rule = (direction: "ingress" | "egress") => (): object =>
+    randomRule(new Choices(random), "GlobalNetworkPolicy", direction, RULES);
   const qos = (values: readonly unknown[]): object =>
     fields(
       Object.fromEntries(
@@ -116,8 +111,8 @@ export function edgeCaseHost(random: Random): Resource[] {
         order: pick([...EDGE_CASES.number, null]),
         selector: pick(EDGE_CASES.selector),
         types: isIngress ? ["Ingress"] : ["Ingress", "Egress"],
-        ingress: some(4, rule),
-        egress: isIngress ? [] : some(3, rule),
+        ingress: some(4, rule("ingress")),
+        egress: isIngress ? [] : some(3, rule("egress")),
         ...(kind !== undefined && { applyOnForward: true, [kind]: true }),
       },
       isGlobal ? {} : { namespace: "x" },

@@ -1,11 +1,35 @@
 /** Small random clusters with every kind that can affect a verdict. The value pools are small, so that rules overlap. */
 import type { Random } from "@bulrush/base";
-import { isObject, type Resource } from "@bulrush/model";
+import { isObject, type PolicyKind, type Resource } from "@bulrush/model";
+import { randomRule } from "@bulrush/model/testing";
+import { Choices } from "@bulrush/testkit";
 
 const V3 = "projectcalico.org/v3";
 const NAMESPACES = ["a", "b", "c"];
 export const NODES: readonly string[] = ["n0", "n1", "n2"];
 const NETS = ["10.0.0.0/24", "10.0.1.0/24", "10.0.0.0/8", "192.0.2.0/24", "198.51.100.0/24", "0.0.0.0/0"];
+const KUBERNETES_PORTS = [80, 8080, 53, "http"];
+const RULE_VALUES = {
+  protocol: ["TCP", "TCP", "UDP"],
+  nets: NETS,
+  ports: [22, 80, 8080, "http", "1:100"],
+  domains: ["*.example.com"],
+  namespaceSelector: ["team == 'ops'", "all()", "global()"],
+  serviceAccounts: [{ names: ["sa"] }, { selector: "team == 'ops'" }],
+  services: ["a", "b"].map((namespace) => ({ name: "svc", namespace })),
+};
+const RULE_CHANCES = { "*": 0.02, protocol: 0.6, "destination.ports": 0.8, selector: 0.06 };
+const PEER_CHANCES = {
+  selector: 0.6,
+  namespaceSelector: 0.25,
+  notSelector: 0.1,
+  nets: 0.2,
+  serviceAccounts: 0.15,
+  services: 0.15,
+};
+
+type Direction = "ingress" | "egress";
+
 /** The kinds that a repository may lack although the cluster has them. */
 export const PEER_KINDS: readonly string[] = [
   "Pod",
@@ -38,31 +62,25 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
   const podSelector = (): object => pick(match("app", app()), match("role", pick("r", "s")));
   const namespaceSelector = (): object =>
     pick(match("team", pick("ops", "dev")), match("kubernetes.io/metadata.name", pick(...NAMESPACES)));
-  const kubernetesRule = (field: string): object => ({
-    [field]: times(2, () =>
-      pick<object>(
-        { podSelector: podSelector() },
-        { namespaceSelector: namespaceSelector() },
-        { namespaceSelector: namespaceSelector(), podSelector: podSelector() },
-        { ipBlock: { cidr: pick(...NETS) } },
-      ),
-    ),
-    ports: times(2, () => ({ port: pick<number | string>(80, 8080, 53, "http"), protocol: pick("TCP", "TCP", "UDP") })),
-  });
-  const entity = (): object => ({
-    ...maybe(0.6, () => ({ selector: selector() })),
-    ...maybe(0.25, () => ({ namespaceSelector: pick("team == 'ops'", "all()", "global()") })),
-    ...maybe(0.1, () => ({ notSelector: selector() })),
-    ...maybe(0.2, () => ({ nets: [pick(...NETS)] })),
-    ...maybe(0.15, () => ({ serviceAccounts: pick<object>({ names: ["sa"] }, { selector: "team == 'ops'" }) })),
-  });
-  const calicoRule = (peer: "source" | "destination", actions: readonly string[]): object => {
-    const action = pick(...actions);
-    if (random() < 0.15) return { action, [peer]: { services: { name: "svc", namespace: pick("a", "b") } } };
-    const sides = { source: maybe(0.1, entity), destination: maybe(0.1, entity), [peer]: entity() };
-    if (random() < 0.4) return { action, ...sides };
-    const ports = [pick<number | string>(22, 80, 8080, "http", "1:100")];
-    return { action, protocol: pick("TCP", "TCP", "UDP"), ...sides, destination: { ...sides.destination, ports } };
+  const choices = new Choices(random);
+  const kubernetesRule = (kind: PolicyKind, direction: Direction): object =>
+    randomRule(choices, kind, direction, {
+      values: { ...RULE_VALUES, podSelector, namespaceSelector, ports: KUBERNETES_PORTS },
+      chances: { ports: 0.67, endPort: 0.1, protocols: 0.15, nodes: 0.3, domainNames: 0.5, pods: 0.1, networks: 0.1 },
+      maxLength: 2,
+    });
+  const calicoRule = (direction: Direction, action: readonly string[]): object => {
+    const [peer, own] = direction === "ingress" ? ["source", "destination"] : ["destination", "source"];
+    return randomRule(choices, "GlobalNetworkPolicy", direction, {
+      values: { ...RULE_VALUES, action, selector },
+      chances: {
+        ...RULE_CHANCES,
+        ...Object.fromEntries(Object.entries(PEER_CHANCES).map(([name, chance]) => [`${peer}.${name}`, chance])),
+        [peer]: 1,
+        [own]: 0.8,
+      },
+      maxLength: 1,
+    });
   };
   const types = (): string[] => pick(["Ingress"], ["Egress"], ["Ingress", "Egress"]);
   const calicoSpec = (actions = ["Allow", "Allow", "Deny", "Pass"]): object => ({
@@ -70,8 +88,8 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
     order: pick(1, 2, 2000),
     selector: selector(),
     types: types(),
-    ingress: times(2, () => calicoRule("source", actions)),
-    egress: times(2, () => calicoRule("destination", actions)),
+    ingress: times(2, () => calicoRule("ingress", actions)),
+    egress: times(2, () => calicoRule("egress", actions)),
   });
   const object =
     (apiVersion: string, kind: string, id: string, fields: () => object, metadata: () => object = () => ({})) =>
@@ -109,12 +127,6 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
     if (kind === "preDNAT") return { ...spec, preDNAT: true, applyOnForward: true, types: ["Ingress"], egress: [] };
     return { ...spec, applyOnForward: kind !== "normal", doNotTrack: kind === "doNotTrack" };
   };
-  const adminRule = (): object => ({
-    action: pick("Accept", "Deny", "Pass"),
-    to: [
-      pick<object>({ nodes: podSelector() }, { namespaces: namespaceSelector() }, { domainNames: ["*.example.com"] }),
-    ],
-  });
   return [
     ...NAMESPACES.flatMap((namespace, n) => [
       object("v1", "Namespace", namespace, none, labeled(team)),
@@ -130,8 +142,8 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
           spec: {
             podSelector: podSelector(),
             policyTypes: types(),
-            ingress: times(2, () => kubernetesRule("from")),
-            egress: times(2, () => kubernetesRule("to")),
+            ingress: times(2, () => kubernetesRule("KubernetesNetworkPolicy", "ingress")),
+            egress: times(2, () => kubernetesRule("KubernetesNetworkPolicy", "egress")),
           },
         })),
       ),
@@ -171,7 +183,7 @@ export function clusterGenerators(random: Random): readonly (() => Resource)[] {
         tier: pick("Admin", "Baseline"),
         priority: 1,
         subject: { namespaces: namespaceSelector() },
-        egress: times(2, adminRule),
+        egress: times(2, () => kubernetesRule("KubernetesClusterNetworkPolicy", "egress")),
       },
     })),
     object(V3, "IPPool", "pool", () => ({

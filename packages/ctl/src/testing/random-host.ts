@@ -1,4 +1,6 @@
 import type { Resource } from "@bulrush/model";
+import { randomSpec, type Vocabulary } from "@bulrush/model/testing";
+import { Choices } from "@bulrush/testkit";
 
 /** Returns a random number in [0, 1). */
 type Random = () => number;
@@ -63,46 +65,39 @@ function hostEndpoint(random: Random, interfaceName: string): Resource {
 const NETS = ["8.0.0.0/8", "10.0.0.0/24", "10.0.0.1/32", "192.168.0.0/24", "10.0.1.1/32"];
 const PEERS = ["app == 'a'", "kind == 'pod'", "set == 's'", "kind == 'host'", "app in {'b', 'far'}"];
 
-function rule(random: Random): object {
-  const sides: Record<"source" | "destination", Record<string, unknown>> = { source: {}, destination: {} };
-  const set = (name: string, value: unknown): void => {
-    sides[pick(random, ["source", "destination"] as const)][
-      random() < 0.3 ? `not${name[0]?.toUpperCase()}${name.slice(1)}` : name
-    ] = value;
-  };
-  const protocol = random() < 0.5 ? pick(random, ["TCP", "UDP", "SCTP"]) : undefined;
-  if (protocol !== undefined && random() < 0.6)
-    set("ports", [pick(random, [80, "80:90", 443]), pick(random, [22, 53])]);
-  if (random() < 0.4) set("nets", [pick(random, NETS)]);
-  if (random() < 0.4) set("selector", pick(random, PEERS));
-  return {
-    action: pick(random, ["Allow", "Allow", "Deny", "Pass", "Log"]),
-    ...(protocol !== undefined && { protocol }),
-    ...sides,
-  };
-}
-
-function rules(random: Random): object[] {
-  return Array.from({ length: Math.floor(random() * 4) }, () => rule(random));
-}
+const POLICIES: Vocabulary = {
+  values: {
+    tier: ["default", "first", "second"],
+    order: [1, 5],
+    "spec.selector": ["kind == 'host'", "kind == 'host'", "hep == 'all'", "app == 'a'", "kind == 'pod'"],
+    action: ["Allow", "Allow", "Deny", "Pass", "Log"],
+    protocol: ["TCP", "UDP", "SCTP"],
+    selector: PEERS,
+    namespaceSelector: ["all()", "global()"],
+    serviceAccountSelector: ["all()"],
+    nets: NETS,
+    ports: [80, "80:90", 443, 22, 53],
+    stagedAction: ["Set"],
+  },
+  chances: {
+    "*": 0.04,
+    ...Object.fromEntries(["tier", "spec.selector", "types", "source", "destination"].map((name) => [name, 1])),
+    ...Object.fromEntries(["ingress", "egress", "order"].map((name) => [name, 0.75])),
+    applyOnForward: 0.55,
+    doNotTrack: 0.25,
+    preDNAT: 0.25,
+    protocol: 0.5,
+    ports: 0.2,
+    notPorts: 0.1,
+    nets: 0.12,
+    selector: 0.12,
+  },
+  maxLength: 3,
+};
 
 function policy(random: Random, name: string): Resource {
-  const kind = pick(random, [undefined, undefined, "doNotTrack", "preDNAT", "applyOnForward", "applyOnForward"]);
-  const isIngress = kind === "preDNAT";
-  return {
-    apiVersion: CALICO,
-    kind: random() < 0.1 ? "StagedGlobalNetworkPolicy" : "GlobalNetworkPolicy",
-    metadata: { name },
-    spec: {
-      tier: pick(random, ["default", "first", "second"]),
-      order: pick(random, [1, 5, null]),
-      selector: pick(random, ["kind == 'host'", "kind == 'host'", "hep == 'all'", "app == 'a'", "kind == 'pod'"]),
-      types: isIngress ? ["Ingress"] : pick(random, [["Ingress"], ["Egress"], ["Ingress", "Egress"]]),
-      ingress: rules(random),
-      egress: isIngress ? [] : rules(random),
-      ...(kind !== undefined && { applyOnForward: true, [kind]: true }),
-    },
-  };
+  const kind = random() < 0.1 ? "StagedGlobalNetworkPolicy" : "GlobalNetworkPolicy";
+  return { apiVersion: CALICO, kind, metadata: { name }, spec: randomSpec(new Choices(random), kind, POLICIES) };
 }
 
 /** Generates a node "host" with two pods and random policies of every stage, plus a remote pod without policy. */

@@ -136,7 +136,7 @@ export function expectedRule(rule: Rule, hosts: Hosts): object {
     original_dst_service: rule.dst_service ?? "",
     original_dst_service_namespace: dst.services.length === 0 ? "" : (rule.dst_service_ns ?? ""),
     ...(rule.http && { http_match: { methods: rule.http.methods ?? [], paths: rule.http.paths ?? [] } }),
-    ...(rule.metadata && { metadata: { annotations: rule.metadata.annotations ?? new Map() } }),
+    ...(rule.metadata?.annotations && { metadata: { annotations: rule.metadata.annotations } }),
   };
   return out;
 }

@@ -1,10 +1,13 @@
 /** Compares the verdicts of tracked flows with those of the rendered rules, on random nodes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seededRandom } from "@bulrush/base";
+import { randomDataplaneRule } from "@bulrush/calc/testing";
+import { withIcmp } from "@bulrush/model/testing";
 import type { Flow } from "@bulrush/netlink";
 import { CT_STATUS } from "@bulrush/nftables";
 import { type DataplaneRule, LOCAL_NODE_MEMBER, type ToDataplane } from "@bulrush/proto";
-import { testRandom } from "@bulrush/testkit";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { testConfig } from "../../testing/config.ts";
@@ -33,25 +36,44 @@ const ADDRESSES = Object.keys(PLACES);
 const PORTS = [22, 53, 67, 80, 81, 4789, 8472, 51_820];
 const SOURCE_PORTS = [22, 68, 40_000, 40_001];
 
-const pick = <T>(items: readonly T[]): T => items[Math.floor(testRandom() * items.length)] as T;
-const some = <T>(items: readonly T[], share = 0.5): T[] => items.filter(() => testRandom() < share);
-const range = (port: number) => [{ first: port, last: port }];
+const NODES = IS_LONG ? 3000 : 80;
+
+const choices = new Choices(seededRandom(SEED));
+const pick = <T>(items: readonly T[]): T => choices.pick(items);
+const some = <T>(items: readonly T[], share = 0.5): T[] => items.filter(() => choices.chance(share));
+
+const values = {
+  action: ["allow", "allow", "deny", "pass"],
+  protocol: ["tcp", "tcp", "udp", "udp", 1],
+  icmp_type: [8],
+  nets: [...ADDRESSES.map((address) => `${address}/32`), "10.65.0.0/30"],
+  src_ports: [40_001, "22:40000", "web"],
+  ports: [...PORTS, "web", "web"],
+  domains: () => [pick(["a.example", "b.example"])],
+};
 
 function randomRules(isEgress: boolean): DataplaneRule[] {
-  const matches = (): Partial<DataplaneRule>[] => [
-    {},
-    { protocol: { name: pick(["tcp", "udp"]) }, dst_ports: range(pick(PORTS)) },
-    { protocol: { name: "tcp" }, src_ports: range(40_001) },
-    { protocol: { number: 1 }, icmp: { type: 8 } },
-    { src_ip_set_ids: ["nets"] },
-    { not_dst_ip_set_ids: ["nets"] },
-    { dst_net: [`${pick(ADDRESSES)}/32`] },
-    { protocol: { name: "tcp" }, dst_named_port_ip_set_ids: ["ports"] },
-    ...(isEgress ? [{ dst_ip_set_ids: ["node:x"] }, { dst_domains: [pick(["a.example", "b.example"])] }] : []),
-    // The set does not exist, so the rule's chain fails closed.
-    ...some([{ src_ip_set_ids: ["missing"] }], 0.1),
-  ];
-  return some([0, 1, 2], 0.7).map(() => build.rule(pick(["allow", "allow", "deny", "pass"]), pick(matches())));
+  const egressOnly = isEgress ? 0.1 : 0;
+  const chances = {
+    "*": 0.025,
+    action: 1,
+    protocol: 0.4,
+    selector: 0.06,
+    dst_ports: 0.3,
+    src_ports: 0.12,
+    icmp_type: withIcmp(0.6),
+    "!icmp_type": withIcmp(0.2),
+    domains: egressOnly,
+    node_selector: egressOnly,
+  };
+  const rule = () =>
+    randomDataplaneRule(choices, { values, chances, maxLength: 2 }, (set) => {
+      // The set does not exist, so the rule's chain fails closed.
+      if (choices.chance(0.02)) return ["missing"];
+      if (set.kind === "node") return ["node:x"];
+      return [set.kind === "named-port" || (set.kind === "service" && set.withPorts) ? "ports" : "nets"];
+    });
+  return some([0, 1, 2], 0.7).map(rule);
 }
 
 function randomMessages(): ToDataplane[] {
@@ -66,7 +88,7 @@ function randomMessages(): ToDataplane[] {
     ...["a", "b"].map((name, i) =>
       build.workload(name, {
         ipv4_nets: [`10.65.0.${i + 2}/32`],
-        state: testRandom() < 0.05 ? "inactive" : "active",
+        state: choices.chance(0.05) ? "inactive" : "active",
         profile_ids: some(["open"], 0.8),
         tiers: tiers(),
       }),
@@ -83,7 +105,7 @@ function randomMessages(): ToDataplane[] {
     ),
   ];
   return [
-    build.encapsulation({ vxlan_enabled: testRandom() < 0.5, ipip_enabled: testRandom() < 0.5 }),
+    build.encapsulation({ vxlan_enabled: choices.chance(0.5), ipip_enabled: choices.chance(0.5) }),
     node("oak", OAK, "fd07::1", "10.65.0.0/24"),
     node("elm", ELM, "fd07::2", "10.65.1.0/24"),
     build.tunnelEndpoint("elm", `10.65.1.0, 66:00:00:00:00:0b, ${ELM}`),
@@ -104,7 +126,7 @@ function randomFlow(): Flow {
     const icmp = protocol === 1 && { icmp: { type: pick([8, 13]), code: 0 } };
     return { ...flow, original: { source, destination, ...icmp }, reply };
   }
-  const [sourcePort, port, isTranslated] = [pick(SOURCE_PORTS), pick(PORTS), testRandom() < 0.3];
+  const [sourcePort, port, isTranslated] = [pick(SOURCE_PORTS), pick(PORTS), choices.chance(0.3)];
   const target = isTranslated ? { destination: pick([OAK, OUTSIDE]), destinationPort: 30_000 } : {};
   return {
     ...flow,
@@ -124,9 +146,10 @@ function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status
     status,
     inInterface,
     outInterface,
-    sourcePort: original.sourcePort,
+    // In a protocol without ports, the kernel reads the bytes in their place, which can look like any port.
+    sourcePort: original.sourcePort ?? 80,
     destination: reply.source,
-    destinationPort: reply.sourcePort,
+    destinationPort: reply.sourcePort ?? 80,
     isLocal: (address) => PLACES[address] === "",
     isResolved: (list) => list === listId(["a.example"]),
   };
@@ -153,9 +176,9 @@ function ruleVerdict(rules: PacketEvaluator, { original, protocol, reply, status
 
 test("a tracked flow gets the verdict of the rendered rules, unless it is reported as uncertain", {
   timeout: 600_000,
-}, () => {
+}, (t) => {
   const counts = { allow: 0, deny: 0, uncertain: 0 };
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < NODES; round++) {
     const settings = {
       FelixHostname: "oak",
       DefaultEndpointToHostAction: pick(["DROP", "RETURN", "ACCEPT"]),
@@ -189,5 +212,6 @@ test("a tracked flow gets the verdict of the rendered rules, unless it is report
         assert.fail(`The rules ${expected}: ${JSON.stringify({ flow, result, settings, messages })}`);
     }
   }
+  t.diagnostic(`seed ${SEED}: ${JSON.stringify(counts)}`);
   assert.ok(Math.min(counts.allow, counts.deny) > 10 * counts.uncertain, JSON.stringify(counts));
 });

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { seededRandom } from "@bulrush/base";
+import { randomDataplaneRule } from "@bulrush/calc/testing";
 import type { Family } from "@bulrush/ip";
+import type { Vocabulary } from "@bulrush/model/testing";
 import { ruleKey } from "@bulrush/nftables";
-import type { DataplaneRule, RuleProtocol } from "@bulrush/proto";
+import type { DataplaneRule } from "@bulrush/proto";
+import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 import { rule } from "../../../../testing/messages.ts";
 import { renderRules, type RuleContext } from "./render-rule.ts";
 import { ruleMatch } from "./rule-match.ts";
-import fc from "fast-check";
 import { testConfig } from "../../../../testing/config.ts";
 
 const config = testConfig({ LogActionRateLimit: "5/minute" });
@@ -18,63 +21,53 @@ function context(family: Family): RuleContext {
   return { layer: "filter", direction: "ingress", family, config, sets, owner };
 }
 
-const protocol: fc.Arbitrary<RuleProtocol> = fc.oneof(
-  fc.constantFrom("tcp", "udp", "sctp", "icmp", "icmpv6", "udplite").map((name) => ({ name })),
-  fc.oneof(fc.constantFrom(1, 6, 17, 58, 132, 136), fc.integer({ min: 1, max: 255 })).map((number) => ({ number })),
-);
-const icmp = fc.oneof(
-  fc.record({ type: fc.integer({ min: 0, max: 254 }) }),
-  fc.record({ type: fc.integer({ min: 0, max: 254 }), code: fc.integer({ min: 0, max: 255 }) }),
-);
-const port = fc.integer({ min: 1, max: 65_535 });
-const ports = fc.array(
-  fc.tuple(port, port).map(([a, b]) => ({ first: Math.min(a, b), last: Math.max(a, b) })),
-  { minLength: 1, maxLength: 20 },
-);
-const nets = fc.subarray(["10.0.0.0/8", "10.1.2.3/32", "0.0.0.0/0", "fd00::/8", "fd00::1/128", "::/0"], {
-  minLength: 1,
-});
-const ids = fc.subarray(["one", "two", "two-more"], { minLength: 1 });
+const RULES = IS_LONG ? 50_000 : 1000;
+const port = (choices: Choices): number => choices.between(1, 65_535);
 
-const anyRule: fc.Arbitrary<DataplaneRule> = fc
-  .record(
-    {
-      action: fc.constantFrom<DataplaneRule["action"][]>("allow", "deny", "pass", "log"),
-      ip_version: fc.constantFrom<DataplaneRule["ip_version"][]>("ANY", "ANY", 4, 6),
-      protocol,
-      not_protocol: protocol,
-      icmp,
-      not_icmp: icmp,
-      src_net: nets,
-      dst_net: nets,
-      not_src_net: nets,
-      not_dst_net: nets,
-      src_ports: ports,
-      dst_ports: ports,
-      not_src_ports: ports,
-      not_dst_ports: ports,
-      src_ip_set_ids: ids,
-      dst_ip_set_ids: ids,
-      not_src_ip_set_ids: ids,
-      not_dst_ip_set_ids: ids,
-      src_named_port_ip_set_ids: ids,
-      dst_named_port_ip_set_ids: ids,
-      not_src_named_port_ip_set_ids: ids,
-      not_dst_named_port_ip_set_ids: ids,
-      dst_ip_port_set_ids: ids,
-    },
-    { requiredKeys: ["action", "ip_version"] },
-  )
-  .map((fields) => rule(fields.action, fields));
+/** Any combination of conditions, including those that validation refuses. */
+const ANY_RULE: Vocabulary = {
+  values: {
+    protocol: (choices) =>
+      choices.pick([
+        "tcp",
+        "udp",
+        "sctp",
+        "icmp",
+        "icmpv6",
+        "udplite",
+        1,
+        6,
+        17,
+        58,
+        132,
+        136,
+        choices.between(1, 255),
+      ]),
+    icmp_type: (choices) => choices.between(0, 254),
+    icmp_code: (choices) => choices.between(0, 255),
+    nets: ["10.0.0.0/8", "10.1.2.3/32", "0.0.0.0/0", "fd00::/8", "fd00::1/128", "::/0"],
+    ports: (choices) => [
+      ...choices.many(20, () => [port(choices), port(choices)].sort((a, b) => a - b).join(":")),
+      ...choices.subset(["web", "dns"]),
+    ],
+  },
+  chances: { "*": 0.5, ip_version: 0.3, net: 0.1, notNet: 0.1, domains: 0 },
+  isUnchecked: true,
+};
 
 it("renderRules() produces encodable nftables rules for any policy rule in either IP family", () => {
-  fc.assert(
-    fc.property(anyRule, fc.constantFrom<Family[]>(4, 6), (policyRule, family) => {
-      for (const rendered of renderRules([policyRule], context(family)))
-        assert.notEqual(ruleKey(rendered, family === 4 ? "ip" : "ip6"), "");
-    }),
-    { numRuns: 1000 },
-  );
+  const choices = new Choices(seededRandom(SEED));
+  for (let i = 0; i < RULES; i++) {
+    const policyRule = randomDataplaneRule(choices, ANY_RULE, () => choices.some(["one", "two", "two-more"], 1, 3));
+    const family = choices.pick<Family>([4, 6]);
+    assert.doesNotThrow(
+      () => {
+        for (const rendered of renderRules([policyRule], context(family)))
+          assert.notEqual(ruleKey(rendered, family === 4 ? "ip" : "ip6"), "");
+      },
+      `BULRUSH_SEED=${SEED}, IPv${family}: ${JSON.stringify(policyRule)}`,
+    );
+  }
 });
 
 const ICMP_BY_NAME = { name: "icmp" };
