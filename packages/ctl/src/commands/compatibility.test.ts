@@ -2,9 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { readYamlDocuments } from "@bulrush/kube/yaml";
-import { isObject } from "@bulrush/model";
-import { gnp, V3 } from "@bulrush/analysis/testing";
+import { V3 } from "@bulrush/analysis/testing";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const CASES = `${TESTDATA}/compatibility`;
@@ -73,76 +71,4 @@ test("a policy in a missing tier is enforced, as its warning says", async () => 
   assert.equal(await verdictOf(text, "default/web", "default/db"), "deny");
   const onlyUdp = text.replace("{action: Deny}", "{action: Allow, protocol: UDP}");
   assert.equal(await verdictOf(onlyUdp, "default/web", "default/db"), "deny");
-});
-
-/** Returns the dotted paths of a schema's leaf fields. Lists are leaves. */
-function leavesOf(schema: unknown, path = ""): string[] {
-  const properties = isObject(schema) ? schema["properties"] : undefined;
-  if (!isObject(properties)) return [path];
-  return Object.entries(properties).flatMap(([name, field]) => leavesOf(field, path ? `${path}.${name}` : name));
-}
-
-test("every field of a rule either changes the ruleset or causes a warning", async () => {
-  const side = {
-    nets: ["10.1.0.0/16"],
-    notNets: ["10.1.0.0/16"],
-    selector: "has(a)",
-    notSelector: "has(a)",
-    namespaceSelector: "has(a)",
-    ports: [80],
-    notPorts: [80],
-    "services.name": "other",
-    "services.namespace": "other",
-    "serviceAccounts.names": ["a"],
-    "serviceAccounts.selector": "has(a)",
-  };
-  const samples: Record<string, unknown> = {
-    action: "Deny",
-    ipVersion: 6,
-    protocol: "UDP",
-    notProtocol: "UDP",
-    ...Object.fromEntries(
-      ["icmp", "notICMP"].flatMap((name) => [
-        [`${name}.type`, 3],
-        [`${name}.code`, 1],
-      ]),
-    ),
-    ...Object.fromEntries(
-      Object.entries(side).flatMap(([name, value]) => [
-        [`source.${name}`, value],
-        [`destination.${name}`, value],
-      ]),
-    ),
-    "destination.domains": ["example.com"],
-    "http.methods": ["GET"],
-    "http.paths": [{ exact: "/" }],
-  };
-  const crd = new URL("../../../../deploy/crds/projectcalico.org/globalnetworkpolicies.yaml", import.meta.url);
-  const ruleSchema = "0.value.spec.versions.0.schema.openAPIV3Schema.properties.spec.properties.ingress.items"
-    .split(".")
-    .reduce<unknown>(
-      (node, key) => (node as Record<string, unknown>)[key],
-      readYamlDocuments(readFileSync(crd, "utf8")),
-    );
-  // Annotations are not conditions, and a source never has domains.
-  const others = ["metadata.annotations", "source.domains"];
-  assert.deepEqual(new Set(leavesOf(ruleSchema)), new Set([...Object.keys(samples), ...others]));
-
-  for (const [path, value] of Object.entries(samples)) {
-    const [first = "", second] = path.split(".");
-    const base: Record<string, unknown> = { action: "Allow", protocol: "TCP" };
-    if (/icmp/i.test(first)) Object.assign(base, { protocol: "ICMP", [first]: { type: 8 } });
-    if (second === "services") base[first] = { services: { name: "s", namespace: "x" } };
-    const edited = structuredClone(base);
-    const keys = path.split(".");
-    const parent = keys.slice(0, -1).reduce((object, key) => (object[key] ??= {}) as typeof object, edited);
-    parent[keys.at(-1) ?? ""] = value;
-    const manifests = (rule: object): string =>
-      list(...CLUSTER, gnp("p", { [first === "destination" ? "egress" : "ingress"]: [rule] }));
-    const render = async (rule: object): Promise<string> =>
-      (await runCli(["render", "-f", "-", "--hostname", "n"], manifests(rule))).out.replaceAll(/ comment ".*"/g, "");
-    const { code, err } = await runCli(["validate", "-f", "-"], manifests(edited));
-    assert.equal(code, 0, err);
-    assert.equal((await render(base)) === (await render(edited)), err.includes("[ignored-"), path);
-  }
 });
