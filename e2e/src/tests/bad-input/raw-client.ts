@@ -70,7 +70,8 @@ export class RawClient {
     this.name = `${socket.localAddress}:${socket.localPort}`;
     socket.on("data", (chunk) => (this.#received = Buffer.concat([this.#received, chunk])));
     socket.on("error", () => undefined);
-    this.closed = once(socket, "close").then(() => undefined);
+    // `once` would reject if Typha resets the connection.
+    this.closed = new Promise((resolve) => socket.once("close", () => resolve()));
   }
 
   static async plain(port: number = SYNC_PORT): Promise<RawClient> {
@@ -98,13 +99,16 @@ export class RawClient {
   /** Sends the upgrade request and waits for the response headers. */
   async upgrade(request: string = upgradeRequest()): Promise<void> {
     this.send(request);
-    while (!this.#received.includes("\r\n\r\n") && !this.#socket.closed) await once(this.#socket, "data");
+    while (!this.#received.includes("\r\n\r\n") && !this.#socket.closed) await this.#dataOrClose();
   }
 
   /** Waits for the snapshot and the status message that follows it. */
   async waitForSnapshot(): Promise<void> {
-    while (!this.messages.some(({ type }) => type === "status") && !this.#socket.closed)
-      await once(this.#socket, "data");
+    while (!this.messages.some(({ type }) => type === "status") && !this.#socket.closed) await this.#dataOrClose();
+  }
+
+  #dataOrClose(): Promise<unknown> {
+    return Promise.race([new Promise((resolve) => this.#socket.once("data", resolve)), this.closed]);
   }
 
   /** The status line of the HTTP response. */
