@@ -112,13 +112,15 @@ function unchangedBy(edit: (spec: JsonObject, warning: Warning) => JsonObject | 
   };
 }
 
-/** Removes the policy, rule or Kubernetes peer that the warning is about. */
-const matchesNothing = unchangedBy((spec, { path: [, direction = "", rule, side = "", peer], message }) => {
+/** Removes the policy, rule, port or Kubernetes peer that the warning is about. */
+const matchesNothing = unchangedBy((spec, { path, message }) => {
   if (message.includes("the policy applies to no endpoints")) return undefined;
-  const rules = spec[direction] as JsonObject[];
-  const peers = message.includes("the rule matches nothing") ? undefined : rules[Number(rule)]?.[side];
-  if (Array.isArray(peers) && peers.length > 1) peers.splice(Number(peer), 1);
-  else rules.splice(Number(rule), 1);
+  const [, direction = "", rule] = path;
+  const last = path.findLastIndex((key) => typeof key === "number");
+  const entries = path.slice(1, last).reduce<unknown>((value, key) => (value as JsonObject)[key], spec) as unknown[];
+  // Without its only entry, a list would match everything.
+  if (entries.length > 1) entries.splice(Number(path[last]), 1);
+  else (spec[direction] as unknown[]).splice(Number(rule), 1);
   return spec;
 });
 
