@@ -10,6 +10,7 @@ const EXIT_TIMEOUT_MS = 60_000;
  * suite with the file's path as its name, which also confines the file's hooks to its own tests.
  *
  * @param files Paths relative to the working directory.
+ * @public Imported by the scripts that test.ts generates.
  */
 export async function runTestFiles(files: readonly string[]): Promise<void> {
   fc.configureGlobal({ seed: SEED });
@@ -18,6 +19,7 @@ export async function runTestFiles(files: readonly string[]): Promise<void> {
     restartTestRandom();
     await describe(file, async () => {
       try {
+        // oxlint-disable-next-line import/no-dynamic-require -- The runner chooses the files.
         await import(pathToFileURL(file).href);
       } catch (error) {
         // The totals count only tests, so a failed suite would end the run with "fail 0".

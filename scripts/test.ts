@@ -14,8 +14,10 @@ import { parseArgs } from "node:util";
 import { report } from "./test-reporter.ts";
 import { affectedTests, changedFiles, packageOf } from "./test-selection.ts";
 
+/** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
+const LIGHT_E2E = /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/)/;
 const isUnit = (file: string): boolean =>
-  file === "e2e/src/tests/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
+  file.startsWith("e2e/") ? LIGHT_E2E.test(file) : !file.endsWith(".slow.test.ts");
 
 /** These files run inside the guest of `npm run test:vm`. */
 const runsInVm = (file: string): boolean => file.endsWith(".vm.test.ts");

@@ -178,10 +178,10 @@ test("documented error and disconnect codes exist", () => {
     "too-many-connections",
     "unsupported-version",
   ];
-  const protocol = readText("proto/README.md");
+  const protocol = readText("proto/src/sync/message.ts");
   for (const code of disconnectCodes) {
     assert.ok(readText("docs/how-to/troubleshooting.md").includes(`\`${code}\``), code);
-    assert.ok(protocol.includes(code), code);
+    assert.ok(protocol.includes(`"${code}"`), code);
   }
 });
 
