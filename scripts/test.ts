@@ -42,7 +42,7 @@ const MISSING_KERNEL_FEATURE = "on a kernel without";
  * core, because kernel tests mostly wait for packets.
  */
 const SUITES = new Map([
-  ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
+  ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 2, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
   ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 3600 }],
   [
@@ -146,6 +146,7 @@ const events = run({
   signal: interrupt.signal,
   execArgv: [
     "--conditions=bulrush-source",
+    `--import=${import.meta.resolve("./test-preload.ts")}`,
     `--test-timeout=${suite.testTimeoutSeconds * 1000}`,
     ...(isVm ? [`--test-skip-pattern=${MISSING_KERNEL_FEATURE}`] : []),
   ],

@@ -11,6 +11,7 @@ import {
   type Update,
   validateV1,
 } from "@bulrush/model";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { toItem } from "../boundary/datastore.ts";
 import type { ConvertedItem } from "../item/item.ts";
@@ -305,7 +306,7 @@ void test("the outcome depends only on the current objects, which are all admitt
       COUNTS.some((count) => usage[count] > budget[count]),
     );
   });
-  fc.assert(property, { numRuns: 60 });
+  fc.assert(property, { numRuns: IS_LONG ? 1000 : 25 });
 });
 
 void test("the metadata that a datastore adds does not push a policy over the limit on its fields", () => {

@@ -12,9 +12,11 @@ import { Explainer, type Flow, type FlowEnd } from "@bulrush/verdict";
 import { clusterGenerators, NODES, PEER_KINDS, withOnePartOf } from "../testing/random-cluster.ts";
 import { runCli } from "../testing/run-cli.ts";
 
-const CLUSTERS = Number(process.env["BULRUSH_CLUSTERS"] ?? (IS_LONG ? 3_000 : 8));
-/** One comparison can take seconds, so a short run stops it early. */
-const LIMIT = IS_LONG ? [] : ["--max-flows", "2000"];
+const CLUSTERS = IS_LONG ? 3_000 : 0;
+/** Many clusters have no changed flow, so a run continues until it has made this many comparisons. */
+const MIN_COMPARISONS = 2;
+/** The share of the unchanged policies that a cluster has. With many, one comparison takes seconds. */
+const POLICY_SHARE = IS_LONG ? 0.6 : 0.1;
 const ADDRESSES = [
   "10.0.0.99",
   "10.9.9.9",
@@ -71,7 +73,8 @@ function changedFlow(before: Explainer, after: Explainer, random: Random): Flow 
 test("diff never reports no changes if a flow changes in the complete cluster", { timeout: 3_600_000 }, async (t) => {
   const changedKinds = new Set<string>();
   const counts = { changed: 0, seenOnlyByMissingPeers: 0 };
-  for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
+  for (let seed = SEED; seed < SEED + CLUSTERS || counts.changed < MIN_COMPARISONS; seed++) {
+    assert.ok(counts.changed > 0 || seed < SEED + 200, "the generator changes no flow");
     const random = seededRandom(seed);
     const generators = clusterGenerators(random);
     const valid = (make: () => Resource): Resource => {
@@ -87,7 +90,7 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     const others = generators
       .filter((make) => make !== mutated)
       .map(valid)
-      .filter((resource) => !resource.kind.endsWith("Policy") || random() < 0.6);
+      .filter((resource) => !resource.kind.endsWith("Policy") || random() < POLICY_SHARE);
     const original = valid(mutated);
     const isDeleted = random() < 0.15 && !["Namespace", "ServiceAccount", "Tier"].includes(original.kind);
     const versions = [[original], isDeleted ? [] : [withOnePartOf(original, valid(mutated), random) as Resource]];
@@ -103,14 +106,13 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
       writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...kept, ...version] }));
       return path;
     });
-    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json", ...LIMIT]);
+    const { code, out, err } = await runCli(["diff", "--against", old, "--prune", "-f", next, "-o", "json"]);
     const context = JSON.stringify({
       flow,
       verdicts: [before, after].map((it) => it?.explain(flow).verdict),
       versions,
     });
     assert.ok(code !== 0 && out !== "", `BULRUSH_SEED=${seed}: ${context}\n${out}${err}`);
-    if (!IS_LONG && out.includes("raise --max-flows")) continue;
     const { changes, members } = JSON.parse(out) as Comparison;
     // A change to the network's layout may be incomplete. A change to a policy, a Namespace or a set may not.
     if (code === 2) assert.match(original.kind, LAYOUT_KINDS, `BULRUSH_SEED=${seed}: ${out}`);
@@ -120,7 +122,7 @@ test("diff never reports no changes if a flow changes in the complete cluster", 
     if (code === 1 && changes.every(({ from, to }) => isPossible(from) || isPossible(to)))
       counts.seenOnlyByMissingPeers++;
   }
-  t.diagnostic(`seed ${SEED}, ${CLUSTERS} clusters: ${JSON.stringify(counts)}, kinds: ${[...changedKinds].join()}`);
+  t.diagnostic(`seed ${SEED}: ${JSON.stringify(counts)}, kinds: ${[...changedKinds].join()}`);
   if (IS_LONG)
     assert.ok(
       counts.seenOnlyByMissingPeers >= CLUSTERS / 20 && changedKinds.size >= 8,

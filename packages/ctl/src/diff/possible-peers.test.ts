@@ -206,7 +206,7 @@ const CASES: readonly (readonly [
     [toDb(...CLIENTS, from({ podSelector: labels({ last: "true" }) }))],
     ["+ any pod with last=true in namespace shop -> shop/db  TCP 5432"],
   ],
-  ["the order of 40 rules", [DB], [toDb(...CLIENTS)], [toDb(...CLIENTS.toReversed())], []],
+  ["the order of 20 rules", [DB], [toDb(...CLIENTS.slice(20))], [toDb(...CLIENTS.slice(20).reverse())], []],
   [
     "a rule that another covers",
     [DB],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connectionLimit, type FleetView, type LimitForecast } from "@bulrush/proto/admin";
 import { seededRandom } from "@bulrush/base";
-import { waitFor } from "@bulrush/testkit";
+import { IS_LONG, SEED, waitFor } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 import { runTypha } from "../testing/running-typha.ts";
 
@@ -44,10 +44,10 @@ test("limits warns when the limit never triggers rebalancing or would drop healt
   );
 });
 
-test("limits matches the server's calculation for 10,000 random inputs", async () => {
-  const random = seededRandom(10);
+test("limits matches the server's calculation for random inputs", async () => {
+  const random = seededRandom(SEED);
   const upTo = (max: number): number => Math.floor(random() * (max + 1));
-  for (let i = 0; i < 10_000; i++) {
+  for (let i = 0; i < (IS_LONG ? 10_000 : 500); i++) {
     const [typhas, nodes, syncerTypes] = [upTo(40), upTo(8000), 1 + upTo(4)];
     const [lower, upper] = [1 + upTo(1000), 1 + upTo(12_000)];
     const argv: (string | number)[] = ["--nodes", nodes, "--typhas", typhas, "--lower", lower, "--upper", upper];

@@ -120,10 +120,12 @@ export class FakeHost {
     for (let i = 0; i < 5; i++) await this.clock.advance(0);
   }
 
-  /** Advances the clock in 50 ms steps and runs the apply loop after each step. */
+  /** Advances the clock in steps of at least 50 ms, and runs the apply loop after each step. */
   async advance(durationMs: number): Promise<void> {
-    for (let remainingMs = durationMs; remainingMs > 0; remainingMs -= 50) {
-      await this.clock.advance(Math.min(50, remainingMs));
+    // Minutes pass in longer steps, because settling costs more than most steps do.
+    const stepMs = Math.max(50, Math.ceil(durationMs / 500));
+    for (let remainingMs = durationMs; remainingMs > 0; remainingMs -= stepMs) {
+      await this.clock.advance(Math.min(stepMs, remainingMs));
       await this.settle();
     }
   }

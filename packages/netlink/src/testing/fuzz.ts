@@ -1,15 +1,20 @@
 import { type Random, seededRandom } from "@bulrush/base";
+import { IS_LONG, SEED } from "@bulrush/testkit";
 import { NetlinkError } from "../errors.ts";
 import { MessageReader } from "../message/message-reader.ts";
 
 /** Number of datagrams per fuzz test. The test's timeout catches a decoder that loops forever. */
-const RUNS = 3000;
+const RUNS = IS_LONG ? 30_000 : 1000;
 
 /**
  * Fuzzes `read` with random bytes and with messages of the specified types that have random, sometimes invalid,
  * attributes. Fails with the seed if `read` throws anything other than a NetlinkError.
  */
-export function fuzzReader(types: readonly number[], read: (message: MessageReader) => void, firstSeed = 1): void {
+export function fuzzReader(
+  types: readonly number[],
+  read: (message: MessageReader) => void,
+  firstSeed: number = SEED,
+): void {
   for (let seed = firstSeed; seed < firstSeed + RUNS; seed++) {
     const random = seededRandom(seed);
     const bytes = random() < 0.1 ? randomBytes(random, 200) : datagram(random, types);

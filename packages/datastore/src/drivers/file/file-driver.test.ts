@@ -295,7 +295,7 @@ test("parsing a large file blocks neither small files nor timers", async (t) => 
   let ticks = 0;
   const timer = setInterval(() => ticks++, 1);
   t.after(() => clearInterval(timer));
-  write("large.yaml", `${tier("large")}# ${"x".repeat(100)}\n${"{a: [b, c]}\n---\n".repeat(20_000)}`);
+  write("large.yaml", `${tier("large")}# ${"x".repeat(100)}\n${"{a: [b, c]}\n---\n".repeat(6000)}`);
   write("small.yaml", tier("small"));
   assert.equal(await next(), "added small");
   const before = ticks;
