@@ -5,6 +5,7 @@
  * Test files are found below the working directory. A pattern selects the files whose path contains it, and
  * `--changed` those that a change since COMMIT can affect.
  */
+import { execFileSync } from "node:child_process";
 import { globSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -110,18 +111,27 @@ async function selectChanged(tests: readonly string[]): Promise<string[]> {
  * the files of a package share one process. The largest packages come first, so that none runs alone at the end.
  */
 function planProcesses(): Map<string, readonly string[]> {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-tests-"));
-  process.on("exit", () => rmSync(directory, { recursive: true }));
   const plan = new Map<string, readonly string[]>();
   const groups = [...Map.groupBy(files.filter(sharesProcess), packageOf)];
   for (const [name, members] of groups.toSorted(([, a], [, b]) => b.length - a.length)) {
-    const script = join(directory, `${name.replace("/", "-")}.mjs`);
+    const script = join(scratch, `${name.replace("/", "-")}.mjs`);
     const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
     writeFileSync(script, `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`);
     plan.set(script, members);
   }
   for (const file of files) if (!sharesProcess(file)) plan.set(file, [file]);
   return plan;
+}
+
+const scratch = mkdtempSync(join(tmpdir(), "bulrush-tests-"));
+process.on("exit", () => rmSync(scratch, { recursive: true }));
+if (files.some((file) => file.startsWith("e2e/") && !isUnit(file) && !needsVm(file))) {
+  // The shipped programs are what users run, and they start in less than half the time that their sources need.
+  process.stdout.write("Bundling the programs\n");
+  process.env["BULRUSH_LAB_BUNDLE"] = join(scratch, "bundle");
+  execFileSync(process.execPath, [join(import.meta.dirname, "bundle.ts"), join(scratch, "bundle")], {
+    stdio: "inherit",
+  });
 }
 
 if (values.long) process.env["BULRUSH_LONG_TESTS"] = "1";

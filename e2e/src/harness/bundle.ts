@@ -5,7 +5,8 @@ import { tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
 import { REPOSITORY } from "./paths.ts";
 
-const BUNDLE_VARIABLE = "BULRUSH_LAB_BUNDLE";
+/** Names the directory of the bundle that all daemons of a test run use. scripts/test.ts sets it too. */
+export const BUNDLE_VARIABLE = "BULRUSH_LAB_BUNDLE";
 
 /** Builds the programs as the images ship them, and returns the temporary directory that holds their `bin`. */
 export async function buildBundle(...flags: string[]): Promise<string> {
@@ -14,9 +15,9 @@ export async function buildBundle(...flags: string[]): Promise<string> {
   return directory;
 }
 
-/** Builds the programs for a lab that this process starts later. */
+/** Builds the programs for a lab that this process starts later, unless the test runner has built them. */
 export async function prepareLabBundle(): Promise<void> {
-  process.env[BUNDLE_VARIABLE] = await buildBundle();
+  process.env[BUNDLE_VARIABLE] ??= await buildBundle();
 }
 
 /** Inside a lab, returns the directory that {@link prepareLabBundle} has built. */

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { BUNDLE_VARIABLE } from "./bundle.ts";
 import type { NetNamespace } from "./lab/namespace.ts";
 import { REPOSITORY } from "./paths.ts";
 
@@ -58,12 +59,15 @@ export class Program {
     this.exited = once(this.child, "exit").then(() => this.child.exitCode ?? undefined);
   }
 
-  /** Starts a daemon from source, or from `bundle`, a directory that `buildBundle()` has returned. */
+  /**
+   * Starts a daemon from `bundle`, a directory that `buildBundle()` has returned. The default is the bundle of the test
+   * run. Without one, the daemon starts from source.
+   */
   static start({
     name,
     args = [],
     env,
-    bundle,
+    bundle = process.env[BUNDLE_VARIABLE],
     ...options
   }: ProgramOptions & { readonly name: keyof typeof PROGRAMS; readonly bundle?: string | undefined }): Program {
     const { entry, defaults } = PROGRAMS[name];
