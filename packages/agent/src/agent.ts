@@ -23,7 +23,7 @@ import {
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import { type ConfigUpdate, type Encapsulation, type Sandbox } from "@bulrush/proto";
+import type { ConfigUpdate, Encapsulation, Sandbox } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";

@@ -15,13 +15,9 @@ export class AckTracker {
   #epoch: string | undefined;
   #nextMark = 1;
   #pending: { readonly mark: number; readonly sequence: number }[] = [];
+  /** The last sequence number of the current server's stream that the client's consumer has applied. */
   #applied: number | undefined;
   #isClean = false;
-
-  /** The last sequence number of the current server's stream that the client's consumer has applied. */
-  get applied(): number | undefined {
-    return this.#applied;
-  }
 
   /** Returns the ack to send, or undefined if no update from the current server's stream has been applied yet. */
   message(): Ack | undefined {

@@ -18,7 +18,7 @@ import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
 import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
-import { type Ping, type Welcome, type Report, type ScopeRequest } from "@bulrush/proto";
+import type { Ping, Report, ScopeRequest, Welcome } from "@bulrush/proto";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;

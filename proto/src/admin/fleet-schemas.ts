@@ -98,7 +98,7 @@ export const fleet = v.object({
       "Absent unless BGP is in use. A session between two nodes counts on both.",
     ),
   ),
-  usage: usage,
+  usage,
   rejectedObjects: count,
   rejectedClients: v.exactOptional(
     doc(count, "Clients that were recently rejected at the upper limit and are not connected."),
