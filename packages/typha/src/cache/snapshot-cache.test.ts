@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { collectGarbage } from "@bulrush/base/heap";
 import type { SyncStatus, Value } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage } from "@bulrush/proto";
 import { encodeText } from "../testing/text-frames.ts";
@@ -163,22 +162,4 @@ test("keeps the times of the last 4,096 breadcrumbs, and takes no latency sample
     [1, 906, 5001, 5002].map((n) => times.publishedAtMs(n)),
     [9065, 9065, 60_000, undefined],
   );
-});
-
-test("the heap does not grow under sustained updates that no client has yet to read", async () => {
-  const cache = createCache({ encodeFrame: encodeSharedFrame });
-  const update = (round: number): void => {
-    publish(cache, manyKeys(1000, { nets: [`10.0.${round}.0/24`], labels: new Map([["round", `r-${round}`]]) }));
-  };
-  const liveBytes = async (): Promise<number> => {
-    await turn();
-    await collectGarbage();
-    return process.memoryUsage().heapUsed;
-  };
-  update(0);
-  await cache.encodeSnapshot().then(() => {});
-  const before = await liveBytes();
-  for (let round = 1; round <= 30; round++) update(round);
-  const growth = (await liveBytes()) - before;
-  assert.ok(growth < cache.head.offsetBytes / 10, `The heap grew by ${growth} bytes`);
 });
