@@ -5,9 +5,9 @@ import { spec, type TestEvent } from "node:test/reporters";
 /**
  * Formats a test run with Node's spec reporter, followed by the skipped tests and the runner's totals.
  *
- * Sets `process.exitCode` to 1 if the run failed. Two cases that Node accepts also count as failures: a skip without a
- * reason, and a file that exits with 0 before its tests have finished or that has no tests. With `failOnSkip`, so does
- * every skip.
+ * Sets `process.exitCode` to 1 if the run failed. Some cases that Node accepts also count as failures: a skip without a
+ * reason, a todo, and a file that exits with 0 before its tests have finished or that has no tests. With `failOnSkip`,
+ * so does every skip.
  *
  * @param plan The scripts that were started, each with the test files that it runs: only itself, or one suite per file.
  */
@@ -22,7 +22,7 @@ export async function* report(
   const totals: string[] = [];
   const aborted: string[] = [];
   let succeeded = false;
-  /** Whether the current top-level suite has reported a test. A suite's result follows those of its tests. */
+  /** Whether the current top-level suite has reported a test or a skip. A suite's result follows those of its tests. */
   let hasTests = false;
 
   async function* inspect(): AsyncGenerator<TestEvent> {
@@ -45,8 +45,10 @@ export async function* report(
         else problems.push(`${test}: skipped without a reason`);
       }
       if (type === "test:pass" || type === "test:fail") {
+        if (data.todo !== undefined)
+          problems.push(`${relative(".", data.file ?? ".")}: ${data.name}: marked as todo, which hides its failure`);
         if (data.nesting === 0 && (hasTests || type === "test:fail")) unfinished.delete(resolve(data.name));
-        hasTests = data.nesting > 0;
+        hasTests = data.nesting > 0 && (hasTests || data.details.type !== "suite" || data.skip !== undefined);
       }
       yield event;
     }

@@ -70,23 +70,33 @@ async function readImportGraph(entries: readonly string[]): Promise<ImportGraph>
   );
 }
 
+/** Returns whether a module has a string such as "../testdata/" that is the path of one of `files` or of its folder. */
+function namesAny(module: string, files: readonly string[]): boolean {
+  if (files.length === 0 || !existsSync(module)) return false;
+  return readFileSync(module, "utf8")
+    .matchAll(/"(\.\.\/[\w./-]+)"/g)
+    .some(([, name = ""]) => files.some((file) => `${file}/`.startsWith(join(dirname(module), name, "/"))));
+}
+
 /**
  * Returns those of `tests` that load a file in `changed`, directly or not. No import leads to data, manifests or
- * documents, so a change to one selects all tests of its package, and the tests of `e2e` and `scripts`.
+ * documents, so a change to one selects all tests of its package, the tests of `e2e` and `scripts`, and those that load
+ * a module with a relative path to it.
  *
  * @throws Error if a module has a syntax error, or imports a file that does not exist.
  */
 export async function affectedTests(tests: readonly string[], changed: readonly string[]): Promise<string[]> {
   if (changed.some((file) => AFFECTS_ALL.test(file))) return [...tests];
+  const graph = await readImportGraph(tests);
   const importers = new Map<string, string[]>();
-  for (const [file, imports] of await readImportGraph(tests))
+  for (const [file, imports] of graph)
     for (const imported of imports) importers.set(imported, [...(importers.get(imported) ?? []), file]);
 
-  const affected = new Set(changed);
+  const data = changed.filter((file) => !/\.tsx?$/.test(file));
+  const affected = new Set([...changed, ...graph.keys().filter((module) => namesAny(module, data))]);
   // A Set's iterator also visits the elements that are added on the way.
   for (const file of affected) for (const importer of importers.get(file) ?? []) affected.add(importer);
 
-  const dataOwners = changed.filter((file) => !/\.tsx?$/.test(file)).map(packageOf);
-  const readers = new Set(dataOwners.length === 0 ? [] : [...dataOwners, "e2e", "scripts"]);
+  const readers = new Set(data.length === 0 ? [] : [...data.map(packageOf), "e2e", "scripts"]);
   return tests.filter((file) => affected.has(file) || readers.has(packageOf(file)));
 }

@@ -8,7 +8,7 @@ import { affectedTests, changedFiles } from "./test-selection.ts";
 
 const IMPORTS = `
 import { spawn, spawnSync } from "node:child_process";
-import { beforeEach, test } from "node:test";
+import { beforeEach, describe, test } from "node:test";
 import { kernelTests } from "${import.meta.resolve("../packages/testkit/src/namespaces.ts")}";
 `;
 
@@ -46,6 +46,12 @@ for (const [name, source, message] of [
   ["a file exits early with 0", `test("a", () => {}); test("b", () => process.exit(0));`, /exited early/],
   ["a file cannot be loaded", `throw new Error("boom");`, /boom/],
   ["a file has no tests", "", /has no tests/],
+  ["a file has only an empty suite", `describe("a", () => {});`, /has no tests/],
+  [
+    "a failing test is marked as todo",
+    `test("a", { todo: "later" }, () => { throw new Error("boom"); });`,
+    /a: marked as todo/,
+  ],
   ["a skip has no reason", `test("a", { skip: true });`, /a: skipped without a reason/],
 ] as const)
   test(`fails when ${name}`, () => {
@@ -124,7 +130,7 @@ test("--changed selects the tests that load a changed file, through imports and 
     [`${a}.ts`]: `export const a = 1;`,
     [`${b}.test.ts`]: `import "./b.ts"; import type { T } from "./types.ts";`,
     [`${b}.ts`]: `await import("../../a/src/a.ts");`,
-    [`${start}.test.ts`]: `new Worker(new URL("./worker.ts", import.meta.url));`,
+    [`${start}.test.ts`]: `new Worker(new URL("./worker.ts", import.meta.url)); read("../../a/shared/", "../../../docs/guide.md");`,
     [`${scripts}.test.ts`]: "",
     "packages/b/src/types.ts": "export type T = 1;",
     "packages/b/src/worker.ts": `import "./inner.ts";`,
@@ -139,6 +145,9 @@ test("--changed selects the tests that load a changed file, through imports and 
     ["packages/b/src/inner.ts", [start]],
     ["packages/b/src/types.ts", []],
     ["packages/a/testdata/golden.txt", [a, scripts]],
+    ["packages/a/shared/cases.json", [a, start, scripts]],
+    ["packages/a/shared2/cases.json", [a, scripts]],
+    ["docs/guide.md", [start, scripts]],
     ["README.md", [scripts]],
     ["pnpm-lock.yaml", [a, b, start, scripts]],
   ] as const)

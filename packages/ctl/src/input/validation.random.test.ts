@@ -13,7 +13,7 @@ import { validateManifests } from "./validation.ts";
 const PARAMETERS = { numRuns: IS_LONG ? 1500 : 60 };
 
 /** A fixture with one fully populated resource of each kind. */
-const FILE = join(import.meta.dirname, "..", "..", "..", "datastore", "testdata", "every-field.json");
+const FILE = join(import.meta.dirname, "../../../datastore/testdata/every-field.json");
 const OBJECTS = JSON.parse(readFileSync(FILE, "utf8")) as readonly unknown[];
 
 const EDGE_CASES: readonly unknown[] = [
