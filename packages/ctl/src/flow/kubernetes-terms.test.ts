@@ -216,7 +216,8 @@ const RULES: Vocabulary = {
 test("explanations of random NetworkPolicies have no internal terms, the manifest's rule numbers and a sufficient missing rule", () => {
   const choose = new Choices(seededRandom(SEED));
   const seen = { allow: 0, deny: 0 };
-  for (let round = 0; round < (IS_LONG ? 5000 : 50); round++) {
+  const hasBoth = (): boolean => seen.allow > 0 && seen.deny > 0;
+  for (let round = 0; round < (IS_LONG || !hasBoth() ? 5000 : 50); round++) {
     const direction = choose.pick<Direction>(["ingress", "egress"]);
     const rules = choose.many(3, () => randomRule(choose, "KubernetesNetworkPolicy", direction, RULES));
     const peer = choose.pick<FlowEnd>([
@@ -255,5 +256,5 @@ test("explanations of random NetworkPolicies have no internal terms, the manifes
     assert.ok("value" in missing, message);
     assert.equal(sideWith([...rules, ...(missing.value as unknown[])]).verdict, "allow", message);
   }
-  assert.ok(seen.allow > 0 && seen.deny > 0, JSON.stringify(seen));
+  assert.ok(hasBoth(), JSON.stringify(seen));
 });
