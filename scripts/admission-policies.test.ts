@@ -152,6 +152,23 @@ function attempt(user: User, { operation, object, patch = {}, subresource }: Wri
 test("a tenant cannot write a pod's address annotations or the addresses in its status", () =>
   checkCases(POD_ADDRESS_CASES, attempt));
 
+// A Binding cannot be read or deleted like the objects of the shared cases. `admission.test.ts` sends real ones.
+test("a tenant cannot write a pod's address annotations through a Binding", () => {
+  const tenant = { username: "tenant", grants: [{ group: "*", resource: "*", namespace: "guest" }] };
+  for (const [kind, path] of [
+    ["Binding", {}],
+    ["Pod", { subresource: "binding" }],
+  ] as const) {
+    const bind = (key: string): string | undefined => {
+      const metadata = { name: "p", namespace: "guest", annotations: { [key]: "10.0.0.1" } };
+      return attempt(tenant, { operation: "CREATE", object: { apiVersion: "v1", kind, metadata }, ...path });
+    };
+    assert.match(bind("cni.projectcalico.org/podIP") ?? "admitted", /Only the CNI plugin/, kind);
+    assert.match(bind("bulrush.io/pod-ips") ?? "admitted", /Only the Bulrush agent/, kind);
+    assert.equal(bind("bulrush.io/pod-ips2"), undefined, kind);
+  }
+});
+
 test("a write needs permission for the policy's old and new tier", () => checkCases(TIER_CASES, attempt));
 
 test("an agent writes only the addresses of its own Node, pods and IPAM records", () =>

@@ -31,7 +31,7 @@ export interface Write {
   readonly operation: "CREATE" | "UPDATE" | "DELETE";
   readonly object: KubeObject;
   readonly patch?: object;
-  readonly subresource?: "status";
+  readonly subresource?: "status" | "binding";
 }
 
 /** Without `refusal`, the write must be admitted. */
@@ -164,6 +164,7 @@ export const TIER_CASES: readonly Case[] = GROUPS.flatMap((group) =>
     const visible = { group: CALICO, resource: "tiers", verb: "get" };
     const granted = { group: CALICO, resource: `tier.${plural}`, name: "team.*", ...(namespace && { namespace }) };
     const team = user("team", visible, granted);
+    const owner = user("owner", { group, resource: "tiers", verb: "update", name: "team" });
     const refusal = /Tier \S+ requires/;
     return [
       [user("nobody"), create(policy("default"))],
@@ -172,12 +173,14 @@ export const TIER_CASES: readonly Case[] = GROUPS.flatMap((group) =>
       [team, remove(policy("team"))],
       [team, create(policy("team2")), refusal],
       [team, remove(policy("team2")), refusal],
-      [team, patch(policy("team"), { spec: { tier: "team2" } }), refusal],
-      [team, patch(policy("team2"), { spec: { tier: "team" } }), refusal],
+      ...[team, owner].flatMap((writer): Case[] => [
+        [writer, patch(policy("team"), { spec: { tier: "team2" } }), refusal],
+        [writer, patch(policy("team2"), { spec: { tier: "team" } }), refusal],
+      ]),
       [user("blind", granted), create(policy("team")), refusal],
       [user("elsewhere", visible, { ...granted, namespace: "edge" }), create(policy("team")), refusal],
       [user("creator", visible, { ...granted, verb: "create" }), remove(policy("team")), refusal],
-      [user("owner", { group, resource: "tiers", verb: "update", name: "team" }), create(policy("team"))],
+      [owner, create(policy("team"))],
     ];
   }),
 );

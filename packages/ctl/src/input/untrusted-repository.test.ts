@@ -39,12 +39,14 @@ const plugin = (path: string): string =>
 
 /** The ways in which a kustomization names a file. */
 const REFERENCES: readonly ((path: string) => object)[] = [
-  (path) => ({ resources: [path] }),
-  (path) => ({ Resources: [path] }),
-  (path) => ({ patches: [{ path }] }),
+  ...["resources", "Resources", "bases", "crds", "configurations", "patchesStrategicMerge"].map(
+    (field) => (path: string) => ({ [field]: [path] }),
+  ),
+  ...["patches", "patchesJson6902", "replacements"].map((field) => (path: string) => ({ [field]: [{ path }] })),
+  (path) => ({ openapi: { path } }),
   (path) => ({ configMapGenerator: [generator(path)] }),
   (path) => ({ secretGenerator: [{ name: "s", envs: [path] }] }),
-  (path) => ({ generators: [plugin(path)] }),
+  ...["generators", "transformers", "validators"].map((field) => (path: string) => ({ [field]: [plugin(path)] })),
 ];
 
 for (const [name, deployer] of Object.entries(DEPLOYERS))

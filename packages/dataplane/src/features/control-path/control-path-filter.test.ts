@@ -137,6 +137,15 @@ for (const [name, claim, settings] of CLAIMS)
     }
   });
 
+test("a node's IPv6 address is protected, and the next address is not", async () => {
+  const { send, notices } = await start({ Ipv6Support: "true" });
+  await send({ ...wg.host("yew", TYPHA), ipv6_addr: "fd00::9/64" } as ToDataplane);
+  await send(workload("pod", { ipv6_nets: ["fd00::8/128"] }));
+  assert.deepEqual(notices(), []);
+  await send(workload("pod", { ipv6_nets: ["fd00::9/128"] }));
+  assert.match(notices().join(), /fd00::9 \(node yew\)$/);
+});
+
 test("outgoing NAT leaves out the nodes, and a pool without NAT may cover them", async () => {
   const { send, captors, notices } = await start();
   await send(pool("192.168.0.0/24", false));

@@ -74,7 +74,26 @@ test(`the elements follow the names, rules and cluster addresses in any order of
 });
 
 test("a name opens no internal address unless the setting covers it", () => {
-  const internal = ["169.254.169.254", "127.0.0.1", "0.0.0.0", "::1", "fd00:ec2::254", "10.244.3.4", "192.0.2.9"];
+  const metadata = [
+    "169.254.169.254",
+    "100.100.100.200",
+    "168.63.129.16",
+    "fd00:ec2::254",
+    "fd20:ce::254",
+    "fd00:c1::a9fe:a9fe",
+  ];
+  const local = [
+    "127.255.0.1",
+    "0.0.0.0",
+    "::1",
+    "::ffff:127.0.0.1",
+    "fe80::1",
+    "febf::1",
+    "224.0.0.1",
+    "255.255.255.255",
+    "ff02::1",
+  ];
+  const internal = [...metadata, ...local, "10.244.3.4", "192.0.2.9"];
   const targets = new Map<string, DomainTarget>([
     ["10.244.0.0/16", { kind: "pod" }],
     ["192.0.2.9", { kind: "node" }],
@@ -84,7 +103,7 @@ test("a name opens no internal address unless the setting covers it", () => {
     scope.update({ targets });
     for (const address of internal)
       assert.deepEqual(scope.destinationsOf(address), isAllowed ? [address] : "internal-address");
-    for (const address of ["10.1.0.1", "10.245.0.0", "192.0.2.90", "169.255.0.1"])
+    for (const address of ["10.1.0.1", "10.245.0.0", "192.0.2.90", "169.255.0.1", "168.63.129.17", "fec0::1"])
       assert.deepEqual(scope.destinationsOf(address), [address]);
   }
 });
