@@ -94,6 +94,8 @@ function evaluateRuleset(
     sourcePort,
     destinationPort: port,
     status: 0,
+    // `explain` is asked about an address, for which the source has resolved no name.
+    isResolved: () => false,
   };
   if (from === "host") return evaluator.evaluate(packet, [["raw-OUTPUT"], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]);
   const incoming = { ...packet, outInterface: "" };
