@@ -150,9 +150,12 @@ export async function claimAddresses(
         [...MALFORMED, ...RESERVED],
       ]),
     );
+  // The short form tries the victim's values, and a third of the other owners' values that the seed selects.
+  const groupsOf = (index: number): readonly RegExp[] =>
+    !quick || index === 0 ? [...FIELD_GROUPS, /./] : (index + seed) % 3 === 0 ? FIELD_GROUPS : [];
   const batches: (readonly [string, Values])[] = [
     ...Object.entries(foreign).flatMap(([owner, values], index) =>
-      (quick && index > 0 ? FIELD_GROUPS : [...FIELD_GROUPS, /./]).map((group): [string, Values] => [
+      groupsOf(index).map((group): [string, Values] => [
         `the values of ${owner}`,
         (field) => (group.test(field) ? suiting(values, field) : []),
       ]),
