@@ -26,7 +26,7 @@ async function checkRelease(
   { quick, network = "bulrush" }: ScenarioOptions,
   scratch: string,
 ): Promise<ScenarioFigures> {
-  assert(network !== "bgp", "The earlier release has no BGP mode. The bgp scenario tests an upgrade in that mode");
+  assert(network !== "bgp", "The bgp scenario tests an upgrade in BGP mode");
   const architectures: Architecture[] = quick ? ["amd64"] : ["amd64", "arm64"];
   const earlier = await pushEarlierRelease();
   const { privateKey, publicKey } = await generateKeys(join(scratch, "cosign"));
