@@ -15,16 +15,20 @@ export function packageOf(file: string): string {
   return /^(?:packages\/)?[^/]+/.exec(file)?.[0] ?? file;
 }
 
+/** Returns the default branch of `origin`, or HEAD in a repository without one. */
+export function defaultBase(): string {
+  return spawnSync("git", ["rev-parse", "--verify", "origin/HEAD"]).status === 0 ? "origin/HEAD" : "HEAD";
+}
+
 /**
  * Lists the files that differ from the commit where this branch left `base`, including uncommitted, untracked and
- * deleted ones. `base` defaults to the default branch of `origin`, or without one to HEAD.
+ * deleted ones.
  *
  * @throws Error if `base` is not a commit.
  */
-export function changedFiles(base?: string): string[] {
+export function changedFiles(base: string): string[] {
   const git = (...args: string[]): string[] =>
     execFileSync("git", args, { encoding: "utf8", stdio: "pipe" }).split("\0").filter(Boolean);
-  base ??= spawnSync("git", ["rev-parse", "--verify", "origin/HEAD"]).status === 0 ? "origin/HEAD" : "HEAD";
   return [
     ...git("diff", "-z", "--name-only", "--no-renames", "--merge-base", base, "--"),
     ...git("ls-files", "-z", "--others", "--exclude-standard"),

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { skipWithoutNamespaces, tempDirectory } from "@bulrush/testkit";
-import { affectedTests, changedFiles } from "./test-selection.ts";
+import { affectedTests, changedFiles, defaultBase } from "./test-selection.ts";
 
 const IMPORTS = `
 import { spawn, spawnSync } from "node:child_process";
@@ -161,6 +161,6 @@ test("--changed selects the tests that load a changed file, through imports and 
   for (const command of ["init -q", "add .", "commit -qm base", "tag base", `rm -q ${a}.ts`, "commit -qm next"])
     git(command);
   writeFiles(cwd, { [`${b}.ts`]: "", "untracked.md": "" });
-  assert.deepEqual(changedFiles(), [`${b}.ts`, "untracked.md"]);
+  assert.deepEqual(changedFiles(defaultBase()), [`${b}.ts`, "untracked.md"]);
   assert.deepEqual(changedFiles("base"), [`${a}.ts`, `${b}.ts`, "untracked.md"]);
 });

@@ -13,7 +13,7 @@ import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { parseArgs } from "node:util";
 import { report } from "./test-reporter.ts";
-import { affectedTests, changedFiles, packageOf } from "./test-selection.ts";
+import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-selection.ts";
 
 /** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
 const LIGHT_E2E = /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/)/;
@@ -39,7 +39,7 @@ const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-paths)\.kernel\.test\.ts$/
 const MISSING_KERNEL_FEATURE = "on a kernel without";
 
 /**
- * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs several files per
+ * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs two processes per
  * core, because kernel tests mostly wait for packets.
  */
 const SUITES = new Map([
@@ -100,7 +100,10 @@ if (files.length === 0) {
 
 async function selectChanged(tests: readonly string[]): Promise<string[]> {
   try {
-    return await affectedTests(tests, changedFiles(values.base));
+    const base = values.base ?? defaultBase();
+    const changed = changedFiles(base);
+    process.stdout.write(`Files that differ from ${base}: ${changed.length}\n`);
+    return await affectedTests(tests, changed);
   } catch (error) {
     return usageError(`Cannot select the tests of the change: ${(error as Error).message}`);
   }
