@@ -581,6 +581,9 @@ importers:
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
+      '@bulrush/proto':
+        specifier: workspace:*
+        version: link:../../proto
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service

@@ -70,6 +70,9 @@ export {
   type Goodbye,
   type GoodbyeCode,
   type Hello,
+  type KindPosition,
+  ADDRESS_CHANGES,
+  MAX_POSITION_KINDS,
   MAX_ADDRESS_CHANGES,
   MAX_SCOPE_NAMESPACES,
   MIN_PROTOCOL_VERSION,
@@ -91,7 +94,7 @@ export {
 } from "./sync/message.ts";
 export { CALICO_PREFIX_BYTES, calicoProbe, isCalicoProtocol } from "./sync/calico-protocol.ts";
 export * as gob from "./sync/gob.ts";
-export { revisionNumber } from "./sync/revision.ts";
+export { isOlder, newest, parseRevision, type Revision } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { isToolClient, SHADOW_AGENT_INFO } from "./sync/message.ts";
 export { BGP_INFO, bgpReport } from "./sync/bgp-report.ts";

@@ -138,14 +138,16 @@ function startClient(
 /** A timestamp later than any reconnect backoff. */
 const LATER_MS = 1e15;
 
-test("counts received updates and reconnects after a goodbye", async () => {
+test("counts received updates and reconnects with its position after a goodbye", async () => {
   const { client, record } = startClient([primary.port]);
   const accepted = primary.accept();
   client.tick(Date.now(), true);
   const first = await accepted;
   const future = Date.now() + 60_000;
+  const position = { kind: "Tier", revision: [7], epoch: "e1" };
   first.send(
     welcome(5),
+    { type: "position", position },
     { type: "snapshot", kvs: KVS },
     { type: "snapshot-end", sequence: 5, count: 1 },
     inSync,
@@ -163,6 +165,7 @@ test("counts received updates and reconnects after a goodbye", async () => {
   assert.equal(client.tick(LATER_MS, false), false);
   assert.equal(client.tick(LATER_MS, true), true);
   const second = await reconnected;
+  assert.deepEqual([first.hello.position, second.hello.position], [undefined, [position]]);
   client.stop();
   await second.closed;
 });

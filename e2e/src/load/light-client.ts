@@ -1,6 +1,12 @@
 import type { Socket } from "node:net";
 import { Backoff } from "@bulrush/base";
-import { encodeMessage, PROTOCOL_VERSION, type ServerMessage, type SyncerType } from "@bulrush/proto";
+import {
+  encodeMessage,
+  type KindPosition,
+  PROTOCOL_VERSION,
+  type ServerMessage,
+  type SyncerType,
+} from "@bulrush/proto";
 import type { ServerAddress } from "@bulrush/sync-client";
 import { type Dialer, upgradeRequest } from "./dialer.ts";
 import { type FrameDecoder, peekMessageType } from "./frame-decoder.ts";
@@ -60,6 +66,8 @@ interface Stream {
 export class LightClient {
   readonly #options: LightClientOptions;
   readonly #backoff: Backoff;
+  /** The last position of each kind, which the next hello returns. */
+  readonly #position = new Map<string, KindPosition>();
   #serverIndex: number;
   #stream: Stream | undefined;
   /** Time of the next dial, in Unix milliseconds. Infinite before `start` and after `stop`. */
@@ -179,6 +187,7 @@ export class LightClient {
       syncer,
       info: "bulrush-sync-load",
       clientId: name.slice(-64),
+      ...(this.#position.size > 0 && { position: [...this.#position.values()] }),
       ...(scoped && { scope: DEFAULT_SCOPE }),
     });
     stream.socket.write(maskedFrame(hello));
@@ -208,6 +217,9 @@ export class LightClient {
       case "snapshot":
       case "flow-request":
       case "name-reply":
+        return;
+      case "position":
+        this.#position.set(message.position.kind, message.position);
         return;
       case "snapshot-end":
         stream.phase = "streaming";

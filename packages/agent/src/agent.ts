@@ -212,7 +212,9 @@ export class Agent {
     });
     this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
-    if (options.state !== undefined) options.state.onChange = () => this.#reportNode();
+    if (options.state === undefined) return;
+    options.state.onChange = () => this.#reportNode();
+    options.state.position = () => this.#source.position?.() ?? [];
   }
 
   /** The running dataplane, or undefined until it has started. */
@@ -333,7 +335,7 @@ export class Agent {
     const graceMs = isUrgent ? 0 : Math.max(0, Math.min(untilRevertMs, SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"]));
     const cancelGrace = clock.after(graceMs, () => void this.#useSavedState().catch(this.#onStartFailed));
     this.#restored = { savedAt, cancelGrace };
-    return { updates, atMs: saved.atMs };
+    return { updates, position: saved.position };
   }
 
   async #useSavedState(): Promise<void> {
@@ -598,7 +600,8 @@ export class Agent {
   }
 
   #isInputStale(): boolean {
-    return !this.#source.report().connected || this.#driver.status !== "in-sync";
+    const { connected, isStale = false } = this.#source.report();
+    return !connected || isStale || this.#driver.status !== "in-sync";
   }
 
   #dataplaneEvents(): DataplaneEvents {
@@ -622,7 +625,10 @@ export class Agent {
       onFlows: (batch) => {
         for (const listener of this.#listeners) listener.onFlows?.(batch);
       },
-      onApplied: (sequence) => this.#source.ack(sequence, this.#health.dataplaneStatus?.isClean),
+      onApplied: (sequence) => {
+        this.#source.ack(sequence, this.#health.dataplaneStatus?.isClean);
+        this.#options.state?.append([]);
+      },
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);
         if (message.msg !== "DataplaneInSync") return;

@@ -22,6 +22,7 @@ export {
   createSyncer,
   createSyncers,
   type KindReport,
+  type SyncedKind,
   type Syncer,
   type SyncerConsumer,
 } from "./syncer/syncer.ts";

@@ -45,8 +45,6 @@ export type WatchEnd = "completed" | "interrupted" | "idle";
 export type Watch = AsyncGenerator<readonly KubeEvent[], WatchEnd>;
 
 interface ListOptions {
-  /** Minimum resourceVersion of the list. If absent or "0", the latest state is listed. */
-  readonly revision?: string;
   /** Maximum number of objects per page. Defaults to 500. */
   readonly pageSize?: number | undefined;
   readonly signal: AbortSignal;
@@ -81,7 +79,7 @@ export function operationName(verb: string, { plural, namespace, name }: Collect
 }
 
 /**
- * Lists a collection, holding one page in memory at a time.
+ * Lists the latest state of a collection, holding one page in memory at a time.
  *
  * @throws KubeError; KUBE_EXPIRED if the list's revision is compacted between two pages.
  */
@@ -90,16 +88,13 @@ export async function* listPages(
   collection: Collection,
   options: ListOptions,
 ): AsyncGenerator<ObjectPage> {
-  const { revision = "", pageSize = 500, signal } = options;
-  // At resourceVersion 0 the server ignores `limit` and sends everything in one response.
-  const isLatest = revision === "" || revision === "0";
-  const start = isLatest ? {} : { resourceVersion: revision, resourceVersionMatch: "NotOlderThan" };
+  const { pageSize = 500, signal } = options;
   let limit = pageSize;
   let token = "";
   for (;;) {
     const request = collectionRequest("List", collection, {
       limit: String(limit),
-      ...(token ? { continue: token } : start),
+      continue: token || undefined,
     });
     let list: unknown;
     try {

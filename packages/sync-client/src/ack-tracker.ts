@@ -1,4 +1,4 @@
-import type { Ack } from "@bulrush/proto";
+import type { Ack, KindPosition } from "@bulrush/proto";
 
 /**
  * The maximum number of unacknowledged sequence numbers to track. Acks are cumulative, so the oldest can be dropped.
@@ -12,9 +12,11 @@ const MAX_PENDING = 1024;
  * Invariant: `#pending` is sorted by both mark and sequence number, and all entries belong to `#epoch`.
  */
 export class AckTracker {
+  /** The position up to which the consumer has applied address changes. */
+  addressPosition: KindPosition | undefined;
   #epoch: string | undefined;
   #nextMark = 1;
-  #pending: { readonly mark: number; readonly sequence: number }[] = [];
+  #pending: { readonly mark: number; readonly sequence: number; addressPosition?: KindPosition }[] = [];
   /** The last sequence number of the current server's stream that the client's consumer has applied. */
   #applied: number | undefined;
   #isClean = false;
@@ -41,12 +43,19 @@ export class AckTracker {
     return mark;
   }
 
+  /** Records the position of the address changes that precede the last mark. */
+  onAddressPosition(position: KindPosition): void {
+    const last = this.#pending.at(-1) ?? this;
+    last.addressPosition = position;
+  }
+
   /** Records that all updates up to `mark` are applied. Returns whether the applied sequence number changed. */
   ack(mark: number, isClean = false): boolean {
     const covered = this.#pending.findLastIndex((entry) => entry.mark <= mark);
     const sequence = this.#pending[covered]?.sequence;
     if (sequence === undefined) return false;
-    this.#pending.splice(0, covered + 1);
+    for (const { addressPosition } of this.#pending.splice(0, covered + 1))
+      this.addressPosition = addressPosition ?? this.addressPosition;
     this.#isClean = isClean;
     if (sequence === this.#applied) return false;
     this.#applied = sequence;

@@ -9,6 +9,8 @@ import {
   deletedKV,
   IN_SYNC,
   kv,
+  POSITION,
+  positionOf,
   acceptReconnect,
   startClient,
   sync,
@@ -70,7 +72,7 @@ test("reconnects without redelivering updates", async (t) => {
   const second = await acceptReconnect(fixture, server);
   assert.deepEqual(recorder.take(), [], "a disconnect triggers no callback");
   const hello = await second.next("hello");
-  assert.equal(hello.epoch, "e1");
+  assert.deepEqual(hello.position, [POSITION]);
   second.send(welcome({ sequence: 11 }), ...snapshotOf(11, [kv("a", "2"), kv("b")]), IN_SYNC);
   assert.deepEqual(await second.next("ack"), { type: "ack", sequence: 10 }, "the last ack is resent");
   await waitFor("the change is delivered", () => recorder.calls.includes("in-sync"));
@@ -108,13 +110,13 @@ test("deletes no keys while the server is not in sync", async (t) => {
   second.send(welcome({ epoch: "e2", sequence: 0 }), ...snapshotOf(0, []), {
     type: "status",
     sequence: 0,
-    status: "wait-for-ready",
+    status: "resync",
   });
   await waitFor("the snapshot is delivered", () => recorder.calls.includes("#"));
   second.socket.destroy();
   const third = await acceptReconnect(fixture, server);
   const hello = await third.next("hello");
-  assert.equal(hello.epoch, "e2");
+  assert.deepEqual(hello.position, [POSITION]);
   third.send(welcome({ epoch: "e2", sequence: 0 }), ...snapshotOf(0, []), deltaOf(0, 1, kv("a"), kv("b")), IN_SYNC);
   await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
@@ -123,29 +125,26 @@ test("deletes no keys while the server is not in sync", async (t) => {
   );
 });
 
-test("neither delivers an interrupted snapshot nor sends its epoch", async (t) => {
+test("does not deliver an interrupted snapshot, but sends the position that covers it", async (t) => {
   const fixture = await startFixture(t);
   const { client, recorder, server } = fixture;
   const first = await sync(fixture, server);
   first.socket.destroy();
   const second = await acceptReconnect(fixture, server);
   await second.next("hello");
-  second.send(welcome({ epoch: "e2" }), { type: "snapshot", kvs: [kv("a", "9")] });
+  const newer = { ...POSITION, revision: [80], epoch: "e2" };
+  second.send(welcome({ epoch: "e2" }), positionOf(newer), { type: "snapshot", kvs: [kv("a", "9")] });
   await waitFor("part of the snapshot is received", () => client.state().counts.receivedKVs === 3);
   assert.deepEqual(recorder.take(), ["resync"]);
   second.socket.destroy();
   const third = await acceptReconnect(fixture, server);
-  assert.equal((await third.next("hello")).epoch, undefined);
+  assert.deepEqual((await third.next("hello")).position, [newer]);
 });
 
 /** Server responses to a hello that violate the protocol, as [title, messages, expected error]. */
 const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[], RegExp])[] = [
   ["a snapshot before the welcome", [{ type: "snapshot", kvs: [] }], /snapshot message during the handshake phase/],
-  [
-    "a ping before the welcome",
-    [{ type: "ping", sentAtMs: 1, upstreamAgeMs: 1, sequence: 1 }],
-    /ping message during the handshake phase/,
-  ],
+  ["a ping before the welcome", [{ type: "ping", sentAtMs: 1 }], /ping message during the handshake phase/],
   ["two welcomes", [welcome(), welcome()], /welcome message during the snapshot phase/],
   [
     "a reject after the welcome",
@@ -153,6 +152,12 @@ const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[],
     /reject message during the snapshot phase/,
   ],
   ["another syncer", [welcome({ syncer: "bgp" })], /syncer bgp, expected felix/],
+  ["a position before the welcome", [positionOf(POSITION)], /unexpected position message/],
+  [
+    "positions for too many kinds",
+    [welcome(), ...Array.from({ length: 65 }, (_, i) => positionOf({ kind: `Kind${i}`, revision: [1] }))],
+    /positions for more than 64 kinds/,
+  ],
   ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /protocol version \d+, but this client requires/],
   ["an older version", [welcome({ version: 2 })], /protocol version 2, but this client requires/],
   ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta message during the snapshot phase/],
@@ -220,12 +225,12 @@ for (const [name, send, pattern] of INVALID_FRAMES)
     assert.match(lastError.message, pattern);
   });
 
-test("replies to a ping and records the server's upstream age", async (t) => {
+test("replies to a ping and records that the server is stale", async (t) => {
   const fixture = await startFixture(t);
   const peer = await sync(fixture, fixture.server);
-  peer.send({ type: "ping", sentAtMs: 123, upstreamAgeMs: 4567, sequence: 10 });
+  peer.send({ type: "ping", sentAtMs: 123, staleSinceMs: 45 });
   assert.deepEqual(await peer.next("pong"), { type: "pong", pingSentAtMs: 123 });
-  assert.equal(fixture.client.state().upstreamAgeMs, 4567);
+  assert.equal(fixture.client.state().staleSinceMs, 45);
 });
 
 test("disconnects from a silent server exactly at the read timeout", async (t) => {
@@ -233,7 +238,7 @@ test("disconnects from a silent server exactly at the read timeout", async (t) =
   const { client, clock, server } = fixture;
   const peer = await sync(fixture, server);
   await clock.advance(900);
-  peer.send({ type: "ping", sentAtMs: 1, upstreamAgeMs: 0, sequence: 10 });
+  peer.send({ type: "ping", sentAtMs: 1 });
   await peer.next("pong");
   await clock.advance(999);
   assert.equal(client.state().phase, "streaming");
@@ -241,7 +246,7 @@ test("disconnects from a silent server exactly at the read timeout", async (t) =
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_TIMEOUT");
   assert.match(client.state().lastError?.message ?? "", /was silent for 1000 ms/);
   const next = await acceptReconnect(fixture, server);
-  assert.equal((await next.next("hello")).epoch, "e1");
+  assert.deepEqual((await next.next("hello")).position, [POSITION]);
 });
 
 for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [
@@ -332,7 +337,7 @@ test("moves to a peer listed in a goodbye", async (t) => {
     peers: ["nonsense", formatServerAddress(other.address)],
   });
   const next = await other.accept();
-  assert.equal((await next.next("hello")).epoch, "e1");
+  assert.deepEqual((await next.next("hello")).position, [POSITION]);
   assert.equal(client.state().phase, "streaming", "the old stream stays open until the new server accepts the client");
   next.send(welcome({ epoch: "e2", sequence: 3 }), ...snapshotOf(3, [kv("a"), kv("b")]), IN_SYNC);
   assert.equal(await peer.closed, 1000);

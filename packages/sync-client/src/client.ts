@@ -1,4 +1,4 @@
-import { assert, CodedError, messageOf } from "@bulrush/base";
+import { assert, Backoff, CodedError, messageOf } from "@bulrush/base";
 import type { FlowName, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import { AckTracker } from "./ack-tracker.ts";
@@ -7,18 +7,23 @@ import { Delivery } from "./delivery.ts";
 import { type DialFailure, type DialOutcome, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
 import { FlowChannel } from "./flow-channel.ts";
-import { Freshness } from "./freshness.ts";
 import { Link } from "./link.ts";
 import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import { ReconnectPolicy } from "./reconnect-policy.ts";
-import { noteRevision, type SessionStream } from "./session.ts";
+import type { SessionStream } from "./session.ts";
 import { ReportSender } from "./report-sender.ts";
 import { ServerList } from "./server-list.ts";
-import { StaleTimer } from "./stale-timer.ts";
 import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
-import type { Ping, Report, ScopeRequest, Welcome } from "@bulrush/proto";
+import {
+  ADDRESS_CHANGES,
+  type KindPosition,
+  type Ping,
+  type Report,
+  type ScopeRequest,
+  type Welcome,
+} from "@bulrush/proto";
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
@@ -28,6 +33,8 @@ const WELCOME_WAIT_MS = 5000;
 const DIAL_STAGGER_MS = 1000;
 /** How long a stream must last to reset the reconnect backoff. */
 const STABLE_AFTER_MS = 10_000;
+/** The delay between searches for another server while the current one is stale. */
+const STALE_RETRY = { initialMs: 30_000, maxMs: 5 * 60_000 };
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
 
@@ -67,13 +74,12 @@ class Client implements SyncClient {
   readonly #log: Logger | undefined;
   readonly #servers: ServerList;
   readonly #reconnect: ReconnectPolicy;
-  readonly #staleTimer: StaleTimer;
-  readonly #freshness: Freshness = new Freshness();
+  readonly #staleBackoff: Backoff;
   readonly #stream: SessionStream = {
     buffer: new DedupeBuffer(),
     acks: new AckTracker(),
-    position: undefined,
-    newestRevision: undefined,
+    sequence: undefined,
+    position: new Map(),
   };
   readonly #delivery: Delivery;
   readonly #reports: ReportSender;
@@ -89,6 +95,8 @@ class Client implements SyncClient {
   #race: DialRace | undefined;
   /** Undefined before the first connection. */
   #flows: FlowChannel | undefined;
+  /** The monotonic time from which a ping of the stale server starts a search for another. */
+  #leaveStaleAtMs: number | undefined;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
 
@@ -96,7 +104,6 @@ class Client implements SyncClient {
     this.#options = options;
     this.#log = options.logger;
     this.#stream.scope = options.scope;
-    if (options.addressesSinceMs !== undefined) this.#stream.addressesSinceMs = options.addressesSinceMs;
     const { servers, clock, random } = options;
     this.#servers = new ServerList({
       servers,
@@ -108,14 +115,7 @@ class Client implements SyncClient {
         this.#log?.warn("Cannot list sync servers", { error });
       },
     });
-    this.#staleTimer = new StaleTimer({
-      clock,
-      random,
-      leaveMs: options.staleLeaveMs ?? 60_000,
-      onDue: () => {
-        if (this.#freshness.staleSinceMs !== undefined) this.#leave();
-      },
-    });
+    this.#staleBackoff = new Backoff(STALE_RETRY, random);
     this.#reconnect = new ReconnectPolicy({
       clock,
       random,
@@ -127,7 +127,7 @@ class Client implements SyncClient {
     this.#clientId = randomId(options.random);
     this.#maxPending = options.maxPendingUpdates ?? 5000;
     this.#state = new StateTracker(options, () => ({
-      serverSequence: this.#stream.position?.sequence,
+      serverSequence: this.#stream.sequence,
       suppressedUpdates: this.#stream.buffer.suppressedUpdates,
       synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
@@ -140,16 +140,12 @@ class Client implements SyncClient {
     });
   }
 
-  restore({ kvs, atMs }: RestoredState): void {
+  restore({ kvs, position }: RestoredState): void {
     assert(this.#loop === undefined, "restore() must be called before the sync client starts");
     const stream = this.#stream;
-    for (const { path, value, revision } of kvs) {
-      stream.buffer.restore(path, value);
-      noteRevision(stream, revision);
-    }
-    if (stream.buffer.keyCount === 0) return;
-    this.#freshness.onRestored(atMs);
-    stream.addressesSinceMs ??= Math.max(0, atMs);
+    for (const { path, value } of kvs) stream.buffer.restore(path, value);
+    for (const each of position) stream.position.set(each.kind, each);
+    stream.acks.addressPosition = stream.position.get(ADDRESS_CHANGES);
   }
 
   start(): void {
@@ -173,8 +169,11 @@ class Client implements SyncClient {
     return this.#state.read();
   }
 
-  get addressesSinceMs(): number | undefined {
-    return this.#stream.buffer.backlog === 0 ? this.#stream.addressesSinceMs : undefined;
+  position(): readonly KindPosition[] {
+    const { acks, position } = this.#stream;
+    return [...position.values()].flatMap((each) =>
+      each.kind === ADDRESS_CHANGES ? (acks.addressPosition ?? []) : each,
+    );
   }
 
   setScope(scope: ScopeRequest): void {
@@ -251,10 +250,7 @@ class Client implements SyncClient {
     const pick = this.#reconnect.next([previous.address]);
     const failures = pick.type === "server" ? await this.#runRace(pick.address) : [];
     for (const { address, error } of failures) this.#reconnect.applyHints(address, error);
-    if (this.#link === previous) {
-      previous.connection.unsuspend();
-      if (previous.goodbye === undefined) this.#staleTimer.retry();
-    }
+    if (this.#link === previous) previous.connection.unsuspend();
   }
 
   /** Races connection attempts. Returns their failures, or an empty list if a server accepted the client. */
@@ -329,7 +325,6 @@ class Client implements SyncClient {
         outcome.won();
       },
       onSnapshotEnd: () => this.#state.set({ phase: "streaming" }),
-      onDelta: (delta) => this.#freshness.onDelta(delta),
       onPing: (ping) => this.#onPing(ping),
       onGoodbye: () => this.#onGoodbye(link),
       onReceived: (message) => {
@@ -348,15 +343,13 @@ class Client implements SyncClient {
     return link;
   }
 
-  #checkFreshness(welcome: Welcome): void {
-    const hasServer = this.#link !== undefined;
-    if (this.#stream.buffer.keyCount === 0 || this.#freshness.shouldAccept(welcome, hasServer)) return;
-    const sinceMs = welcome.staleSinceMs ?? 0;
-    throw new SyncClientError(
-      "SYNC_CLIENT_STALE",
-      `Server ${welcome.serverName} is stale: its last datastore response, at ${new Date(sinceMs).toISOString()}, is not newer than this client's state`,
-      { data: { staleSinceMs: sinceMs } },
-    );
+  /** A stale server is better than none, but is no reason to leave another. */
+  #checkFreshness({ serverName, staleSinceMs }: Welcome): void {
+    if (staleSinceMs === undefined || this.#link === undefined) return;
+    const since = new Date(staleSinceMs).toISOString();
+    throw new SyncClientError("SYNC_CLIENT_STALE", `Server ${serverName} has been stale since ${since}`, {
+      data: { staleSinceMs },
+    });
   }
 
   /** Makes `link` the active server connection and closes the previous connection. */
@@ -364,7 +357,6 @@ class Client implements SyncClient {
     const previous = this.#link;
     previous?.connection.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
-    this.#freshness.onWelcome(welcome);
     this.#detach();
     this.#flows = new FlowChannel(this.#options, (each) => link.connection.send(each));
     this.#reports.connect(link.connection);
@@ -374,14 +366,20 @@ class Client implements SyncClient {
         from: formatServerAddress(previous.address),
         to: formatServerAddress(link.address),
       });
-    if (welcome.staleSinceMs !== undefined) this.#staleTimer.retry();
   }
 
   #onPing(ping: Ping): void {
-    this.#freshness.onPing(ping);
     this.#state.recordPing(ping);
-    if (ping.staleSinceMs === undefined) this.#staleTimer.onFresh();
-    else if (this.#race === undefined) this.#staleTimer.onStale();
+    if (ping.staleSinceMs === undefined) {
+      this.#leaveStaleAtMs = undefined;
+      return this.#staleBackoff.reset();
+    }
+    const { clock, random, staleLeaveMs = 60_000 } = this.#options;
+    // The random delay keeps a server's clients from all leaving at once.
+    this.#leaveStaleAtMs ??= clock.monotonicMs() + staleLeaveMs * random();
+    if (clock.monotonicMs() < this.#leaveStaleAtMs || this.#race !== undefined) return;
+    this.#leaveStaleAtMs = clock.monotonicMs() + this.#staleBackoff.nextMs();
+    this.#leave();
   }
 
   #onGoodbye(link: Link): void {
@@ -411,11 +409,10 @@ class Client implements SyncClient {
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
   }
 
-  /** Stops the senders and timers that belong to one connection. */
+  /** Stops the senders that belong to one connection. */
   #detach(): void {
     this.#reports.disconnect();
     this.#flows?.close();
-    this.#staleTimer.stop();
   }
 
   #isStable(link: Link): boolean {

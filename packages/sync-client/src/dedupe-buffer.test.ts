@@ -102,24 +102,9 @@ const CASES: readonly (readonly [string, readonly Action[], readonly string[]])[
     ["resync", "#2"],
   ],
   [
-    "reports wait-for-ready as resync and keeps existing keys",
-    [snapshot, mark(2), status("wait-for-ready")],
-    ["resync", "#2"],
-  ],
-  [
     "keeps a key that arrives in a delta before in-sync",
     [snapshot, mark(2), set(["a", 1]), status("in-sync")],
     ["resync", "#2", "-b", "in-sync"],
-  ],
-  [
-    "defers deletions received before in-sync",
-    [snapshot, set(["a", DELETED], ["b", 5], ["b", DELETED]), mark(2), status("resync"), set(["a", DELETED])],
-    ["resync", "~b=5", "#2"],
-  ],
-  [
-    "delivers deferred deletions at in-sync",
-    [snapshot, set(["a", DELETED], ["b", 5], ["b", DELETED]), mark(2), status("in-sync")],
-    ["resync", "-b", "-a", "in-sync", "#2"],
   ],
   [
     "keeps a key that is recreated before in-sync",
@@ -223,7 +208,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       op: fc.constant("status" as const),
-      status: fc.constantFrom<SyncStatus>("wait-for-ready", "resync", "in-sync", "in-sync"),
+      status: fc.constantFrom<SyncStatus>("resync", "in-sync", "in-sync"),
     }),
   },
   { weight: 2, arbitrary: fc.constant({ op: "mark" as const }) },
@@ -252,8 +237,7 @@ class Oracle {
       if (value !== undefined) {
         this.#unseen?.delete(path);
         next.set(path, value as number);
-      } else if (this.#unseen === undefined) next.delete(path);
-      else this.#unseen.add(path);
+      } else next.delete(path);
       this.history.push(next);
     }
   }
@@ -336,7 +320,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
   );
 });
 
-test("keyCount covers the latest value of each key, whether delivered or pending", () => {
+test("hasKeys is true while any key is delivered or pending", () => {
   const path = fc.integer({ min: 0, max: 30 }).map((n) => `/calico/v1/config/k${n}`);
   const action = fc.oneof(
     fc.record({ type: fc.constant("set" as const), path, value: fc.integer({ min: 0, max: 2 }) }),
@@ -358,7 +342,8 @@ test("keyCount covers the latest value of each key, whether delivered or pending
           buffer.onKVs([kv(operation.path, undefined)]);
           state.delete(operation.path);
         }
-        assert.equal(buffer.keyCount, state.size);
+        assert.ok(buffer.hasKeys || state.size === 0);
+        if (buffer.backlog === 0) assert.equal(buffer.hasKeys, state.size > 0);
       }
     }),
   );
@@ -398,7 +383,7 @@ test("holds a snapshot for a consumer with restored state, then delivers it with
   assert.deepEqual(steps(buffer), ["+b=1 +c=1 -a", "in-sync #1"]);
 });
 
-test("delivers deferred deletions as one batch", () => {
+test("delivers the deletions of keys that are missing from a snapshot as one batch", () => {
   const buffer = createSyncedBuffer();
   for (const action of [snapshot, status("resync")]) action(buffer);
   assert.deepEqual(steps(buffer), ["resync"]);

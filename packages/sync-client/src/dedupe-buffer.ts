@@ -1,9 +1,7 @@
 import { copyString, must } from "@bulrush/base";
-import { formatKey, type SyncStatus } from "@bulrush/model";
+import type { SyncStatus } from "@bulrush/model";
 import { type AddressChange, hashValue, type KV, mergeAddressChanges } from "@bulrush/proto";
 
-/** The key that only a scoped stream has. */
-const SCOPE_PATH = formatKey({ type: "Scope" });
 /** Backpressure applies long before this limit, except while a snapshot is held. Further addresses are dropped. */
 const MAX_PENDING_ADDRESSES = 1_000_000;
 
@@ -55,8 +53,7 @@ interface Control {
 /**
  * Deduplicates KVs for a consumer that may be slower than the stream. The queue has one entry per key, in order of
  * first arrival, with the latest value. A value equal to the delivered value is dropped, so a snapshot from another
- * server yields only real changes. Keys that are missing from a snapshot, or deleted after it, are not removed until
- * the server is in sync.
+ * server yields only real changes. Keys that are missing from a snapshot are not removed until the server is in sync.
  *
  * ```
  *  KVs ----> [ kv a | kv b | control {resync, mark 6} | kv c | control {in-sync, mark 7} ] ----> take()
@@ -65,13 +62,13 @@ interface Control {
  *
  * A live consumer, which has received in-sync or has restored state, acts on every batch. It is therefore given only
  * states that the server had: a queue that is not in the server's order is delivered as one batch, and a snapshot is
- * held until the status that follows it. The exception is the deferred deletions of a server that is not in sync.
+ * held until the status that follows it.
  *
  * Memory: the buffer stores the path and a 16-byte hash of every key, and values only while they are queued. Comparing
  * by value would require a second copy of every endpoint in the cluster.
  *
  * Invariant: a key is in `#queue` only while its latest value differs from `#delivered`. Control entries are never
- * adjacent, so they outnumber the queued KVs by at most one. `#keyCount` reflects the latest values.
+ * adjacent, so they outnumber the queued KVs by at most one.
  */
 export class DedupeBuffer {
   /** The hash of each delivered value, by path. */
@@ -82,13 +79,6 @@ export class DedupeBuffer {
   readonly #addresses = new Map<string, AddressChange>();
   /** The dequeued step with the address changes that follow the batch delivered last. */
   #addressStep: BufferedStep | undefined;
-  #isScoped = false;
-  /**
-   * True from a switch between a full and a scoped stream until in-sync. The two describe the same workloads with
-   * different keys, so the snapshot is held until the old keys can be deleted.
-   */
-  #isSwitching = false;
-  #keyCount = 0;
   /** An iterator over `#queue`. It is reused because a new iterator would have to skip all deleted entries again. */
   #cursor: MapIterator<[string, PendingKV | Control]> | undefined;
   /** The entry that the queue iterator has returned but that has not been delivered yet. */
@@ -101,7 +91,7 @@ export class DedupeBuffer {
   #status: SyncStatus = "wait-for-ready";
   #deliveredStatus: SyncStatus = "wait-for-ready";
   /**
-   * Keys to remove when the server reports in-sync, because they were missing from its snapshot or deleted afterward.
+   * Keys to remove when the server reports in-sync, because they were missing from its snapshot.
    * Undefined once the server is in sync.
    */
   #unseen: Set<string> | undefined;
@@ -123,11 +113,6 @@ export class DedupeBuffer {
     return this.#pendingKVs + this.#addresses.size;
   }
 
-  /** Whether the latest snapshot came from a scoped stream. */
-  get isScoped(): boolean {
-    return this.#isScoped;
-  }
-
   /** True while the queued KVs cannot be delivered until more messages arrive from the server. */
   get isHolding(): boolean {
     return this.#isLive && this.#isInSnapshot;
@@ -138,26 +123,21 @@ export class DedupeBuffer {
     return this.#queue.size;
   }
 
-  /** The number of existing keys, delivered or pending, including keys whose deletion is deferred until in-sync. */
-  get keyCount(): number {
-    return this.#keyCount;
+  /** Whether any key has been delivered or is pending. */
+  get hasKeys(): boolean {
+    return this.#delivered.size > 0 || this.#pendingKVs > 0;
   }
 
   /** Records that the consumer already has a value, so that it is not delivered again. Call before connecting. */
   restore(path: string, value: unknown): void {
-    const hash = hashValue(path, value);
-    this.#updateKeyCount(path, hash);
-    this.#delivered.set(copyString(path), hash);
-    this.#isScoped ||= path === SCOPE_PATH;
+    this.#delivered.set(copyString(path), hashValue(path, value));
     this.#isLive = true;
   }
 
   /** Starts a snapshot. Queued updates are kept because they are still the latest known values. */
-  startSnapshot(isScoped = false): void {
+  startSnapshot(): void {
     this.#unseen = new Set(this.#delivered.keys());
     for (const [path, item] of this.#queue) if (item.kind === "kv") this.#unseen.add(path);
-    this.#isSwitching ||= isScoped !== this.#isScoped && this.#keyCount > 0;
-    this.#isScoped = isScoped;
     this.#isInSnapshot = true;
     if (this.#status === "in-sync") this.#queueStatus("resync");
   }
@@ -178,10 +158,7 @@ export class DedupeBuffer {
       if (value !== undefined) {
         this.#unseen?.delete(path);
         this.#set(path, value, revision);
-      } else if (this.#unseen === undefined || this.#isScoped) this.#remove(path, revision);
-      // Defer the deletion, because a server that is not in sync may have an incomplete view. A scoped stream is
-      // exempt, because it also uses deletions to move a workload between peer groups.
-      else if (this.#delivered.has(path) || this.#queue.has(path)) this.#unseen.add(path);
+      } else this.#remove(path, revision);
     }
   }
 
@@ -190,19 +167,12 @@ export class DedupeBuffer {
    * keys that the server no longer has.
    */
   onStatus(status: SyncStatus): void {
-    // A key that has left the scope must go even during a resync, or an address would keep its previous labels. Typha
-    // sends the Scope key only once it has had the complete state.
-    if (status === "in-sync" || (this.#isScoped && this.#unseen?.has(SCOPE_PATH) === false && !this.#isSwitching))
-      this.#removeUnseen();
+    if (status === "in-sync") this.#removeUnseen();
     // A first snapshot needs no single batch, because its consumer waits for the in-sync status that follows it.
     if (this.#isInSnapshot && (this.#isLive || this.#hasReceivedInSync)) this.#isReordered = true;
-    this.#isSwitching &&= status !== "in-sync";
-    this.#isInSnapshot = this.#isSwitching;
+    this.#isInSnapshot = false;
     this.#hasReceivedInSync ||= status === "in-sync";
-    // If the consumer already has data, report the `wait-for-ready` status as `resync`, so that it keeps the data.
-    const hasData = this.#delivered.size > 0 || this.#pendingKVs > 0;
-    const effective = status === "wait-for-ready" && hasData ? "resync" : status;
-    if (effective !== this.#status) this.#queueStatus(effective);
+    if (status !== this.#status) this.#queueStatus(status);
   }
 
   /**
@@ -299,7 +269,6 @@ export class DedupeBuffer {
 
   #set(path: string, value: unknown, revision: string): void {
     const hash = hashValue(path, value);
-    this.#updateKeyCount(path, hash);
     if (this.#delivered.get(path) === hash) {
       this.suppressedUpdates++;
       this.#cancel(path);
@@ -307,18 +276,8 @@ export class DedupeBuffer {
   }
 
   #remove(path: string, revision: string): void {
-    this.#updateKeyCount(path, undefined);
     if (this.#delivered.has(path)) this.#enqueue(path, undefined, undefined, revision);
     else this.#cancel(path);
-  }
-
-  /** Call before changing `#queue`, from which it reads whether the key existed. */
-  #updateKeyCount(path: string, hash: string | undefined): void {
-    const queued = this.#queue.get(path);
-    const before = queued?.kind === "kv" ? queued.hash : this.#delivered.get(path);
-    if (before === hash) return;
-    if (before === undefined) this.#keyCount++;
-    if (hash === undefined) this.#keyCount--;
   }
 
   #removeUnseen(): void {

@@ -9,6 +9,7 @@ import {
   type Fixture,
   IN_SYNC,
   kv,
+  POSITION,
   acceptReconnect,
   snapshotOf,
   startClient,
@@ -44,8 +45,10 @@ function goodbye(...peers: readonly ScriptedServer[]): ServerMessage {
   return { type: "goodbye", code: "rebalancing", reason: "200 streams", retryAfterMs: 60_000, peers: names };
 }
 
-function stalePing(sinceMs: number): ServerMessage {
-  return { type: "ping", sentAtMs: sinceMs + 130_000, upstreamAgeMs: 130_000, sequence: 10, staleSinceMs: sinceMs };
+/** Sends the ping of a stale server, and waits until the client has handled it. */
+async function pingStale(peer: Peer): Promise<void> {
+  peer.send({ type: "ping", sentAtMs: 1_030_000, staleSinceMs: 900_000 });
+  await peer.next("pong");
 }
 
 test("ignores the old server's messages after sending a hello to the new server", async (t) => {
@@ -53,7 +56,7 @@ test("ignores the old server's messages after sending a hello to the new server"
   peer.send(goodbye(other));
   const next = await other.accept();
   const hello = await next.next("hello");
-  assert.equal(hello.epoch, "e1");
+  assert.deepEqual(hello.position, [POSITION]);
   peer.send(deltaOf(10, 11, kv("a", "old")));
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
   assert.equal(client.state().serverSequence, 10);
@@ -89,12 +92,14 @@ test("completes a move if the old connection fails while dialing the new server"
 
 test("moves from a stale server to a fresh server", async (t) => {
   const { client, clock, other, peer } = await startFixture(t);
-  peer.send(stalePing(900_000));
-  await waitFor("the client sees that the server is stale", () => client.state().staleSinceMs === 900_000);
-  // With random = 0.5, the client leaves the stale server after 5 s, which is half of `staleLeaveMs`.
+  await pingStale(peer);
+  // With random = 0.5, the client leaves at the first ping after 5 s, which is half of `staleLeaveMs`.
   await clock.advance(4900);
+  await pingStale(peer);
+  assert.equal(client.state().staleSinceMs, 900_000);
   assert.equal(other.accepted, 0);
   await clock.advance(100);
+  await pingStale(peer);
   const next = await other.accept();
   await next.next("hello");
   next.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("b")]), IN_SYNC);
@@ -103,11 +108,11 @@ test("moves from a stale server to a fresh server", async (t) => {
   assert.equal(client.state().counts.moves, 1);
 });
 
-test("stays with a stale server and keeps its state until another server is more recent", async (t) => {
+test("stays with a stale server and keeps its state until another server is fresh", async (t) => {
   const { client, clock, recorder, other, peer } = await startFixture(t);
-  peer.send(stalePing(900_000));
-  await waitFor("the client sees that the server is stale", () => client.state().staleSinceMs === 900_000);
+  await pingStale(peer);
   await clock.advance(5000);
+  await pingStale(peer);
   const next = await other.accept();
   await next.next("hello");
   next.send(
@@ -117,34 +122,30 @@ test("stays with a stale server and keeps its state until another server is more
   );
   await next.closed;
   await waitFor("the other server is rejected as stale", () => client.state().lastError?.code === "SYNC_CLIENT_STALE");
-  assert.match(client.state().lastError?.message ?? "", /typha-1 is stale: its last datastore response, at 1970/);
+  assert.match(client.state().lastError?.message ?? "", /typha-1 has been stale since 1970/);
   assert.deepEqual(recorder.take(), []);
   peer.send(deltaOf(10, 11, kv("c")));
   await waitFor("the old server's delta is delivered", () => recorder.calls.includes("+c"));
   // The retry delay is 30 s. With random = 0.5, jitter subtracts 25%.
   await clock.advance(22_400);
+  await pingStale(peer);
   assert.equal(other.accepted, 1);
   await clock.advance(200);
+  await pingStale(peer);
   const retry = await other.accept();
   await retry.next("hello");
   retry.send(welcome({ epoch: "e2", sequence: 6 }), ...snapshotOf(6, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the client has moved", () => client.state().counts.moves === 1);
 });
 
-test("rejects a stale server that would roll back the state, even when disconnected", async (t) => {
-  const { client, clock, recorder, server, peer } = await startFixture(t, { isSingleServer: true });
-  peer.send({ type: "ping", sentAtMs: 950_000, upstreamAgeMs: 1000, sequence: 10 });
-  await peer.next("pong");
-  peer.socket.destroy();
-  let second = await acceptReconnect({ client, recorder, clock }, server);
-  await second.next("hello");
-  second.send(welcome({ epoch: "e2", staleSinceMs: 948_999 }), ...snapshotOf(10, []), IN_SYNC);
-  await second.closed;
-  assert.deepEqual(recorder.take(), [], "no keys are deleted");
-  second = await acceptReconnect({ client, recorder, clock }, server);
-  await second.next("hello");
-  second.send(welcome({ epoch: "e3" }), ...snapshotOf(10, [kv("a")]), IN_SYNC);
-  await waitFor("the fresh server's snapshot is applied", () => recorder.calls.includes("-b"));
+test("follows a stale server that admits its position when it has no other server", async (t) => {
+  const fixture = await startFixture(t, { isSingleServer: true });
+  fixture.peer.socket.destroy();
+  const second = await acceptReconnect(fixture, fixture.server);
+  assert.deepEqual((await second.next("hello")).position, [POSITION]);
+  second.send(welcome({ epoch: "e2", staleSinceMs: 1000 }), ...snapshotOf(10, [kv("a")]), IN_SYNC);
+  await waitFor("the stale server's snapshot is applied", () => fixture.recorder.calls.includes("-b"));
+  assert.equal(fixture.client.state().staleSinceMs, 1000);
 });
 
 test("dials a second server in parallel after a host is unresponsive for one second", async (t) => {

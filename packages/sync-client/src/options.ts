@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { AddressChange, ScopeRequest, SyncerType, Report } from "@bulrush/proto";
+import type { AddressChange, KindPosition, ScopeRequest, SyncerType, Report } from "@bulrush/proto";
 import type { FlowName, FlowQuery, FlowRecord, NameLookup } from "@bulrush/proto/flows";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
@@ -43,8 +43,6 @@ export interface SyncClientOptions {
   readonly syncer: SyncerType;
   /** Requests only the `felix` keys that the node needs. */
   readonly scope?: ScopeRequest;
-  /** An earlier client's {@link SyncClient.addressesSinceMs}. Defaults to the time of the restored state. */
-  readonly addressesSinceMs?: number | undefined;
   readonly callbacks: SyncClientCallbacks;
   readonly clock: Clock;
   /** Returns a random number in [0, 1). Used for server selection, jitter and the client ID. */
@@ -96,8 +94,6 @@ export interface SyncClientState {
   readonly status: SyncStatus;
   /** The last sequence number received from the server. */
   readonly serverSequence: number | undefined;
-  /** Milliseconds since the server's last datastore response, as of its last ping. */
-  readonly upstreamAgeMs: number | undefined;
   /** If the current server is stale, the time of its last datastore response in Unix milliseconds. */
   readonly staleSinceMs: number | undefined;
   /** The most recent discovery, dial or connection error. */
@@ -121,15 +117,18 @@ export interface SyncClientCounts {
 
 /** Key-value pairs that the sync client's caller already has, for example because a previous run saved them to disk. */
 export interface RestoredState {
-  readonly kvs: Iterable<{ readonly path: string; readonly value: unknown; readonly revision: string }>;
-  /** The time at which a server last confirmed this state, in Unix milliseconds. */
-  readonly atMs: number;
+  readonly kvs: Iterable<{ readonly path: string; readonly value: unknown }>;
+  /** The {@link SyncClient.position} that was saved with these KVs, or later. */
+  readonly position: readonly KindPosition[];
 }
 
 /** A sync protocol client. It streams from one server at a time and reconnects until the caller stops it. */
 export interface SyncClient {
-  /** The time up to which address changes were delivered, in Unix milliseconds by the servers' clocks. Undefined during a backlog. */
-  readonly addressesSinceMs: number | undefined;
+  /**
+   * Returns the position to save. It covers every KV that has been received, and only the address changes that have been
+   * acknowledged. An entry is the same object until it changes.
+   */
+  position(): readonly KindPosition[];
   /**
    * Treats `state` as already delivered, so that the client delivers only differences. Keys that the
    * server lacks are deleted once the server is in sync. Must be called before `start`.

@@ -50,6 +50,20 @@ test("ReconnectPolicy resets the backoff after a stable stream", () => {
   assert.equal(policy.delayAfter(A, LOST, true), 375);
 });
 
+for (const [reject, delays] of [
+  ["not-in-sync", [375, 375, 375]],
+  ["too-many-connections", [375, 750, 1500]],
+] as const)
+  test(`ReconnectPolicy waits ${delays.join(", ")} ms after repeated ${reject} rejects`, () => {
+    const policy = createPolicy([A]);
+    policy.next();
+    const error = new SyncClientError("SYNC_CLIENT_REJECTED", "no", { data: { reject } });
+    assert.deepEqual(
+      delays.map(() => policy.delayAfter(A, error, false)),
+      delays,
+    );
+  });
+
 test("ReconnectPolicy honors retryAfterMs up to ten minutes and prefers the suggested peers", () => {
   const clock = new ManualClock();
   const policy = createPolicy([A, B, C], clock);

@@ -68,6 +68,8 @@ export class ReconnectPolicy {
       this.#consecutiveFailures = 0;
       this.recordSuccess(address);
     } else this.#consecutiveFailures++;
+    // The server has already made the client wait, and may be ready at any moment.
+    if (error instanceof SyncClientError && error.data["reject"] === "not-in-sync") this.#backoff.reset();
     this.applyHints(address, error);
     const triesInRound = TRIES_PER_SERVER * Math.max(MIN_SERVERS, knownServers().length);
     if (this.#picker.hasUntried(knownServers(), clock.monotonicMs()) && this.#consecutiveFailures < triesInRound)

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { ADDRESS_CHANGES } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import type { RestoredState } from "./options.ts";
-import { type Fixture, IN_SYNC, kv, RESYNC, snapshotOf, startClient, skipBackoff, welcome } from "./testing/fixture.ts";
+import { type Fixture, IN_SYNC, kv, POSITION, RESYNC, snapshotOf, startClient, welcome } from "./testing/fixture.ts";
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
-const RESTORED: RestoredState = { kvs: [kv("a"), { ...kv("b"), revision: "77" }], atMs: 900_000 };
+const SAVED = [POSITION, { kind: ADDRESS_CHANGES, revision: [70] }];
+const RESTORED: RestoredState = { kvs: [kv("a"), kv("b")], position: SAVED };
 
 async function startRestoredClient(
   t: TestContext,
@@ -20,9 +22,9 @@ async function startRestoredClient(
 }
 
 test("restore() includes the restored state in the first hello and does not redeliver it", async (t) => {
-  const { peer, recorder } = await startRestoredClient(t);
+  const { client, peer, recorder } = await startRestoredClient(t);
   const hello = await peer.next("hello");
-  assert.deepEqual([hello.revision, hello.epoch], [77, undefined]);
+  assert.deepEqual([hello.position, client.position()], [SAVED, SAVED]);
   peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
   await waitFor("the status is delivered", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
@@ -42,22 +44,13 @@ test("deletes restored keys that the server lacks only once the server is in syn
   assert.deepEqual(recorder.take(), ["-b", "in-sync"]);
 });
 
-test("rejects a stale server whose state is older than the restored state", async (t) => {
-  const fixture = await startRestoredClient(t);
-  await fixture.peer.next("hello");
-  fixture.peer.send(welcome({ staleSinceMs: 899_999 }), ...snapshotOf(10, []), IN_SYNC);
-  await skipBackoff(fixture);
-  assert.deepEqual(fixture.recorder.calls, []);
-  assert.equal(fixture.client.state().lastError?.code, "SYNC_CLIENT_STALE");
-});
-
-test("a client that knows no numeric revision still declares that it has state", async (t) => {
+test("a client that knows no position still declares that it has state", async (t) => {
   const server = await ScriptedServer.start();
-  const fixture = startClient([server.address], {}, { kvs: [{ ...kv("a"), revision: "opaque" }], atMs: 900_000 });
+  const fixture = startClient([server.address], {}, { kvs: [kv("a")], position: [] });
   t.after(async () => {
     await fixture.client.stop();
     await server.close();
   });
   const peer = await server.accept();
-  assert.equal((await peer.next("hello")).revision, 0);
+  assert.deepEqual((await peer.next("hello")).position, []);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AddressChange, ClientMessage, Delta, KV, Ping, ServerMessage } from "@bulrush/proto";
+import type { AddressChange, ClientMessage, Delta, Hello, KindPosition, KV, Ping, ServerMessage } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import { AckTracker } from "./ack-tracker.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
@@ -12,6 +12,7 @@ import {
   deltaOf,
   IN_SYNC,
   kv,
+  positionOf,
   RESYNC,
   snapshotOf,
   sync,
@@ -28,17 +29,16 @@ function delta(fields: Partial<Delta> = {}): Delta {
   return { type: "delta", fromSequence: 10, sequence: 10, kvs: [], seenAtMs: 200, ...fields };
 }
 
-const ping = (sequence: number): Ping => ({ type: "ping", sentAtMs: 310, upstreamAgeMs: 10, sequence });
+const PING: Ping = { type: "ping", sentAtMs: 310 };
 
-/** A client without sockets, which has received the address changes up to time 100. */
+/** A client without sockets. */
 class Client {
   readonly stream: SessionStream = {
     buffer: new DedupeBuffer(),
     acks: new AckTracker(),
-    position: undefined,
-    newestRevision: undefined,
+    sequence: undefined,
+    position: new Map(),
     scope,
-    addressesSinceMs: 100,
   };
   readonly sent: ClientMessage[] = [];
   #session: Session | undefined;
@@ -54,7 +54,6 @@ class Client {
       onBeforeWelcome() {},
       onWelcome() {},
       onSnapshotEnd() {},
-      onDelta() {},
       onPing() {},
       onGoodbye() {},
     });
@@ -76,24 +75,19 @@ class Client {
   }
 }
 
-const SINCE: readonly [string, ServerMessage[], number][] = [
-  ["a snapshot and a ping without the replay", [...OPENING, ping(10)], 100],
-  ["the replay", [...OPENING, delta()], 200],
-  ["part of the replay", [...OPENING, delta({ addresses: Array(10_000).fill(RELEASE) }), ping(10)], 100],
-  ["part of a change", [...OPENING, delta(), delta({ kvs: [kv("a")], seenAtMs: 250 })], 200],
-  ["a ping that may have overtaken a delta", [...OPENING, delta(), ping(11)], 200],
-  ["a ping at the client's position", [...OPENING, delta(), delta({ kvs: [kv("a")] }), ping(10)], 300],
-  ["the replay of a stale server", [{ ...WELCOME, staleSinceMs: 150 }, ...snapshotOf(10, []), delta()], 150],
+const tier = (revision: number): KindPosition => ({ kind: "Tier", revision: [revision] });
+const NODE: KindPosition = { kind: "Node", revision: [5], digest: { count: 1, modified: [4] }, epoch: "e1" };
+const POSITIONS: readonly [title: string, connections: KindPosition[][], expected: KindPosition[] | undefined][] = [
+  ["no position without state", [[]], undefined],
+  ["the last position of each kind", [[tier(1), NODE, tier(2)]], [tier(2), NODE]],
+  ["the position of a kind that only an earlier server stated", [[tier(1), NODE], [tier(2)]], [tier(2), NODE]],
+  ["a lower position that a server stated after a restore", [[tier(9)], [tier(2)]], [tier(2)]],
 ];
-for (const [name, messages, addressesSinceMs] of SINCE)
-  test(`requests the address changes since ${addressesSinceMs} after ${name}`, () => {
-    assert.partialDeepStrictEqual(
-      new Client()
-        .connect(...messages)
-        .connect()
-        .sent.at(-1),
-      { addressesSinceMs },
-    );
+for (const [title, connections, expected] of POSITIONS)
+  test(`the hello has ${title}`, () => {
+    const client = new Client();
+    for (const positions of connections) client.connect(WELCOME, ...positions.map(positionOf));
+    assert.deepEqual((client.connect().sent.at(-1) as Hello).position, expected);
   });
 
 test("a scoped stream may skip sequences, but not go back", () => {
@@ -106,25 +100,17 @@ test("delivers a switch between scoped and full streams as one batch once the se
   const client = new Client();
   client.stream.buffer.restore(SCOPE_KV.path, SCOPE_KV.value);
   client.stream.scope = undefined;
-  assert.deepEqual(client.connect(welcome(), ...snapshotOf(10, [kv("pod")]), RESYNC).drain(), []);
+  assert.deepEqual(client.connect(welcome(), ...snapshotOf(10, [kv("pod")])).drain(), []);
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["new pod, deleted scope"]);
   client.stream.scope = scope;
   assert.deepEqual(
     client
       .connect(...OPENING)
-      .connect(...OPENING, RESYNC)
+      .connect(...OPENING)
       .drain(),
     [],
   );
   assert.deepEqual(client.receive(IN_SYNC).drain(), ["new scope, new group, deleted pod"]);
-});
-
-test("deletes the keys that have left the scope while the server resyncs, unless it has never been in sync", () => {
-  const client = new Client().connect(...OPENING, IN_SYNC);
-  client.drain();
-  assert.deepEqual(client.connect(WELCOME, ...snapshotOf(10, []), RESYNC).drain(), []);
-  const regrouped = snapshotOf(10, [SCOPE_KV, kv("other")]);
-  assert.deepEqual(client.connect(WELCOME, ...regrouped, RESYNC).drain(), ["new other, deleted group"]);
 });
 
 test("applies a scoped stream's deletions while the server resyncs", () => {
@@ -184,7 +170,7 @@ test("setScope() sends nothing on a full stream, and applies to the next hello",
   const fixture = await startFixture(t);
   const peer = await sync(fixture, fixture.server);
   fixture.client.setScope({ ...scope, allPeers: true });
-  peer.send(ping(10));
+  peer.send(PING);
   await peer.next("pong");
   peer.socket.destroy();
   assert.equal((await (await acceptReconnect(fixture, fixture.server)).next("hello")).scope?.allPeers, true);

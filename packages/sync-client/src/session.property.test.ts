@@ -97,8 +97,8 @@ class ModelClient {
   readonly stream: SessionStream = {
     buffer: new DedupeBuffer(),
     acks: new AckTracker(),
-    position: undefined,
-    newestRevision: undefined,
+    sequence: undefined,
+    position: new Map(),
   };
   readonly delivered = new Map<string, unknown>();
   deletes = 0;
@@ -122,7 +122,6 @@ class ModelClient {
       onBeforeWelcome() {},
       onWelcome() {},
       onSnapshotEnd() {},
-      onDelta() {},
       onPing() {},
       onGoodbye() {},
     });

@@ -2,16 +2,17 @@ import { isDeepStrictEqual } from "node:util";
 import { formatKey } from "@bulrush/model";
 import {
   type ClientMessage,
+  ADDRESS_CHANGES,
   type Delta,
   type Goodbye,
   type Hello,
+  type KindPosition,
   type KV,
-  MAX_ADDRESS_CHANGES,
+  MAX_POSITION_KINDS,
   MIN_PROTOCOL_VERSION,
   type Ping,
   PROTOCOL_VERSION,
   type Reject,
-  revisionNumber,
   type ScopeRequest,
   type ServerMessage,
   type SnapshotChunk,
@@ -28,24 +29,16 @@ const REGROUPING_PATH = formatKey({ type: "Regrouping" });
 /** Far more KVs than the move of one workload needs. */
 const MAX_REGROUPING_KVS = 1024;
 
-/** The client's position in a server's stream. */
-interface StreamPosition {
-  readonly epoch: string;
-  readonly sequence: number;
-}
-
 /** The sync client's state that persists across reconnects. */
 export interface SessionStream {
   readonly buffer: DedupeBuffer;
   readonly acks: AckTracker;
-  /** Undefined before the first snapshot and while a snapshot is being received. */
-  position: StreamPosition | undefined;
+  /** The server's last sequence number. Undefined before the first snapshot and while a snapshot is being received. */
+  sequence: number | undefined;
+  /** The last position that any server has stated for each kind. */
+  readonly position: Map<string, KindPosition>;
   /** The scope to request. Undefined for the full stream. */
   scope?: ScopeRequest | undefined;
-  /** The Unix time up to which address changes were received. A full stream implies them in its endpoints. */
-  addressesSinceMs?: number;
-  /** The highest numeric datastore revision received from any server. */
-  newestRevision: number | undefined;
 }
 
 export interface SessionOptions {
@@ -60,7 +53,6 @@ export interface SessionOptions {
   onBeforeWelcome(welcome: Welcome): void;
   onWelcome(welcome: Welcome): void;
   onSnapshotEnd(): void;
-  onDelta(delta: Delta): void;
   onPing(ping: Ping): void;
   /** Called when the server announces that it will close the stream. Later messages are still processed. */
   onGoodbye(error: SyncClientError): void;
@@ -73,7 +65,7 @@ type Phase = "handshake" | "snapshot" | "streaming";
  * Throws SYNC_CLIENT_PROTOCOL for a protocol violation and SYNC_CLIENT_REJECTED for a reject message.
  *
  * ```
- *  hello -> handshake --welcome--> snapshot --snapshot-end--> streaming: delta n+1.., status, ping
+ *  hello -> handshake --welcome--> snapshot --snapshot-end--> streaming: position, delta n+1.., status, ping
  * ```
  */
 export class Session {
@@ -86,9 +78,6 @@ export class Session {
   #unfinished: readonly KV[] = [];
   /** The scope that this connection requested last. */
   #sentScope: ScopeRequest | undefined;
-  /** True while address changes may be outstanding at the current sequence number, as they are before the replay. */
-  #expectsAddresses = false;
-  #staleSinceMs: number | undefined;
 
   constructor(options: SessionOptions) {
     this.#options = options;
@@ -98,9 +87,7 @@ export class Session {
   /** Sends the hello. Call once, when the connection is open. */
   start(): void {
     const { syncer, hostname, info, programVersion, clientId } = this.#options;
-    const { buffer, position, newestRevision, scope, addressesSinceMs } = this.#stream;
-    // Without a revision, the server may reply with an older cached snapshot, which would roll back the client's state.
-    const revision = newestRevision ?? (buffer.keyCount > 0 ? 0 : undefined);
+    const { buffer, position, scope } = this.#stream;
     this.#sentScope = scope;
     const hello: Hello = {
       type: "hello",
@@ -109,11 +96,10 @@ export class Session {
       syncer,
       info,
       clientId,
-      ...(position !== undefined && { epoch: position.epoch }),
-      ...(revision !== undefined && { revision }),
+      // Without a position, a server that is not in sync would start the stream.
+      ...((position.size > 0 || buffer.hasKeys) && { position: [...position.values()] }),
       ...(programVersion !== undefined && { programVersion }),
       ...(scope !== undefined && { scope }),
-      ...(scope !== undefined && addressesSinceMs !== undefined && { addressesSinceMs }),
     };
     this.#options.send(hello);
   }
@@ -153,6 +139,10 @@ export class Session {
         if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
         this.#onPing(message);
         return;
+      case "position":
+        if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
+        this.#onPosition(message.position);
+        return;
       case "name-reply":
       case "flow-request":
         if (this.#phase === "handshake") throw outOfOrder(message, this.#phase);
@@ -174,13 +164,10 @@ export class Session {
       );
     if (welcome.syncer !== syncer) throw protocolError(`Server selected syncer ${welcome.syncer}, expected ${syncer}`);
     this.#options.onBeforeWelcome(welcome);
-    const isScoped = this.#sentScope !== undefined;
-    stream.position = undefined;
-    stream.buffer.startSnapshot(isScoped);
+    stream.sequence = undefined;
+    stream.buffer.startSnapshot();
     this.#phase = "snapshot";
     this.#welcome = welcome;
-    this.#expectsAddresses = isScoped;
-    this.#staleSinceMs = welcome.staleSinceMs;
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
     this.sendScope();
@@ -188,27 +175,20 @@ export class Session {
 
   #onPing(ping: Ping): void {
     this.#options.send({ type: "pong", pingSentAtMs: ping.sentAtMs });
-    this.#staleSinceMs = ping.staleSinceMs;
-    // A ping can overtake deltas that the server has yet to send.
-    if (ping.sequence === this.#stream.position?.sequence) this.#confirmAddresses(ping.sentAtMs - ping.upstreamAgeMs);
     this.#options.onPing(ping);
   }
 
-  /** Records that the server has sent the address changes up to `atMs`. A stale server knows of no recent ones. */
-  #confirmAddresses(atMs: number): void {
-    if (this.#expectsAddresses) return;
-    const stream = this.#stream;
-    stream.addressesSinceMs = Math.max(stream.addressesSinceMs ?? 0, Math.min(atMs, this.#staleSinceMs ?? atMs));
+  #onPosition(next: KindPosition): void {
+    const { acks, position } = this.#stream;
+    if (position.size >= MAX_POSITION_KINDS && !position.has(next.kind))
+      throw protocolError(`Server sent positions for more than ${MAX_POSITION_KINDS} kinds`);
+    position.set(next.kind, next);
+    if (next.kind === ADDRESS_CHANGES) acks.onAddressPosition(next);
   }
 
   #onSnapshotChunk(chunk: SnapshotChunk): void {
     this.#snapshotKVs += chunk.kvs.length;
-    this.#onKVs(chunk.kvs);
-  }
-
-  #onKVs(kvs: readonly KV[]): void {
-    for (const { revision } of kvs) noteRevision(this.#stream, revision);
-    this.#stream.buffer.onKVs(kvs);
+    this.#stream.buffer.onKVs(chunk.kvs);
   }
 
   /**
@@ -238,23 +218,19 @@ export class Session {
 
   #onDelta(delta: Delta): void {
     const { fromSequence, sequence, kvs, addresses = [] } = delta;
-    const { buffer, position } = this.#stream;
-    const current = position?.sequence ?? 0;
-    if (fromSequence < current || (fromSequence > current && !buffer.isScoped) || sequence < fromSequence)
+    const { buffer, sequence: current = 0 } = this.#stream;
+    const isScoped = this.#sentScope !== undefined;
+    if (fromSequence < current || (fromSequence > current && !isScoped) || sequence < fromSequence)
       throw protocolError(
         `Server sent a delta from sequence ${fromSequence} to ${sequence}, but the client is at ${current}`,
       );
-    this.#onKVs(buffer.isScoped ? this.#finished(kvs) : kvs);
+    buffer.onKVs(isScoped ? this.#finished(kvs) : kvs);
     buffer.onAddressChanges(addresses);
-    // The remaining parts of a split change have the same timestamp.
-    this.#expectsAddresses = sequence === fromSequence && addresses.length === MAX_ADDRESS_CHANGES;
-    if (sequence > fromSequence || kvs.length === 0 || addresses.length > 0) this.#confirmAddresses(delta.seenAtMs);
     this.#advanceTo(delta.sequence);
-    this.#options.onDelta(delta);
   }
 
   #onStatus(status: Status): void {
-    const current = this.#stream.position?.sequence ?? 0;
+    const current = this.#stream.sequence ?? 0;
     // A status message never has a sequence number that the client has not reached. Even if only the status changed,
     // the server first sends an empty delta with that number.
     if (status.sequence > current)
@@ -264,19 +240,13 @@ export class Session {
 
   #advanceTo(sequence: number): void {
     const { stream } = this.#options;
-    stream.position = { epoch: this.#welcome?.epoch ?? "", sequence };
+    stream.sequence = sequence;
     stream.buffer.onMark(stream.acks.mark(sequence));
   }
 
   #expect(phase: Phase, message: ServerMessage): void {
     if (this.#phase !== phase) throw outOfOrder(message, this.#phase);
   }
-}
-
-/** Raises the stream's `newestRevision`. Ignores a revision that is not numeric. */
-export function noteRevision(stream: SessionStream, revision: string): void {
-  const number = revisionNumber(revision);
-  if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
 }
 
 function outOfOrder(message: ServerMessage, phase: Phase): SyncClientError {

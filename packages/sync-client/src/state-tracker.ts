@@ -27,7 +27,6 @@ export class StateTracker {
     server: undefined,
     serverName: undefined,
     status: "wait-for-ready",
-    upstreamAgeMs: undefined,
     staleSinceMs: undefined,
     lastError: undefined,
   };
@@ -52,7 +51,7 @@ export class StateTracker {
   recordWelcome(server: ServerAddress, { serverName, staleSinceMs }: Welcome, isMove: boolean): void {
     this.#counts.connects++;
     if (isMove) this.#counts.moves++;
-    this.#state = { ...this.#state, staleSinceMs, upstreamAgeMs: undefined };
+    this.#state = { ...this.#state, staleSinceMs };
     this.set({ phase: "snapshot", server, serverName });
   }
 
@@ -61,7 +60,7 @@ export class StateTracker {
   }
 
   recordPing(ping: Ping): void {
-    this.#state = { ...this.#state, upstreamAgeMs: ping.upstreamAgeMs, staleSinceMs: ping.staleSinceMs };
+    this.#state = { ...this.#state, staleSinceMs: ping.staleSinceMs };
   }
 
   recordFailure(error: Error): void {

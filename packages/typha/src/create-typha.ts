@@ -236,7 +236,13 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         return consumer.type === "bgp" ? { ...consumer, callbacks: bgp } : consumer;
       });
       const syncers = createSyncers(consumers, { driver, clock, budget: deps.budget });
-      for (const [i, pipeline] of pipelines.entries()) pipeline.start(must(syncers[i], "the pipeline's syncer"));
+      const syncerOf = (type: SyncerType) => must(syncers[SYNCER_TYPES.indexOf(type)], `the ${type} syncer`);
+      const hasSharedRevisions = driver.type !== "file";
+      for (const pipeline of pipelines) {
+        const syncer = syncerOf(pipeline.type);
+        const fed = pipeline.type === "bgp" ? bgp.upstream(syncer, syncerOf("felix")) : undefined;
+        pipeline.start(syncer, { kinds: syncer.kinds, hasSharedRevisions, ...fed });
+      }
     },
   });
 

@@ -22,6 +22,7 @@ import { createSyncClient } from "@bulrush/sync-client";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { testReport } from "@bulrush/proto/testing";
 import { WebSocketServer } from "ws";
+import { FakeKind } from "./testing/fake-source.ts";
 import { FakeTransport } from "./testing/fake-transport.ts";
 import { memoryServer } from "./testing/memory-server.ts";
 
@@ -61,7 +62,10 @@ const bytesOf = (frame: string): Buffer => Buffer.from(frame, "base64");
 /** Feeds the client frames of one connection to a real server, and returns the server's frames. */
 async function runServer(batches: Batches, index: number, [hello = "", ...replies]: readonly string[]) {
   const clock = new ManualClock(1_000_000);
-  const { cache, server } = memoryServer(clock, { epoch: must(EPOCHS[index], "an epoch"), hasScopes: index === MOVED });
+  const kind = new FakeKind();
+  kind.progress.position = { kind: kind.kind, revision: [index + 1], digest: { count: 2, modified: [1] } };
+  const epoch = must(EPOCHS[index], "an epoch");
+  const { cache, server } = memoryServer(clock, { epoch, hasScopes: index === MOVED, kinds: [kind] });
   for (const updates of batches.slice(0, index + 1))
     cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
   const transport = new FakeTransport("10.0.0.1:4000");

@@ -135,6 +135,7 @@ const cases: readonly [
   ],
   ["an agent that has applied nothing yet", [serving(agent("a", { appliedSequence: null }))], "AgentStarting", false],
   ["a stale replica", [OK, replica({ staleMs: 200_000 }, {}, false)], "TyphaStale", false],
+  ["a replica with a stale watch", [OK, replica({ staleKinds: ["Tier"] }, {}, false)], "TyphaStale", false],
   ["a replica that is not ready", [OK, replica({}, {}, false)], "TyphaNotReady", false],
   [
     "replicas over each limit",

@@ -234,7 +234,7 @@ function replicaProblems(replica: Replica): FleetProblem[] {
             "Check that the replica is running, and that the other replicas can reach its sync port",
           ),
         ];
-  const { report, staleMs } = replica.value;
+  const { report, staleMs, staleKinds = [] } = replica.value;
   if (report.status.state === "draining") return [terminating];
   const problems = limitProblems(name, report);
   for (const problem of report.status.limits.problems)
@@ -246,12 +246,14 @@ function replicaProblems(replica: Replica): FleetProblem[] {
         "Correct the ConfigMap or the settings file: see docs/how-to/scale-typha.md#invalid-settings",
       ),
     );
-  if (staleMs !== null)
+  if (staleMs !== null || staleKinds.length > 0)
     problems.unshift(
       error(
         "TyphaStale",
         name,
-        `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`,
+        staleMs === null
+          ? `Typha ${name} has a stale watch of ${formatList(staleKinds, 5)}`
+          : `Typha ${name} has had no response from the datastore for ${seconds(staleMs)}`,
         "Check the datastore, and the network between it and this replica",
       ),
     );

@@ -135,6 +135,7 @@ export const peerState = v.object({
   usage: v.exactOptional(v.object({ size: clusterSize, features: v.array(v.string()) })),
   requiresBgp: v.exactOptional(doc(v.boolean(), "The BGPRequired setting.")),
   staleMs: doc(v.nullable(count), "Time since the last datastore response, if it exceeds StaleAfterSecs."),
+  staleKinds: v.exactOptional(doc(v.array(v.string()), "The kinds whose watch has stopped delivering changes.")),
 });
 export type PeerState = Infer<typeof peerState>;
 

@@ -7,7 +7,7 @@ import { decodeClientMessage, decodeMessage, decodeServerMessage, encodeMessage 
 import { ProtoError, type ProtoErrorCode } from "./errors.ts";
 import type { KV } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
-import { type Delta, PROTOCOL_VERSION, type SyncMessage } from "./message.ts";
+import { type Delta, MAX_POSITION_KINDS, PROTOCOL_VERSION, type SyncMessage } from "./message.ts";
 import { packBody } from "./msgpack.ts";
 
 const LIMITS: DecodeLimits = { ...SERVER_MESSAGE_LIMITS, from: "either" };
@@ -187,7 +187,7 @@ test("decodeMessage() enforces the frame size, body size and KV count limits", (
 });
 
 test("the client and server decoders reject messages sent in the wrong direction", () => {
-  const ping: SyncMessage = { type: "ping", sentAtMs: 1, upstreamAgeMs: 2, sequence: 3 };
+  const ping: SyncMessage = { type: "ping", sentAtMs: 1 };
   const ack: SyncMessage = { type: "ack", sequence: 1 };
   assert.equal(catchProto(() => decodeClientMessage(encodeMessage(ping))).code, "PROTO_WRONG_DIRECTION");
   assert.equal(catchProto(() => decodeServerMessage(encodeMessage(ack))).code, "PROTO_WRONG_DIRECTION");
@@ -196,6 +196,7 @@ test("the client and server decoders reject messages sent in the wrong direction
 });
 
 test("decodeClientMessage() accepts the largest hello and rejects an oversized frame", () => {
+  const revision = Array.from({ length: 4 }, () => Number.MAX_SAFE_INTEGER);
   const hello: SyncMessage = {
     type: "hello",
     version: 65_535,
@@ -203,8 +204,12 @@ test("decodeClientMessage() accepts the largest hello and rejects an oversized f
     syncer: "tunnel-ip-allocation",
     info: "ü".repeat(512),
     clientId: "c".repeat(64),
-    epoch: "e".repeat(64),
-    revision: Number.MAX_SAFE_INTEGER,
+    position: Array.from({ length: MAX_POSITION_KINDS }, () => ({
+      kind: "k".repeat(64),
+      revision,
+      digest: { count: Number.MAX_SAFE_INTEGER, modified: revision },
+      epoch: "e".repeat(64),
+    })),
   };
   assert.deepEqual(decodeClientMessage(encodeMessage(hello)), hello);
   const big = Buffer.alloc(CLIENT_MESSAGE_LIMITS.maxFrameBytes + 1);

@@ -12,8 +12,9 @@ import { ascii, list, milliseconds, openEnum, text, truncated, uint } from "./sc
  *
  * ```
  *  client                                    server
- *    | hello {epoch?, revision?, scope?}  --->  |   or reject {code, reason, retryAfterMs, peers}, close
+ *    | hello {position?, scope?}  ----------->  |   or reject {code, reason, retryAfterMs, peers}, close
  *    |  <-----------  welcome {epoch, sequence}
+ *    |  <-----------  position*  (also before any later KVs that pass it)
  *    |  <-----------  snapshot chunk*, snapshot-end  (the KVs of exactly that sequence)
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
@@ -29,13 +30,18 @@ export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape. See "Versions" in proto/README.md. */
-export const PROTOCOL_VERSION = 3;
+export const PROTOCOL_VERSION = 4;
 /** The oldest protocol version that clients and servers still support. */
-export const MIN_PROTOCOL_VERSION = 3;
+export const MIN_PROTOCOL_VERSION = 4;
 /** The maximum length of `ScopeRequest.namespaces`. */
 export const MAX_SCOPE_NAMESPACES = 32;
 /** The maximum length of `Delta.addresses`. */
 export const MAX_ADDRESS_CHANGES = 10_000;
+
+/** The maximum length of `Hello.position`. */
+export const MAX_POSITION_KINDS = 64;
+/** The `kind` of the position up to which a scoped stream has reported address changes. It has the revisions of pods. */
+export const ADDRESS_CHANGES = "AddressChange";
 
 export { SYNCER_TYPES, type SyncerType };
 
@@ -63,6 +69,28 @@ const scopeRequest = v.object({
 /** Additions to the scope that the server derives for a node from the datastore. */
 export type ScopeRequest = Infer<typeof scopeRequest>;
 
+/** One number for each Kubernetes resource type that a kind derives from. Most kinds have one. */
+const revision = list(uint(), 4);
+
+const kindPosition = v.object({
+  kind: ascii(64),
+  /** The stream contains no change of the kind, including no deletion, that is newer than this datastore revision. */
+  revision,
+  /**
+   * Identifies the kind's objects at `revision`: how many there are, and a revision after which none was written. A
+   * server that has reached `modified` and has as many objects has the same objects. Absent if the stream's objects are
+   * not those of a single revision, as during a list.
+   */
+  digest: v.exactOptional(v.object({ count: uint(), modified: revision })),
+  /** The epoch of the server that has read the datastore up to `revision`. */
+  epoch: v.exactOptional(text(1, 64)),
+});
+/** How far a stream has followed one kind of the datastore. */
+export type KindPosition = Infer<typeof kindPosition>;
+
+/** Replaces the client's position in one kind. It precedes the KVs that it covers, and follows the address changes. */
+const position = v.object({ type: v.literal("position"), position: kindPosition });
+
 const hello = v.object({
   type: v.literal("hello"),
   /** The highest protocol version that the client supports. It is the first field in every version. */
@@ -74,22 +102,15 @@ const hello = v.object({
   info: text(0, 512),
   /** A random per-process ID that distinguishes a reconnect from a second agent with the same hostname. */
   clientId: text(1, 64),
-  /** The epoch of the server whose complete snapshot the client has. That server cannot be behind the client. */
-  epoch: v.exactOptional(text(1, 64)),
   /**
-   * The highest numeric datastore revision that the client has received. A server that has not reached this revision
-   * must not cause the client to delete keys. A client with state always sends it, as 0 if it knows none.
+   * The last position that the client has received for each kind. The server sends no data that is older. Absent if
+   * the client has no state.
    */
-  revision: v.exactOptional(uint()),
+  position: v.exactOptional(list(kindPosition, MAX_POSITION_KINDS)),
   /** The version of the client's program, such as "0.1.0". */
   programVersion: v.exactOptional(ascii(64)),
   /** Requests only the `felix` keys that the node `hostname.split("/")[0]` needs. */
   scope: v.exactOptional(scopeRequest),
-  /**
-   * The time up to which the client has received address changes, in Unix milliseconds by the servers' clocks. The
-   * server replays later changes after the snapshot. Absent if the client has no state.
-   */
-  addressesSinceMs: v.exactOptional(milliseconds),
 });
 /** The first message that a client sends on a connection. */
 export type Hello = Infer<typeof hello>;
@@ -123,8 +144,8 @@ const welcome = v.object({
   /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
   pingIntervalMs: milliseconds,
   /**
-   * If the server is stale, the time of its last datastore response in Unix milliseconds. A client with newer state can
-   * disconnect before it applies any data.
+   * If the server is stale, the time of its last datastore response in Unix milliseconds. A client that has another
+   * server can disconnect before it applies any data.
    */
   staleSinceMs: v.exactOptional(milliseconds),
 });
@@ -167,10 +188,6 @@ const ping = v.object({
   type: v.literal("ping"),
   /** The send time in Unix milliseconds, by the server's clock. */
   sentAtMs: milliseconds,
-  /** Milliseconds since the last datastore response for the least recently updated resource kind. */
-  upstreamAgeMs: milliseconds,
-  /** The server's latest sequence number. */
-  sequence: uint(),
   /** If the server is stale, the time of its last datastore response in Unix milliseconds. */
   staleSinceMs: v.exactOptional(milliseconds),
 });
@@ -252,6 +269,7 @@ export const MESSAGES = {
     23: goodbye,
     24: nameReply,
     25: flowRequest,
+    26: position,
   },
 };
 

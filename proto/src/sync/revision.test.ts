@@ -1,24 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { revisionNumber } from "./revision.ts";
+import { parseRevision } from "./revision.ts";
 
-test("revisionNumber() parses only decimal revisions with an optional etcd cluster ID", () => {
+test("parseRevision() reads one number per resource type, and an opaque part as 0", () => {
   for (const [text, expected] of [
-    ["0", 0],
-    ["17", 17],
-    ["999999999999999", 999_999_999_999_999],
-    ["1000000000000000", undefined],
-    ["17@cdf818194e3a8c32", 17],
-    ["0@1", 0],
-    ["17@", undefined],
-    ["17@xyz", undefined],
-    ["17@cdf818194e3a8c320", undefined],
-    ["@cdf818194e3a8c32", undefined],
-    ["", undefined],
-    ["12/345", undefined],
-    ["-1", undefined],
-    ["1e3", undefined],
-    ["7f", undefined],
+    ["17", [17]],
+    ["999999999999999", [999_999_999_999_999]],
+    ["1000000000000000", [0]],
+    ["17@cdf818194e3a8c32", [17]],
+    ["12/345", [12, 345]],
+    ["12/", [12, 0]],
+    ["", [0]],
+    ["-1", [0]],
+    ["1e3", [0]],
+    ["7f", [0]],
   ] as const)
-    assert.equal(revisionNumber(text), expected, text);
+    assert.deepEqual(parseRevision(text), expected, text);
 });

@@ -2,6 +2,7 @@ import type { SyncMessage } from "../sync/message.ts";
 
 const TIMESTAMP_MS = 1_700_000_000_000;
 const scope = { allPeers: true, namespaces: ["shop"] };
+const position = { kind: "Tier", revision: [500, 7], digest: { count: 2, modified: [490, 3] }, epoch: "e-1" };
 const problem = { kind: "k", subject: "s", message: "m", remedy: "r" };
 
 /** One valid message of each type. */
@@ -13,10 +14,8 @@ export const EXAMPLE_MESSAGES: { readonly [M in SyncMessage as M["type"]]: M } =
     syncer: "felix",
     info: "agent",
     clientId: "c-01",
-    epoch: "e-1",
-    revision: 500,
+    position: [position, { kind: "AddressChange", revision: [480] }],
     scope,
-    addressesSinceMs: TIMESTAMP_MS,
   },
   pong: { type: "pong", pingSentAtMs: TIMESTAMP_MS },
   ack: { type: "ack", sequence: 301, isClean: true },
@@ -86,9 +85,10 @@ export const EXAMPLE_MESSAGES: { readonly [M in SyncMessage as M["type"]]: M } =
     ],
   },
   status: { type: "status", sequence: 302, status: "in-sync" },
-  ping: { type: "ping", sentAtMs: TIMESTAMP_MS, upstreamAgeMs: 500, sequence: 302, staleSinceMs: 1 },
+  ping: { type: "ping", sentAtMs: TIMESTAMP_MS, staleSinceMs: 1 },
   reject: { type: "reject", code: "identity", reason: "no", retryAfterMs: 5000, peers: ["10.0.0.2:5473"] },
   goodbye: { type: "goodbye", code: "draining", reason: "rollout", retryAfterMs: 0, peers: ["[fd00::2]:5473"] },
   "name-reply": { type: "name-reply", id: 1, names: ["{}", ""] },
   "flow-request": { type: "flow-request", id: 1, query: "{}" },
+  position: { type: "position", position },
 };

@@ -121,7 +121,7 @@ labTests(import.meta.filename, () => {
         const callbacks = { onUpdates() {}, onStatusUpdated() {} };
         const options = { servers: [server], tls, syncer, hostname: "test/renew", info: "test", callbacks };
         const client = createSyncClient({ ...options, clock: systemClock(), random: testRandom });
-        client.restore({ kvs: [{ path: "/calico/v1/config/x", value: "x", revision: "0" }], atMs: 0 });
+        client.restore({ kvs: [{ path: "/calico/v1/config/x", value: "x" }], position: [] });
         client.start();
         await waitFor("a new snapshot", () => client.state().status === "in-sync").finally(() => client.stop());
       }

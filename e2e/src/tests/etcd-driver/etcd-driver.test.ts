@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { must } from "@bulrush/base";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
-import { revisionNumber } from "@bulrush/proto";
+import { isOlder, parseRevision } from "@bulrush/proto";
 import { CertificateAuthority, FaultProxy, testRandom } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
@@ -53,7 +53,7 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     const driver = await open({ pageItems: 50 });
     const seen: string[] = [];
     let pages = 0;
-    for await (const { items } of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: timeoutSignal() })) {
+    for await (const { items } of driver.list({ kind: "GlobalNetworkSet", signal: timeoutSignal() })) {
       if (pages++ === 0) {
         await create(networkSet("page-000a"), networkSet("page-999"));
         await remove("GlobalNetworkSet", "page-200");
@@ -72,20 +72,20 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     const driver = await open({ watchIdleMs: 100 });
     await create(networkSet("compared"));
     const { revision } = await listAll(driver, "GlobalNetworkSet");
-    const listed = must(revisionNumber(revision), revision);
+    const listed = parseRevision(revision);
     const stream = await driver.watch({ kind: "GlobalNetworkSet", revision, signal: timeoutSignal() });
     await remove("GlobalNetworkSet", "compared");
     const [event] = must(await stream.next(), "an event");
     assert.ok(event?.type === "deleted");
-    assert.ok(must(revisionNumber(event.revision), event.revision) > listed);
+    assert.ok(isOlder(listed, parseRevision(event.revision)));
     const bookmark = await nextBookmark(await driver.watch({ kind: "Tier", revision, signal: timeoutSignal() }));
-    assert.ok(must(revisionNumber(bookmark), bookmark) > listed);
+    assert.ok(isOlder(listed, parseRevision(bookmark)));
   });
 
   test("list() fails as expired when its revision is compacted between pages", async () => {
     const driver = await open({ pageItems: 50 });
     const list = async (): Promise<void> => {
-      for await (const page of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: timeoutSignal() })) {
+      for await (const page of driver.list({ kind: "GlobalNetworkSet", signal: timeoutSignal() })) {
         assert.ok(page.items.length > 0);
         await create(networkSet(`later-${testRandom()}`));
         await etcd.compact();

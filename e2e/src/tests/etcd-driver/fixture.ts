@@ -39,7 +39,7 @@ export async function listAll(
   const items: Item[] = [];
   let revision = "";
   let pages = 0;
-  for await (const page of driver.list({ kind, revision: "0", signal: timeoutSignal(), ...request })) {
+  for await (const page of driver.list({ kind, signal: timeoutSignal(), ...request })) {
     items.push(...page.items);
     ({ revision } = page);
     pages++;

@@ -160,11 +160,7 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
         [tierPath("new"), setPath("new")],
         tierPath("old"),
       );
-      const timeoutLogs = recorder.log.filter(
-        ({ message }) => message === "Watch idle timeout expired; restarting the watch",
-      );
-      assert.ok(timeoutLogs.length > 0);
-      for (const { fields } of timeoutLogs) assert.equal(fields["idleMs"], IDLE_MS);
+      assert.match(JSON.stringify(recorder.log), /The watch of \w+ has stopped responding/);
     } finally {
       await recorder.stop();
     }

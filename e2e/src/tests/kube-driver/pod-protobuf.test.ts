@@ -64,10 +64,9 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   const transport = await openTransport({ kubeconfig: [kube.kubeconfig] }, systemClock());
   t.after(() => transport.close());
 
-  async function list(collection: Collection, revision = ""): Promise<unknown[]> {
+  async function list(collection: Collection): Promise<unknown[]> {
     const objects: unknown[] = [];
-    for await (const page of listPages(transport, collection, { revision, signal, pageSize: 2 }))
-      objects.push(...page.objects);
+    for await (const page of listPages(transport, collection, { signal, pageSize: 2 })) objects.push(...page.objects);
     return objects;
   }
 
@@ -114,9 +113,8 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   });
 
   await t.test("in errors", async () => {
-    await assert.rejects(list(AS_PROTOBUF, "4000000000"), {
-      code: "KUBE_REVISION_TOO_LARGE",
-      message: /^List pods shop failed: Timeout/,
+    await assert.rejects(list({ ...AS_PROTOBUF, labelSelector: "!" }), {
+      message: /^List pods shop failed: .*unable to parse requirement/,
     });
     await kube.restart();
     // The server responds with 429 until its watch cache is ready.

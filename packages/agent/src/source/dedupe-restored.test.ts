@@ -18,7 +18,7 @@ function rig(...updates: readonly Update[]): { readonly calls: string[]; readonl
     onStatusUpdated: (status) => void calls.push(status),
     onSequence: (sequence) => void calls.push(`#${sequence}`),
   };
-  return { calls, source: dedupeRestored(next, { updates, atMs: 0 }) };
+  return { calls, source: dedupeRestored(next, { updates, position: [] }) };
 }
 
 test("dedupeRestored() forwards only changed keys and deletes stale keys at in-sync", async () => {

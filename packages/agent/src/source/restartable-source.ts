@@ -42,15 +42,17 @@ export function restartableSource(
       source.setStaticNamespaces?.(namespaces);
     },
     reportNode: (report) => source.reportNode?.(report),
+    position: () => source.position?.() ?? [],
     report: () => source.report(),
     async restart(whileStopped) {
       await source.stop();
       await whileStopped();
       if (isStopped) return;
       offset = lastSequence + 1;
+      const position = source.position?.() ?? [];
       source = create(shifted);
       source.setStaticNamespaces?.(staticNamespaces);
-      await source.start();
+      await source.start({ updates: [], position });
     },
   };
 }

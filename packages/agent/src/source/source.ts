@@ -1,5 +1,5 @@
 import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
-import type { AddressChange, NodeReport } from "@bulrush/proto";
+import type { AddressChange, KindPosition, NodeReport } from "@bulrush/proto";
 import type { ServerAddress, SyncClient, SyncClientOptions } from "@bulrush/sync-client";
 import type { DirectoryState } from "./directory-tracker.ts";
 
@@ -7,8 +7,8 @@ import type { DirectoryState } from "./directory-tracker.ts";
 export interface RestoredState {
   /** The datastore contents that the agent saved, as one update per key. Contains no deletions. */
   readonly updates: readonly Update[];
-  /** Unix time in milliseconds of the last saved update. */
-  readonly atMs: number;
+  /** The position of Typha's stream that covers them. Empty if they came from the datastore directly. */
+  readonly position: readonly KindPosition[];
 }
 
 /** Callbacks of an update source. The source calls them one at a time and awaits a returned promise. */
@@ -27,6 +27,8 @@ export interface SourceCallbacks extends SyncerCallbacks, Pick<SyncClientOptions
 export interface SourceReport {
   /** True if the agent is currently receiving datastore changes. */
   readonly connected: boolean;
+  /** True if Typha has reported that its own data may be out of date. */
+  readonly isStale?: boolean;
   /** Status phrase for the readiness report, such as "connected to typha-2 (10.0.0.7:5473)". */
   readonly detail: string;
   /** The number of address conflicts in the datastore. Absent with Typha, which reports them itself. */
@@ -53,6 +55,8 @@ export interface Source {
   setStaticNamespaces?(namespaces: readonly string[]): void;
   /** Reports the node's problems, rejected policies and flow log setting to Typha. Absent without Typha. */
   reportNode?(report: NodeReport): void;
+  /** Returns the position to save with the updates. Absent without Typha. */
+  readonly position?: SyncClient["position"];
   /** Names the addresses of flows. Absent without Typha. */
   readonly lookUpNames?: SyncClient["lookUpNames"];
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */

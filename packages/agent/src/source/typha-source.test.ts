@@ -5,7 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { loadFelixConfig } from "@bulrush/config";
-import { type AddressChange, decodeClientMessage, type Hello } from "@bulrush/proto";
+import {
+  ADDRESS_CHANGES,
+  type AddressChange,
+  decodeClientMessage,
+  type Hello,
+  type KindPosition,
+} from "@bulrush/proto";
 import { ScriptedServer } from "@bulrush/sync-client/testing";
 import { recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { chooseSource } from "./choose-source.ts";
@@ -13,16 +19,19 @@ import { restartableSource } from "./restartable-source.ts";
 
 const root = tempDirectory();
 
+const positionAt = (revision: number, addresses: number): KindPosition[] => [
+  { kind: "WorkloadEndpoint", revision: [revision] },
+  { kind: ADDRESS_CHANGES, revision: [addresses] },
+];
+
 /**
- * Runs a source that receives one address change at `seenAtMs`, applies it if `isApplied`, gets a ping, and restarts.
- * Returns the hellos before and after the restart.
+ * Runs a source that was restored at revision 5, receives one address change at revision 9, applies it if `isApplied`,
+ * and restarts. Returns the hellos before and after the restart, and the position to save.
  */
 async function run(
   settings: Record<string, string>,
-  seenAtMs: number,
   isApplied = true,
-  pingAtMs = 0,
-): Promise<Hello[]> {
+): Promise<{ hellos: Hello[]; saved: readonly KindPosition[] | undefined }> {
   const server = await ScriptedServer.start();
   const env = { FELIX_TYPHAADDR: `127.0.0.1:${server.address.port}`, FELIX_FELIXHOSTNAME: "h", ...settings };
   const config = loadFelixConfig({ env, fileName: "f" }).values;
@@ -42,7 +51,7 @@ async function run(
   );
   try {
     source.setStaticNamespaces?.(["kube-system"]);
-    await source.start();
+    await source.start({ updates: [], position: positionAt(5, 5) });
     const peer = await server.accept();
     const hello = await peer.next("hello");
     const addresses = [{ address: "10.0.0.1", isOwned: false, releasedBy: "n" }];
@@ -51,44 +60,38 @@ async function run(
       { type: "welcome", ...names, version: hello.version, sequence: 1, pingIntervalMs: 60_000 },
       { type: "snapshot-end", sequence: 1, count: 0 },
       { type: "status", sequence: 1, status: "in-sync" },
-      { type: "delta", fromSequence: 1, sequence: 2, kvs: [], seenAtMs, addresses },
+      { type: "delta", fromSequence: 1, sequence: 2, kvs: [], seenAtMs: 1, addresses },
+      ...positionAt(9, 9).map((position) => ({ type: "position", position }) as const),
     );
     await waitFor(() => delivered === 2);
     assert.deepEqual(received, addresses);
-    peer.send({ type: "ping", sequence: 2, sentAtMs: pingAtMs, upstreamAgeMs: 0 });
+    peer.send({ type: "ping", sentAtMs: 1 });
     for await (const [frame] of on(peer.websocket, "message")) if (decodeClientMessage(frame).type === "pong") break;
+    const saved = source.position?.();
     await source.restart(() => Promise.resolve());
-    return [hello, await (await server.accept()).next("hello")];
+    return { hellos: [hello, await (await server.accept()).next("hello")], saved };
   } finally {
     await source.stop();
     await server.close();
   }
 }
 
-test("asks for the address changes after the last applied one, by Typha's clock, across restarts", async () => {
-  const settings = { FELIX_STATEDIR: mkdtempSync(join(root, "d")) };
-  const hellos = [...(await run(settings, 5000)), ...(await run(settings, 9000, false))];
-  assert.deepEqual(
-    hellos.map(({ addressesSinceMs }) => addressesSinceMs),
-    [undefined, 5000, 5000, 5000],
-  );
-  for (const { scope } of hellos) assert.deepEqual(scope, { allPeers: false, namespaces: ["kube-system"] });
-});
+for (const [title, isApplied, expected] of [
+  ["an address change that it has applied", true, positionAt(9, 9)],
+  ["no address change that it has yet to apply", false, positionAt(9, 5)],
+] as const)
+  test(`the position that a source saves, and keeps across a restart, covers ${title}`, async () => {
+    const { hellos, saved } = await run({ FELIX_STATEDIR: mkdtempSync(join(root, "d")) }, isApplied);
+    assert.deepEqual([...hellos.map(({ position }) => position), saved], [positionAt(5, 5), expected, expected]);
+    for (const { scope } of hellos) assert.deepEqual(scope, { allPeers: false, namespaces: ["kube-system"] });
+  });
 
 test("a shadow agent with RouteSource=WorkloadIPs asks for all peers, and writes no file", async () => {
   const directory = mkdtempSync(join(root, "d"));
-  const [hello] = await run(
-    { FELIX_STATEDIR: directory, FELIX_SHADOWMODE: "true", FELIX_ROUTESOURCE: "WorkloadIPs" },
-    5000,
-  );
-  assert.deepEqual([hello?.scope?.allPeers, readdirSync(directory)], [true, []]);
-});
-
-test("saves the time of the last ping when it stops in a quiet cluster, unless a change is unapplied", async () => {
-  const settings = { FELIX_STATEDIR: mkdtempSync(join(root, "d")) };
-  const hellos = [...(await run(settings, 5000, true, 600_000)), ...(await run(settings, 700_000, false, 800_000))];
-  assert.deepEqual(
-    hellos.map(({ addressesSinceMs }) => addressesSinceMs),
-    [undefined, 600_000, 600_000, 600_000],
-  );
+  const { hellos } = await run({
+    FELIX_STATEDIR: directory,
+    FELIX_SHADOWMODE: "true",
+    FELIX_ROUTESOURCE: "WorkloadIPs",
+  });
+  assert.deepEqual([hellos[0]?.scope?.allPeers, readdirSync(directory)], [true, []]);
 });

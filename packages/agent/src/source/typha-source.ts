@@ -6,13 +6,11 @@ import { type Logger, programVersion } from "@bulrush/service";
 import {
   createSyncClient,
   formatServerAddress,
-  type SyncClient,
   type SyncClientState,
   observeServers,
   typhaDiscovery,
   typhaTls,
 } from "@bulrush/sync-client";
-import { AddressCheckpoint } from "../state/address-checkpoint.ts";
 import type { SourceFactory, SourceReport } from "./source.ts";
 
 export interface TyphaSourceOptions {
@@ -42,13 +40,9 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   const tls = typhaTls(config);
   // Typha sees the datastore's settings, but not the local ones.
   const allPeers = config.RouteSource === "WorkloadIPs";
-  const felixCheckpoint = new AddressCheckpoint(config.ShadowMode ? "" : config.StateDir, logger);
   return (callbacks, syncer = "felix") => {
-    const checkpoint = syncer === "felix" ? felixCheckpoint : undefined;
     const discovery = startDiscovery();
-    // `delivered` is Infinity between updates and the sequence number that follows them.
-    let [delivered, applied] = [Infinity, 0];
-    const client: SyncClient = createSyncClient({
+    const client = createSyncClient({
       servers: observeServers(discovery.servers, (servers) => callbacks.onServers?.(servers)),
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
@@ -57,21 +51,8 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       programVersion: programVersion(),
       syncer,
       ...(syncer === "felix" && { scope: { allPeers, namespaces: [] } }),
-      addressesSinceMs: checkpoint?.atMs,
       queryFlows: callbacks.queryFlows,
-      callbacks: {
-        onUpdates(updates) {
-          delivered = Infinity;
-          return callbacks.onUpdates(updates);
-        },
-        onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
-        onAddressChanges: (changes) => callbacks.onAddressChanges?.(changes),
-        onSequence(sequence) {
-          delivered = sequence;
-          checkpoint?.onDelivered(sequence, client.addressesSinceMs);
-          return callbacks.onSequence(sequence);
-        },
-      },
+      callbacks,
       clock,
       random,
       logger: logger.child({ syncer }),
@@ -80,20 +61,14 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     });
     return {
       start(restored) {
-        if (restored !== undefined) client.restore({ kvs: restored.updates, atMs: restored.atMs });
+        if (restored !== undefined) client.restore({ kvs: restored.updates, position: restored.position });
         client.start();
       },
       async stop() {
         await client.stop();
         discovery.close();
-        // In a quiet cluster only pings advance the time. A new Typha would take an old one for a long absence.
-        await checkpoint?.save(applied === delivered ? client.addressesSinceMs : undefined);
       },
-      ack(sequence, isClean) {
-        applied = sequence;
-        checkpoint?.onApplied(sequence);
-        client.ack(sequence, isClean);
-      },
+      ack: (sequence, isClean) => client.ack(sequence, isClean),
       setStaticNamespaces(namespaces) {
         const omitted = namespaces.slice(MAX_SCOPE_NAMESPACES);
         if (omitted.length > 0)
@@ -102,7 +77,11 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       },
       reportNode: (nodeReport) => client.report({ nodeReport }),
       lookUpNames: (lookups) => client.lookUpNames(lookups),
-      report: () => describe(client.state()),
+      position: () => client.position(),
+      report() {
+        const state = client.state();
+        return { ...describe(state), ...(state.staleSinceMs !== undefined && { isStale: true }) };
+      },
     };
   };
 }

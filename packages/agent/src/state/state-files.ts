@@ -2,7 +2,7 @@ import { readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { hasCode, pushAll } from "@bulrush/base";
 import { temporaryPath } from "@bulrush/base/files";
-import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
+import { decodeServerMessage, encodeMessage, type KindPosition, type KV } from "@bulrush/proto";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import { encodeRecord, readRecords } from "./record.ts";
@@ -20,9 +20,12 @@ import { encodeRecord, readRecords } from "./record.ts";
  * are numbered consecutively across journals, so that a gap is detected. If a batch of updates needs several records,
  * only the last one advances the sequence number, and the batch is restored only if that record is complete.
  *
+ * Position records, in the base or a journal, precede the end of the snapshot or the delta that they cover. A restored
+ * position is therefore never older than the restored updates.
+ *
  * An agent restores only its own version: one that skipped what it does not know could enforce a wider policy.
  */
-const STATE_VERSION = 2;
+const STATE_VERSION = 3;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
 export const TEMPORARY_FILE = "base.tmp";
@@ -32,8 +35,6 @@ export const STARTING_FILE = "starting";
 export const SCOPE_FILE = "workloads.json";
 /** Name of the file that stores the addresses of the agent's servers as JSON. */
 export const SERVERS_FILE = "servers.json";
-/** Name of the file that stores the `AddressCheckpoint` as JSON. */
-export const ADDRESSES_FILE = "addresses.json";
 /** Name of the directory in which the file datastore saves the last good version of each manifest. */
 export const MANIFESTS_DIRECTORY = "manifests";
 /** Holds the flow record. */
@@ -46,7 +47,7 @@ const COMPRESS_FROM_BYTES = 4096;
 export type UpdateHandler = (updates: readonly Update[]) => void | Promise<void>;
 
 /** The position in the state files at which writing continues. */
-export interface StatePosition {
+export interface FilePosition {
   /** The highest generation number among the state files. */
   readonly generation: number;
   /** Sequence number of the last saved delta. */
@@ -85,6 +86,10 @@ export function snapshotRecord(updates: readonly Update[]): Buffer {
   return encodeRecord(frame);
 }
 
+export function positionRecord(position: KindPosition): Buffer {
+  return encodeRecord(encodeMessage({ type: "position", position }));
+}
+
 export function endRecord(count: number): Buffer {
   return encodeRecord(encodeMessage({ type: "snapshot-end", sequence: 0, count }));
 }
@@ -119,7 +124,7 @@ export async function listStateFiles(directory: string): Promise<string[]> {
     BASE_FILE,
     TEMPORARY_FILE,
     STARTING_FILE,
-    ...[ADDRESSES_FILE, SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryPath(name)]),
+    ...[SCOPE_FILE, SERVERS_FILE].flatMap((name) => [name, temporaryPath(name)]),
     ...journals,
     ...(await listSetAside(directory)),
   ];
@@ -164,9 +169,11 @@ export async function readState(
   directory: string,
   hostname: string,
   onUpdates: UpdateHandler,
-): Promise<StatePosition & JournalsEnd> {
-  const end = await readJournals(directory, await readBase(directory, hostname, onUpdates), onUpdates);
-  return { ...end, baseBytes: (await stat(join(directory, BASE_FILE))).size };
+): Promise<FilePosition & JournalsEnd & { readonly position: readonly KindPosition[] }> {
+  const position = new Map<string, KindPosition>();
+  const base = await readBase(directory, hostname, onUpdates, position);
+  const end = await readJournals(directory, base, onUpdates, position);
+  return { ...end, position: [...position.values()], baseBytes: (await stat(join(directory, BASE_FILE))).size };
 }
 
 /** Returns the header of the base snapshot. Throws like {@link readState}. */
@@ -176,7 +183,12 @@ export async function readHeader(directory: string, hostname: string): Promise<S
 }
 
 /** Passes the base snapshot's contents to `onUpdates` and returns its header. Throws like {@link readState}. */
-export async function readBase(directory: string, hostname: string, onUpdates: UpdateHandler): Promise<StateHeader> {
+export async function readBase(
+  directory: string,
+  hostname: string,
+  onUpdates: UpdateHandler,
+  position?: Map<string, KindPosition>,
+): Promise<StateHeader> {
   let header: StateHeader | undefined;
   let count = 0;
   for await (const body of readRecords(join(directory, BASE_FILE))) {
@@ -186,6 +198,10 @@ export async function readBase(directory: string, hostname: string, onUpdates: U
     }
     const message = tryDecode(body);
     if (message?.type === "snapshot-end" && message.count === count) return header;
+    if (message?.type === "position") {
+      position?.set(message.position.kind, message.position);
+      continue;
+    }
     if (message?.type !== "snapshot") break;
     count += message.kvs.length;
     await onUpdates(message.kvs.flatMap(toUpdate));
@@ -202,6 +218,7 @@ export async function readJournals(
   directory: string,
   base: StateHeader,
   onUpdates: UpdateHandler,
+  position?: Map<string, KindPosition>,
 ): Promise<JournalsEnd> {
   const end = { ...base, gaps: [] as string[] };
   for (const generation of await listJournals(directory)) {
@@ -215,6 +232,10 @@ export async function readJournals(
         if (header?.generation === generation && header.sequence === end.sequence) continue;
       }
       const message = header && tryDecode(body);
+      if (message?.type === "position") {
+        position?.set(message.position.kind, message.position);
+        continue;
+      }
       if (message?.type !== "delta" || message.fromSequence !== end.sequence) {
         end.gaps.push(journalName(generation));
         break;

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import type { Update } from "@bulrush/model";
+import type { KindPosition } from "@bulrush/proto";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import fc from "fast-check";
 import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
@@ -117,12 +118,53 @@ test("keeps the previous state when a snapshot is never committed", async () => 
   assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
 });
 
-test("restores a prefix of a journal truncated at any offset, and resumes from it", async () => {
+const QUIET_KIND: KindPosition = { kind: "Node", revision: [3], digest: { count: 1, modified: [2] }, epoch: "e" };
+const positionAt = (revision: number): KindPosition[] => [QUIET_KIND, { kind: "Tier", revision: [revision] }];
+
+/** Advances the store's stream to a revision, and returns the update of that revision. */
+function advance(store: StateStore, revision: number): Update[] {
+  const position = positionAt(revision);
+  store.position = () => position;
+  return [setting("n", String(revision))];
+}
+
+/** Each case advances a store whose base is at revision 1 to revision 50. */
+const POSITION_CASES: Readonly<Record<string, (store: StateStore) => unknown>> = {
+  appends(store) {
+    store.append(advance(store, 2));
+    store.append(advance(store, 50));
+  },
+  async compaction(store) {
+    for (let revision = 2; revision <= 50; revision++) {
+      store.append(advance(store, revision));
+      await store.flush();
+    }
+  },
+  async "a new base"(store) {
+    store.append(advance(store, 2));
+    await save(store, advance(store, 50));
+  },
+  "an advance without updates": (store) => advance(store, 50),
+};
+for (const [title, run] of Object.entries(POSITION_CASES))
+  test(`restores the stream's position after ${title}`, async () => {
+    const directory = newDirectory();
+    const { store } = rig(directory, { minJournalBytes: 1000 });
+    await save(store, advance(store, 1));
+    await run(store);
+    await store.close();
+    const next = rig(directory).store;
+    const restored = await next.restore(() => {});
+    await next.close();
+    assert.deepEqual(restored?.position, positionAt(50));
+  });
+
+test("restores a prefix of a journal truncated at any offset with a position that covers it, and resumes from it", async () => {
   const directory = newDirectory();
   const { store } = rig(directory);
-  await save(store, [setting("n", "0")]);
+  await save(store, advance(store, 0));
   for (let i = 1; i <= 5; i++) {
-    store.append([setting("n", String(i))]);
+    store.append(advance(store, i));
     await store.flush();
   }
   await store.close();
@@ -132,6 +174,9 @@ test("restores a prefix of a journal truncated at any offset, and resumes from i
     truncateSync(journal, size);
     const n = Number((await readSaved(directory))?.["n"]);
     assert.ok(n <= newest && n >= newest - 1, `${n} after ${newest}`);
+    const { position } = await readState(directory, "h", () => {});
+    const revision = position.find(({ kind }) => kind === "Tier")?.revision[0];
+    assert.ok(revision === n || revision === n + 1, `position ${revision} with update ${n}`);
     newest = n;
   }
   assert.equal(newest, 0);
@@ -261,7 +306,7 @@ test("restores the newest value of each key after any sequence of appends, snaps
   );
 });
 
-for (const version of [1, 3, "2", undefined])
+for (const version of [2, 4, "3", undefined])
   test(`ignores a saved state of format ${inspect(version)}, logs the reason, and replaces it`, async () => {
     const directory = newDirectory();
     const header = { magic: "bulrush agent state", version, hostname: "h", generation: 1, sequence: 0, atMs: 7 };
@@ -274,7 +319,7 @@ for (const version of [1, 3, "2", undefined])
     writeFileSync(join(directory, "base"), Buffer.concat(records));
     const { store, logger } = rig(directory);
     assert.equal(await store.restore(() => assert.fail("restored an update")), undefined);
-    assert.match(inspect(logger.records[0]?.fields["error"]), /another version, in a format other than 2/);
+    assert.match(inspect(logger.records[0]?.fields["error"]), /another version, in a format other than 3/);
     await save(store, [setting("B", "1")]);
     await store.close();
     assert.deepEqual(await readSaved(directory), { B: "1" });

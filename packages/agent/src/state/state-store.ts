@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type CancelTimer, hasCode, messageOf } from "@bulrush/base";
+import { type CancelTimer, hasCode, messageOf, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
+import type { KindPosition } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
@@ -12,10 +13,11 @@ import {
   deltaRecords,
   journalName,
   listJournals,
+  positionRecord,
   readState,
   setStateAside,
   STARTING_FILE,
-  type StatePosition,
+  type FilePosition,
   TEMPORARY_FILE,
   type UpdateHandler,
 } from "./state-files.ts";
@@ -25,6 +27,8 @@ import { StateWriter, type StateWriterOptions } from "./state-writer.ts";
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Delay before journal writes are synced to disk, which bounds the changes lost in a power failure. */
 const SYNC_INTERVAL_MS = 1000;
+/** Minimum interval between writes of a position alone. After a crash, Typha repeats the address changes since the last. */
+const POSITION_INTERVAL_MS = 5000;
 const WRITE_TEST_BYTES = 16 * 1024;
 
 interface StateStoreOptions extends StateWriterOptions {
@@ -54,8 +58,14 @@ interface Saving {
   /**
    * The encoded updates of the most recently queued disk write. Further updates join this batch until the write starts.
    */
-  batch?: Buffer[][] | undefined;
+  batch?: Batch | undefined;
   cancelSync?: CancelTimer | undefined;
+}
+
+/** Journal records, and the sequence number of the last delta among or before them. */
+interface Batch {
+  readonly records: Buffer[];
+  sequence: number;
 }
 
 /**
@@ -71,6 +81,10 @@ export class StateStore {
   readonly #options: StateStoreOptions;
   readonly #queue = new SerialQueue();
   #state: State = { phase: "idle" };
+  readonly #savedPositions = new WeakSet<KindPosition>();
+  #appendedAtMs = -Infinity;
+  /** Returns the stream's position, which must cover the updates that have been passed to the store. */
+  position: () => readonly KindPosition[] = () => [];
   /** Called when saving fails, and when it starts again. */
   onChange: () => void = () => {};
 
@@ -151,18 +165,20 @@ export class StateStore {
   /**
    * Passes the updates that a previous run saved to `onUpdates`, in order, and resumes saving after them.
    *
-   * @returns The Unix time in milliseconds of the last update, or undefined if there is no usable state. In that case,
-   * the caller must discard the updates that it received.
+   * @returns The Unix time in milliseconds of the last update and the stream's position, or undefined if there is no
+   * usable state. In that case, the caller must discard the updates that it received.
    */
-  async restore(onUpdates: UpdateHandler): Promise<{ readonly atMs: number } | undefined> {
+  async restore(
+    onUpdates: UpdateHandler,
+  ): Promise<{ readonly atMs: number; readonly position: readonly KindPosition[] } | undefined> {
     const { directory, hostname, logger } = this.#options;
     if (this.#state.phase === "failed") return undefined;
     try {
-      const { atMs, gaps, ...position } = await readState(directory, hostname, onUpdates);
+      const { atMs, gaps, position, ...files } = await readState(directory, hostname, onUpdates);
       if (gaps.length > 0) logger.warn("Gap in state journal sequence", { directory, journals: gaps });
-      this.#startSaving({ ...position, generation: position.generation + 1 });
+      this.#startSaving({ ...files, generation: files.generation + 1 });
       await this.#run((writer) => writer.startJournal());
-      return { atMs };
+      return { atMs, position };
     } catch (error) {
       if (!hasCode(error, "ENOENT")) logger.warn("Ignoring unusable saved state", { directory, error });
       return undefined;
@@ -196,17 +212,25 @@ export class StateStore {
     };
   }
 
-  /** Appends datastore updates to the agent's saved state, without waiting for the disk write. */
+  /** Appends the stream's position and any datastore updates to the saved state, without waiting for the disk write. */
   append(updates: readonly Update[]): void {
     const state = this.#state;
-    if (state.phase !== "saving" || updates.length === 0) return;
+    const { clock } = this.#options;
+    const isDue = updates.length > 0 || clock.monotonicMs() - this.#appendedAtMs >= POSITION_INTERVAL_MS;
+    if (state.phase !== "saving" || !isDue) return;
     try {
-      const records = deltaRecords(++state.sequence, updates, this.#options.clock.nowMs());
+      const changed = this.position().filter((position) => !this.#savedPositions.has(position));
+      const records = changed.map(positionRecord);
+      if (updates.length > 0) pushAll(records, deltaRecords(++state.sequence, updates, clock.nowMs()));
+      if (records.length === 0) return;
+      for (const position of changed) this.#savedPositions.add(position);
+      this.#appendedAtMs = clock.monotonicMs();
       state.pendingBytes += bytesOf(records);
       if (state.pendingBytes > MAX_PENDING_BYTES)
         throw new Error(`The state write queue is full: ${state.pendingBytes} bytes are waiting for the disk`);
       state.batch ??= this.#queueBatch(state);
-      state.batch.push(records);
+      pushAll(state.batch.records, records);
+      state.batch.sequence = state.sequence;
     } catch (error) {
       // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);
@@ -224,23 +248,25 @@ export class StateStore {
 
   /** Writes pending changes to the disk and closes the files. */
   async close(): Promise<void> {
+    this.#appendedAtMs = -Infinity;
+    this.append([]);
     if (this.#state.phase === "saving") this.#state.cancelSync?.();
     await this.#run((writer) => writer.close());
     this.#state = { phase: "idle" };
   }
 
-  #startSaving(position: StatePosition): void {
-    const writer = new StateWriter(this.#options, position);
+  #startSaving(position: FilePosition): void {
+    const writer = new StateWriter(this.#options, position, () => this.position().map(positionRecord));
     this.#state = { phase: "saving", writer, sequence: position.sequence, pendingBytes: 0 };
     this.onChange();
   }
 
-  #queueBatch(state: Saving): Buffer[][] {
-    const batch: Buffer[][] = [];
+  #queueBatch(state: Saving): Batch {
+    const batch: Batch = { records: [], sequence: state.sequence };
     void this.#run(async (writer) => {
       if (state.batch === batch) state.batch = undefined;
-      await writer.append(batch);
-      state.pendingBytes -= bytesOf(batch.flat());
+      await writer.append(batch.records, batch.sequence);
+      state.pendingBytes -= bytesOf(batch.records);
     });
     state.cancelSync ??= this.#options.clock.after(SYNC_INTERVAL_MS, () => {
       state.cancelSync = undefined;

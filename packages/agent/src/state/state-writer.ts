@@ -16,7 +16,7 @@ import {
   readJournals,
   recordsOf,
   snapshotRecord,
-  type StatePosition,
+  type FilePosition,
   TEMPORARY_FILE,
   type UpdateHandler,
 } from "./state-files.ts";
@@ -50,10 +50,13 @@ type OpenFile =
  */
 export class StateWriter {
   readonly #options: StateWriterOptions;
-  #position: StatePosition;
+  readonly #positionRecords: () => Buffer[];
+  #position: FilePosition;
   #file: OpenFile | undefined;
 
-  constructor(options: StateWriterOptions, position: StatePosition) {
+  /** @param positionRecords Returns the records of the stream's current position. */
+  constructor(options: StateWriterOptions, position: FilePosition, positionRecords: () => Buffer[]) {
+    this.#positionRecords = positionRecords;
     this.#options = options;
     this.#position = position;
   }
@@ -91,7 +94,7 @@ export class StateWriter {
     const { directory } = this.#options;
     const file = this.#file;
     assert(file?.kind === "base", "no base is being written");
-    await writeRecords(file.handle, [endRecord(file.keys)]);
+    await writeRecords(file.handle, [...this.#positionRecords(), endRecord(file.keys)]);
     const { size } = await file.handle.stat();
     if (size > MAX_BASE_BYTES)
       throw new AgentError("AGENT_STATE_WRITE", `The agent's state is too large to save: ${size} bytes`);
@@ -113,14 +116,13 @@ export class StateWriter {
     await writeRecords(this.#file.handle, [header]);
   }
 
-  /** Appends deltas, each a list of records, to the journal. Compacts the journal if it has grown too large. */
-  async append(deltas: readonly (readonly Buffer[])[]): Promise<void> {
-    const records = deltas.flat();
+  /** Appends records to the journal, up to the delta `sequence`. Compacts the journal if it has grown too large. */
+  async append(records: readonly Buffer[], sequence: number): Promise<void> {
     const file = this.#file;
     assert(file?.kind === "journal", "no journal is open");
     await writeRecords(file.handle, records);
     file.bytes += bytesOf(records);
-    this.#position = { ...this.#position, sequence: this.#position.sequence + deltas.length };
+    this.#position = { ...this.#position, sequence };
     const { minJournalBytes = DEFAULT_MIN_JOURNAL_BYTES } = this.#options;
     if (file.bytes > Math.max(minJournalBytes, this.#position.baseBytes / 2)) await this.#compact();
   }

@@ -1,6 +1,13 @@
-import { addCount, copyString, putRecent } from "@bulrush/base";
-import type { Update, WorkloadEndpoint } from "@bulrush/model";
-import { type AddressChange, ANY_ADDRESS, type KV } from "@bulrush/proto";
+import { addCount, copyString, maxOf, putRecent } from "@bulrush/base";
+import type { WorkloadEndpoint } from "@bulrush/model";
+import {
+  ADDRESS_CHANGES,
+  type AddressChange,
+  ANY_ADDRESS,
+  type KindPosition,
+  type KV,
+  parseRevision,
+} from "@bulrush/proto";
 import { isSameUid } from "../graph/address-releases.ts";
 import { addressOf, workloadNets } from "../sets/nets.ts";
 import { nodeOf } from "./peer-grouper.ts";
@@ -9,28 +16,29 @@ import { nodeOf } from "./peer-grouper.ts";
 const MAX_LOGGED_ADDRESSES = 32_768;
 /** How long a node may take to delete the flows of a released address. It must spare those of a new owner. */
 const CLEANUP_MS = 10_000;
-/** The assumed longest time from the creation of a pod until it has an address. */
-const POD_START_MS = 300_000;
-/** For how long before Typha's start the addresses of new pods are logged. */
-const ASSUMED_HISTORY_MS = 3_600_000;
 
 interface Logged {
-  readonly atMs: number;
-  readonly release: { readonly atMs: number; readonly node: string } | undefined;
+  /** A pod revision that is not older than the last change. */
+  readonly revision: number;
+  readonly release: { readonly revision: number; readonly atMs: number; readonly node: string } | undefined;
 }
 
 /**
  * Records which addresses workloads lose and gain. Every node needs these changes to clean up its flows, even those of
- * workloads outside its scope. Times are Unix milliseconds.
+ * workloads outside its scope. Changes are ordered by the datastore revisions of pods, which all replicas share.
  */
 export class AddressLog {
   /** The number of workloads that have each /32 or /128 CIDR. */
   readonly #holders = new Map<string, number>();
   /** The CIDRs that changed since the last `take`, each with the workloads that lost it. */
-  readonly #pending = new Map<string, readonly KV[]>();
+  readonly #pending = new Map<string, { readonly losers: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
-  /** Changes up to this time may be missing from the log. */
-  #forgottenMs = -Infinity;
+  readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
+  /** Changes up to this revision may be missing from the log. */
+  #forgotten = 0;
+  #revision = 0;
+  /** The position of a node that has received every change that was taken. */
+  position: KindPosition | undefined;
   readonly #reused = new Set<string>();
   /** Whether an address has a new owner before its release was taken. All nodes must hear of it at once. */
   hasHandover = false;
@@ -39,20 +47,22 @@ export class AddressLog {
     return this.#pending.size > 0;
   }
 
-  /** Records the change of a workload endpoint. Without `nowMs`, as during the initial sync, it only counts the holders. */
+  /** Records the change of a workload endpoint. `nowMs` is a Unix time, and is absent during the initial sync. */
   onWorkload(old: KV | undefined, next: KV, nowMs: number | undefined): void {
     const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
     for (const net of after) addCount(this.#holders, net, 1);
     for (const net of before) addCount(this.#holders, net, -1);
-    if (nowMs === undefined) return;
+    // A workload that gains or loses a disputed address keeps its old revision.
+    const revision = Math.max(maxOf(parseRevision(next.revision)), this.#revision + 1);
+    if (nowMs === undefined) return void this.#initial.push({ nets: before.concat(after), revision });
     for (const net of new Set([...before, ...after])) {
       const had = old !== undefined && before.includes(net);
       const has = after.includes(net);
       if (had && has && isSameWorkload(old, next)) continue;
-      const losers = [...(this.#pending.get(net) ?? []), ...(had ? [old] : [])].filter(
+      const losers = [...(this.#pending.get(net)?.losers ?? []), ...(had ? [old] : [])].filter(
         (kv) => !(has && isSameWorkload(kv, next)),
       );
-      this.#pending.set(net, losers);
+      this.#pending.set(net, { losers, revision });
       const isCleaningUp = nowMs - (this.#log.get(net)?.release?.atMs ?? -Infinity) < CLEANUP_MS;
       this.hasHandover ||= losers.length > 0 && this.#holders.has(net);
       if (isCleaningUp && this.#holders.has(net)) this.#reused.add(net);
@@ -60,33 +70,41 @@ export class AddressLog {
   }
 
   /**
-   * Records that a workload of the initial sync may have taken over its addresses when it was created, and may have got
-   * them somewhat later.
+   * Logs the workloads of the initial sync. Each may have taken over its addresses at any time up to its revision, and
+   * the datastore does not say when.
    */
-  assumeHandover({ value }: Update, createdAtMs: number, nowMs: number): void {
-    if (this.#log.size >= MAX_LOGGED_ADDRESSES || createdAtMs <= nowMs - ASSUMED_HISTORY_MS)
-      return this.#forget(Math.min(nowMs, createdAtMs + POD_START_MS));
-    for (const net of workloadNets(value as WorkloadEndpoint | undefined))
-      this.#log.set(net, {
-        atMs: Math.min(nowMs, createdAtMs + POD_START_MS),
-        release: { atMs: createdAtMs, node: "" },
-      });
+  finishInitialSync(): void {
+    const initial = this.#initial.splice(0).sort((a, b) => a.revision - b.revision);
+    this.#forgotten = initial.at(-MAX_LOGGED_ADDRESSES - 1)?.revision ?? 0;
+    for (const { nets, revision } of initial.slice(-MAX_LOGGED_ADDRESSES))
+      for (const net of nets) this.#put(net, { revision, release: { revision, atMs: -Infinity, node: "" } });
+  }
+
+  /** Records that `onWorkload` has received every change up to a pod revision. It is lower only after a restore. */
+  advance(revision: number): void {
+    if (revision < this.#revision) {
+      this.#log.clear();
+      this.#forgotten = revision;
+      for (const [net, { losers }] of this.#pending) this.#pending.set(net, { losers, revision });
+    }
+    this.#revision = revision;
+    if (!this.hasPending) this.#updatePosition();
   }
 
   /** Returns the changes since the last call, and logs them. */
   take(nowMs: number): AddressChange[] {
-    const changes = Array.from(this.#pending, ([net, losers]) => {
+    const changes = Array.from(this.#pending, ([net, { losers, revision }]) => {
       const [first, second] = new Set(losers.map(({ path }) => nodeOf(path)));
       const node = second === undefined ? first : "";
-      const release = node === undefined ? this.#log.get(net)?.release : { atMs: nowMs, node: copyString(node) };
-      if (this.#log.size >= MAX_LOGGED_ADDRESSES && !this.#log.has(net))
-        this.#forget(this.#log.values().next().value?.atMs ?? 0);
-      putRecent(this.#log, copyString(net), { atMs: nowMs, release }, MAX_LOGGED_ADDRESSES);
+      const release =
+        node === undefined ? this.#log.get(net)?.release : { revision, atMs: nowMs, node: copyString(node) };
+      this.#put(net, { revision, release });
       return this.#changeOf(net, node);
     });
     this.#pending.clear();
     this.#reused.clear();
     this.hasHandover = false;
+    this.#updatePosition();
     return changes;
   }
 
@@ -100,18 +118,26 @@ export class AddressLog {
     return changes;
   }
 
-  /** Returns the logged changes from `sinceMs` on, one per address, and then ANY_ADDRESS if some may be missing. */
-  since(sinceMs: number): AddressChange[] {
+  /** Returns the logged changes after a pod revision, one per address, and then ANY_ADDRESS if some may be missing. */
+  since(after: number | "unknown"): AddressChange[] {
     const changes: AddressChange[] = [];
-    for (const [net, { atMs, release }] of this.#log)
-      if (atMs >= sinceMs)
-        changes.push(this.#changeOf(net, release && release.atMs >= sinceMs ? release.node : undefined));
-    if (sinceMs <= this.#forgottenMs) changes.push({ address: ANY_ADDRESS, isOwned: true });
+    if (after !== "unknown")
+      for (const [net, { revision, release }] of this.#log)
+        if (revision > after)
+          changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
+    if (after === "unknown" || after < this.#forgotten) changes.push({ address: ANY_ADDRESS, isOwned: true });
     return changes;
   }
 
-  #forget(atMs: number): void {
-    this.#forgottenMs = Math.max(this.#forgottenMs, atMs);
+  #put(net: string, logged: Logged): void {
+    if (this.#log.size >= MAX_LOGGED_ADDRESSES && !this.#log.has(net))
+      this.#forgotten = Math.max(this.#forgotten, this.#log.values().next().value?.revision ?? 0);
+    putRecent(this.#log, copyString(net), logged, MAX_LOGGED_ADDRESSES);
+  }
+
+  #updatePosition(): void {
+    if (this.position?.revision[0] !== this.#revision)
+      this.position = { kind: ADDRESS_CHANGES, revision: [this.#revision] };
   }
 
   #changeOf(net: string, releasedBy: string | undefined): AddressChange {

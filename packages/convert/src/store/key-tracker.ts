@@ -95,6 +95,11 @@ export class KeyTracker {
     return this.#size;
   }
 
+  /** The number of items that have been set and not deleted. */
+  get items(): number {
+    return this.#entries.size;
+  }
+
   /** Returns the estimated encoded size of the values that were emitted since the previous call. */
   takeEmittedBytes(): number {
     const bytes = this.#emittedBytes;

@@ -9,11 +9,9 @@ export interface Item extends ConvertedItem {
   readonly source?: SourcePosition;
 }
 
-/** A request to list the items of one kind. Aborting `signal` cancels the list. */
+/** A request for a consistent read of the items of one kind. Aborting `signal` cancels the list. */
 export interface ListRequest {
   readonly kind: DatastoreKind;
-  /** The minimum revision of the result. "" and "0" accept any recent state. */
-  readonly revision: string;
   readonly signal: AbortSignal;
   /** Restricts the list to the item with this name. Only for kinds whose items have the names of their objects. */
   readonly name?: string;
@@ -26,19 +24,16 @@ export interface ListRequest {
 export interface ListPage {
   readonly items: readonly Item[];
   readonly revision: string;
+  /** If the kind's revision has one number per resource type, the index of the items' type. Defaults to 0. */
+  readonly part?: number;
   /** A status message, set when the list is empty because the kind's CRD is not installed yet. */
   readonly missing?: string;
 }
 
-/** A request to watch one kind for changes after a revision. */
-export interface WatchRequest {
-  readonly kind: DatastoreKind;
+/** A request to watch one kind for changes after a revision. `signal` also cancels a watch that is being established. */
+export interface WatchRequest extends ListRequest {
   /** The watch delivers changes after this revision, which comes from a list or an event. Must not be "" or "0". */
   readonly revision: string;
-  /** Cancels the watch, including while it is being established. */
-  readonly signal: AbortSignal;
-  /** Restricts the watch as {@link ListRequest.name} does a list. */
-  readonly name?: string;
 }
 
 /** An item as its datastore encodes it, so that the syncer can hold it without validating it. */
@@ -94,7 +89,7 @@ export type WatchEvent =
   | ItemEvent
   /** `item` is undefined if the server did not identify the deleted object. The caller must then relist. */
   | { readonly type: "deleted"; readonly item: ItemKey | undefined; readonly revision: string }
-  /** All changes up to `revision` have been delivered. */
+  /** All changes up to `revision` have been delivered. It also shows that an idle watch is alive. */
   | { readonly type: "bookmark"; readonly revision: string }
   /** The watch failed and has ended. After DATASTORE_EXPIRED, the caller must relist. */
   | { readonly type: "error"; readonly error: Error };
@@ -131,8 +126,8 @@ export interface DatastoreDriver {
   /** Opens a watch that delivers every change after `revision`. Resolves once the watch is established. */
   watch(request: WatchRequest): Promise<WatchStream>;
   /**
-   * Sends a cheap request to check that the server is reachable while a watch is idle. Resolves when the server
-   * responds, with its current revision if revisions are numbers that never decrease.
+   * Sends a cheap, consistent read, and resolves with the server's current revision if revisions are numbers that only a
+   * restore decreases. A probe that resolves without a revision counts as a response of the kind's watch.
    */
   probe(kind: DatastoreKind, signal: AbortSignal): Promise<string | void>;
   /** Returns the current problems with the stored data, oldest first. */

@@ -4,7 +4,12 @@ import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 /** A message from one kind's KindOutput to the Aggregator. Each sender's messages stay in order. */
 export type Result =
   /** Datastore updates for one resource kind. `bytes` is the estimated encoded size of their values. */
-  | { readonly type: "updates"; readonly updates: readonly Update[]; readonly bytes?: number }
+  | {
+      readonly type: "updates";
+      readonly updates: readonly Update[];
+      readonly bytes?: number;
+      readonly onDelivered?: (() => void) | undefined;
+    }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
   /** The sender has stopped and sends no more messages. */
   | { readonly type: "end" };
@@ -32,6 +37,7 @@ export class Aggregator {
   #running: number;
   #status: SyncStatus = "wait-for-ready";
   #pending: Update[] = [];
+  readonly #onDelivered: (() => void)[] = [];
 
   constructor(caches: number, queue: BoundedQueue<Result>, callbacks: SyncerCallbacks) {
     this.#callbacks = callbacks;
@@ -52,6 +58,7 @@ export class Aggregator {
         await this.#handleResult(result);
       }
       await this.#flush();
+      for (const callback of this.#onDelivered.splice(0)) callback();
     }
   }
 
@@ -59,6 +66,7 @@ export class Aggregator {
     switch (result.type) {
       case "updates":
         for (const update of result.updates) this.#pending.push(update);
+        if (result.onDelivered) this.#onDelivered.push(result.onDelivered);
         return;
       case "status": {
         this.#statuses[result.cache] = result.status;

@@ -36,7 +36,7 @@ test("createSyncer() does not list IPAM kinds when usePodCIDR is set", async () 
     syncer.start();
     await h.advance(0);
     const listed = h.driver.takeLog().join("\n");
-    assert.match(listed, /list Node /);
+    assert.match(listed, /^list Node$/m);
     assert.doesNotMatch(listed, /IPAMBlock|BlockAffinity/);
     await syncer.stop();
   }

@@ -17,6 +17,8 @@ interface KindFailure {
 
 /** Tracks the current failure of one kind, and logs each change once. */
 export class KindHealth {
+  /** Whether the last watch stopped delivering changes. A list repairs the items, but only a new watch clears this. */
+  isStale = false;
   readonly #kind: DatastoreKind;
   readonly #clock: Clock;
   readonly #logger: DatastoreLogger | undefined;
@@ -50,6 +52,7 @@ export class KindHealth {
   }
 
   recover(): void {
+    if (this.isStale) return;
     const previous = this.#failure;
     this.#failure = undefined;
     if (previous?.code === undefined) return;

@@ -54,6 +54,8 @@ export class KindOutput {
   /** The updates since the last `flush`. */
   #batch: Update[] = [];
   #unqueuedBytes = 0;
+  /** Resolves when `#backlog` and `#batch` have been delivered. */
+  #delivered: PromiseWithResolvers<void> | undefined;
   #status: SyncStatus = "wait-for-ready";
   #queuedStatus: SyncStatus = "wait-for-ready";
   /** Resolves when the output stops being blocked. */
@@ -75,6 +77,10 @@ export class KindOutput {
 
   get keys(): number {
     return this.#tracker.size;
+  }
+
+  get items(): number {
+    return this.#tracker.items;
   }
 
   get isBlocked(): boolean {
@@ -135,6 +141,13 @@ export class KindOutput {
     if (result !== undefined) this.#blocked = this.#drain(result);
   }
 
+  /** Resolves when the consumer has received the updates of all items that have been applied. */
+  delivered(): Promise<void> {
+    const { promise } = (this.#delivered ??= Promise.withResolvers());
+    this.flush(this.#status);
+    return promise;
+  }
+
   /** Queues the remaining updates and then the "end" result. */
   async end(): Promise<void> {
     await this.#blocked;
@@ -180,7 +193,9 @@ export class KindOutput {
       this.#queuedStatus = status;
       return { type: "status", cache: this.#options.index, status };
     }
-    if (!hasUpdates) return undefined;
+    const onDelivered = this.#delivered?.resolve;
+    if (!hasUpdates && onDelivered === undefined) return undefined;
+    this.#delivered = undefined;
     let updates = this.#batch;
     this.#batch = [];
     if (this.#backlog.size > 0) {
@@ -189,7 +204,7 @@ export class KindOutput {
     }
     const bytes = this.#unqueuedBytes;
     this.#unqueuedBytes = 0;
-    return { type: "updates", updates, bytes };
+    return { type: "updates", updates, bytes, onDelivered };
   }
 
   #coalesce(update: Update): void {

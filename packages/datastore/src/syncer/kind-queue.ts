@@ -12,8 +12,8 @@ const MAX_COMPRESSION_RATIO = 8;
 
 /** The receiver of a kind's events. */
 interface Target {
-  /** Applies an item, and returns what the resulting updates cost an agent. */
-  set(item: Item): number;
+  /** Applies the item of the event at `revision`, and returns what the resulting updates cost an agent. */
+  set(item: Item, revision: string): number;
   /** Deletes an item, and returns a cost as `set` does. */
   delete(key: ItemKey, revision: string): number;
   /** Announces that an event of the item is being held. */
@@ -46,12 +46,12 @@ export class KindQueue {
     const namespace = namespaceOf(key);
     if (namespace === "" || (this.#kind === "WorkloadEndpoint" && this.#recordClaims(event.item))) {
       this.#queue.discard(namespace, key);
-      this.#target.set(event.item);
+      this.#target.set(event.item, revision);
       return;
     }
     this.#queue.submit(
       namespace,
-      () => this.#apply(event.item, encoded?.bytes.length),
+      () => this.#apply(event.item, revision, encoded?.bytes.length),
       () => (encoded === undefined ? this.#heldItem(event.item, revision) : this.#heldEncoded(encoded, revision)),
     );
   }
@@ -93,7 +93,7 @@ export class KindQueue {
 
   /** Holds an item that its driver retains anyway. */
   #heldItem(item: Item, revision: string): HeldEvent {
-    return this.#held(item, revision, 0, () => this.#apply(item));
+    return this.#held(item, revision, 0, () => this.#apply(item, revision));
   }
 
   /** Holds only a copy of the stored bytes. The decoded object and the driver's buffer can be many times larger. */
@@ -102,7 +102,7 @@ export class KindQueue {
     const isLarge = length > MAX_PLAIN_BYTES;
     const copy = Buffer.from(new Uint8Array(isLarge ? zstdCompressSync(bytes) : bytes).buffer);
     return this.#held(key, revision, Math.max(copy.length, Math.ceil(length / MAX_COMPRESSION_RATIO)), () =>
-      this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), length),
+      this.#apply(read(isLarge ? zstdDecompressSync(copy) : copy), revision, length),
     );
   }
 
@@ -117,7 +117,7 @@ export class KindQueue {
   }
 
   /** Passes an item to the target, and returns the cost. */
-  #apply(item: Item, storedBytes = 0): number {
-    return eventCost(this.#target.set(item), item, storedBytes);
+  #apply(item: Item, revision: string, storedBytes = 0): number {
+    return eventCost(this.#target.set(item, revision), item, storedBytes);
   }
 }

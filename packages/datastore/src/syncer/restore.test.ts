@@ -15,7 +15,7 @@ test("relists after a lost connection even if the revision is higher, and stays 
   h.stream.end();
   await h.advance(2000);
   assert.deepEqual(h.take(), CHANGES);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `list ${KIND} 0`, `watch ${KIND} 99`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `list ${KIND}`, `watch ${KIND} 99`]);
 });
 
 test("relists after the server shut down cleanly and refused a watch", async () => {
@@ -44,10 +44,10 @@ test("lists a missing API as soon as a probe finds it", async () => {
   assert.deepEqual(h.take(), ["new a 3", "new c 5"]);
 });
 
-test("probe() is rate limited", async () => {
+test("the probes that waiting clients cause are rate limited", async () => {
   const h = await startWatching();
   for (let i = 0; i < 5; i++) {
-    h.syncer.probe();
+    for (const kind of h.syncer.kinds) kind.disproves([1000], Infinity);
     await h.advance(1000);
   }
   assert.equal(h.driver.probes, 2);

@@ -38,29 +38,11 @@ class View implements SyncerCallbacks {
 function rig() {
   const clock = new ManualClock();
   const driver = new ScriptedDriver();
-  const observed = new Set<string>();
   const consumers = SYNCER_TYPES.map((type) => ({ type, callbacks: new View() }));
-  const syncers = createSyncers(
-    consumers.map((consumer) => ({
-      ...consumer,
-      observe: (inner) => ({
-        type: inner.type,
-        list: (request) => inner.list(request),
-        watch(request) {
-          observed.add(`${consumer.type} ${request.kind}`);
-          return inner.watch(request);
-        },
-        probe: (kind, signal) => inner.probe(kind, signal),
-        problems: () => inner.problems(),
-        close: () => inner.close(),
-      }),
-    })),
-    { driver, clock },
-  );
+  const syncers = createSyncers(consumers, { driver, clock });
   return {
     clock,
     driver,
-    observed,
     syncers,
     syncer: (type: SyncerType) => must(syncers[SYNCER_TYPES.indexOf(type)], type),
     view: (type: SyncerType) => must(consumers[SYNCER_TYPES.indexOf(type)], type).callbacks,
@@ -75,7 +57,7 @@ const node = (name: string, revision: number): Item => scriptedItem("Node", name
 const NODE_STREAMS = ["felix", "bgp", "tunnel-ip-allocation"] as const;
 
 test("createSyncers() lists, watches and relists each kind once, and every syncer receives it", async () => {
-  const { clock, driver, observed, start, view } = rig();
+  const { clock, driver, start, syncers, view } = rig();
   driver.lists.set("Node", [
     { pages: [[node("a", 1), node("b", 2)]], revision: "2" },
     // A restored datastore reuses a revision.
@@ -85,7 +67,8 @@ test("createSyncers() lists, watches and relists each kind once, and every synce
   const requests = driver.takeLog();
   assert.equal(requests.length, 2 * 27, "24 kinds of felix, 2 more of bgp and 1 of node-status");
   assert.equal(new Set(requests).size, requests.length);
-  assert.deepEqual([...observed].filter((entry) => / (Node|BGPFilter)$/.test(entry)).sort(), [
+  const followed = syncers.flatMap(({ type, kinds }) => kinds.map(({ kind }) => `${type} ${kind}`));
+  assert.deepEqual(followed.filter((entry) => / (Node|BGPFilter)$/.test(entry)).sort(), [
     "bgp BGPFilter",
     "bgp Node",
     "felix Node",
@@ -95,7 +78,7 @@ test("createSyncers() lists, watches and relists each kind once, and every synce
   driver.stream("Node").isDisconnected = true;
   driver.stream("Node").end();
   await clock.advance(1000);
-  assert.deepEqual(driver.takeLog(), ["list Node 0", "watch Node 1"]);
+  assert.deepEqual(driver.takeLog(), ["list Node", "watch Node 1"]);
   for (const type of NODE_STREAMS) assert.deepEqual([[...view(type).keys], view(type).received], [[["a", "1"]], 4]);
   assert.equal(view("node-status").received, 0);
 });
@@ -167,7 +150,7 @@ test("a shared watch ends when its last syncer stops, even if that syncer never 
   assert.ok(driver.stream("Node").isClosed);
 });
 
-test("one probe keeps all watched kinds fresh", async () => {
+test("open watches share one probe per interval, and a silent watch ages although the probes succeed", async () => {
   const { clock, driver, start, syncers } = rig();
   driver.probeRevision = "1000";
   await start();
@@ -175,7 +158,8 @@ test("one probe keeps all watched kinds fresh", async () => {
   driver.stream("Node").emit({ type: "bookmark", revision: "900" });
   await clock.advance(80_000);
   assert.deepEqual(driver.probedKinds, ["Node", "Node", "Node"]);
-  for (const syncer of syncers) assert.equal(syncer.upstreamAgeMs(), 0);
+  for (const { kind, upstreamAgeMs } of syncers.flatMap((syncer) => syncer.report()))
+    assert.equal(upstreamAgeMs, kind === "Node" ? 80_000 : 90_000, kind);
 });
 
 test("no kind stays fresh while probes fail", async () => {
@@ -184,10 +168,9 @@ test("no kind stays fresh while probes fail", async () => {
   await start();
   await clock.advance(130_000);
   for (const syncer of syncers) for (const { upstreamAgeMs } of syncer.report()) assert.equal(upstreamAgeMs, 130_000);
-  assert.equal(new Set(driver.probedKinds).size, 27);
 });
 
-test("a kind without a watch is probed by itself, and so is every kind on request", async () => {
+test("a kind without a watch is probed by itself, and so is every kind that a client waits for", async () => {
   const { clock, driver, start, syncer } = rig();
   driver.probeRevision = "1000";
   driver.lists.set("BGPFilter", [{ error: "DATASTORE_NOT_FOUND" }]);
@@ -196,7 +179,7 @@ test("a kind without a watch is probed by itself, and so is every kind on reques
   await clock.advance(30_000);
   assert.deepEqual(driver.probedKinds.splice(0).sort(), ["BGPFilter", "Node"]);
   await clock.advance(5000);
-  syncer("felix").probe();
+  for (const kind of syncer("felix").kinds) kind.disproves([2000], clock.monotonicMs());
   await clock.advance(0);
   assert.equal(new Set(driver.probedKinds).size, 24);
 });

@@ -75,23 +75,16 @@ test("a slow consumer applies backpressure to the list", async () => {
   assert.equal(h.syncer.report()[0]?.keys, 5000);
 });
 
-test("upstreamAgeMs() is the time since the last response, and an idle server is probed", async () => {
+test("upstreamAgeMs() is the time since the last response, including that of a probe without a revision", async () => {
   const h = await startWatching();
   await h.advance(29_999);
   assert.equal(h.syncer.upstreamAgeMs(), 29_999);
   h.driver.probeError = "DATASTORE_FAILED";
   await h.advance(1);
   assert.deepEqual([h.driver.probes, h.syncer.upstreamAgeMs()], [1, 30_000]);
-  await h.advance(10_000);
-  assert.deepEqual([h.driver.probes, h.syncer.upstreamAgeMs()], [2, 40_000]);
   h.driver.probeError = undefined;
-  await h.advance(10_000);
-  assert.deepEqual([h.driver.probes, h.syncer.upstreamAgeMs()], [3, 0]);
-  h.stream.emit({ type: "bookmark", revision: "11" });
-  await h.advance(29_000);
-  assert.equal(h.driver.probes, 3);
-  await h.advance(1000);
-  assert.equal(h.driver.probes, 4);
+  await h.advance(30_000);
+  assert.deepEqual([h.driver.probes, h.syncer.upstreamAgeMs()], [2, 0]);
 });
 
 test("upstreamAgeMs() counts a watch error as a response only if it is DATASTORE_EXPIRED", async () => {

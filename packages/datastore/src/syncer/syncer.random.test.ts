@@ -65,13 +65,12 @@ class FaultyStore implements DatastoreDriver {
     for (const { stream } of this.#streams) stream.emit(event);
   }
 
-  async *list({ kind, revision }: ListRequest): AsyncIterable<ListPage> {
+  async *list({ kind }: ListRequest): AsyncIterable<ListPage> {
     await Promise.resolve();
     if (kind !== KIND) {
       yield { items: [], revision: "1" };
       return;
     }
-    if (Number(revision) !== 0 && Number(revision) < this.#compacted) throw failure("DATASTORE_EXPIRED");
     const items = [...this.#items.values()];
     const listRevision = String(this.#revision);
     for (let i = 0; i < items.length; i += 2) {

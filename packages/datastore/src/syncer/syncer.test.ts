@@ -33,7 +33,7 @@ test("a relist skips unchanged items and synthesizes deletes", async () => {
   const h = await startWatching({ pages: [[item("b", "4"), item("c", "12")]], revision: "20" });
   h.stream.emit(errorEvent("DATASTORE_EXPIRED"));
   await h.advance(500);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 20`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 20`]);
   assert.deepEqual(h.take(), ["status resync", "new c 12", "deleted a", "status in-sync"]);
 });
 
@@ -60,9 +60,9 @@ test("a list that fails halfway is not retried at its old revision", async () =>
   );
   h.stream.end();
   await h.advance(3000);
-  assert.equal(h.driver.takeLog().at(-1), `list ${KIND} 10`);
+  assert.equal(h.driver.takeLog().at(-1), `list ${KIND}`);
   await h.advance(1000);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 21`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 21`]);
   assert.deepEqual(h.take(), ["status resync", "updated b 14", "status in-sync"]);
 });
 
@@ -86,10 +86,10 @@ test("an empty list without a revision is polled every 5 s and stays in sync", a
   await h.advance(4999);
   assert.equal(h.driver.takeLog().length, 1);
   await h.advance(1);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`]);
   await h.advance(5000);
   assert.deepEqual(h.take(), ["new a 1"]);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 5`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 5`]);
 });
 
 test("items without a list revision are not in sync and are listed again after 1 s", async () => {
@@ -109,7 +109,7 @@ test("a missing API is treated as empty and in sync, and is retried after 30 min
   assert.deepEqual(h.take(), ["status wait-for-ready", "status resync", "status in-sync"]);
   assert.match(reasonOf(h) ?? "", /kind is not available/);
   await h.advance(1_799_999);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`]);
   await h.advance(1);
   assert.deepEqual(h.take(), ["new a 1"]);
 });
@@ -133,9 +133,9 @@ for (const code of ["DATASTORE_EXPIRED", "DATASTORE_REVISION_TOO_LARGE"] as cons
     await h.advance(2500);
     assert.equal(h.driver.takeLog().at(-1), `watch ${KIND} 10`);
     await h.advance(500);
-    assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 10`]);
+    assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`]);
     await h.advance(1000);
-    assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 30`]);
+    assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 30`]);
     const repeated = code === "DATASTORE_EXPIRED" ? [] : ["updated a 3", "updated b 4"];
     assert.deepEqual(h.take(), ["status resync", ...repeated, "status in-sync"]);
   });
@@ -156,6 +156,7 @@ for (const code of ["DATASTORE_FAILED", "DATASTORE_UNAUTHORIZED", "DATASTORE_CON
 
 test("the status returns to wait-for-ready after 600 s without a response, and keys are kept", async () => {
   const h = await startWatching({ error: "DATASTORE_FAILED" });
+  h.driver.probeRevision = "10";
   h.stream.emit(errorEvent("DATASTORE_EXPIRED"));
   await h.advance(599_000);
   assert.deepEqual(h.take(), ["status resync"]);
@@ -174,13 +175,14 @@ for (const code of ["DATASTORE_EXPIRED", "DATASTORE_REVISION_TOO_LARGE"] as cons
     await h.advance(500);
     assert.deepEqual(h.driver.takeLog(), [`watch ${KIND} 10`]);
     await h.advance(500);
-    assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 10`]);
+    assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 10`]);
   });
 }
 
 for (const code of ["DATASTORE_CONNECTION_REFUSED", "DATASTORE_TOO_MANY_REQUESTS"] as const) {
   test(`a watch rejected with ${code} is retried from the same revision for 600 s`, async () => {
     const h = await startWatching();
+    h.driver.probeRevision = "10";
     h.driver.watchErrors.set(
       KIND,
       Array.from({ length: 1202 }, () => code),
@@ -197,7 +199,7 @@ for (const code of ["DATASTORE_CONNECTION_REFUSED", "DATASTORE_TOO_MANY_REQUESTS
     assert.deepEqual(h.take(), []);
     h.driver.lists.set(KIND, [{ error: code }]);
     await h.advance(1500);
-    assert.ok(h.driver.takeLog().includes(`list ${KIND} 0`));
+    assert.ok(h.driver.takeLog().includes(`list ${KIND}`));
     assert.deepEqual(h.take(), ["status wait-for-ready"]);
   });
 }
@@ -245,7 +247,7 @@ for (const code of ["DATASTORE_NOT_SUPPORTED", "DATASTORE_NOT_FOUND"] as const) 
     await h.advance(500);
     assert.deepEqual(h.driver.takeLog(), [`watch ${KIND} 10`]);
     await h.advance(5000);
-    assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 10`, `watch ${KIND} 10`]);
+    assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 10`]);
     assert.deepEqual(h.take(), []);
   });
 }
@@ -263,7 +265,7 @@ test("five generic watch errors at one revision trigger a relist", async () => {
     Array.from({ length: 5 }, () => `watch ${KIND} 10`),
   );
   await h.advance(500);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 10`, `watch ${KIND} 10`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 10`]);
 });
 
 test("watches that close immediately without events trigger a relist after five attempts, then after ten", async () => {
@@ -278,10 +280,10 @@ test("watches that close immediately without events trigger a relist after five 
   const watches = (times: number, revision: string): string[] =>
     Array.from({ length: times }, () => `watch ${KIND} ${revision}`);
   assert.deepEqual(await endImmediately(4), watches(4, "10"));
-  assert.deepEqual(await endImmediately(1), [`list ${KIND} 10`, `watch ${KIND} 20`]);
+  assert.deepEqual(await endImmediately(1), [`list ${KIND}`, `watch ${KIND} 20`]);
   assert.deepEqual(h.take(), ["status resync", "new c 12", "deleted b", "status in-sync"]);
   assert.deepEqual(await endImmediately(9), watches(9, "20"));
-  assert.deepEqual(await endImmediately(1), [`list ${KIND} 20`, `watch ${KIND} 20`]);
+  assert.deepEqual(await endImmediately(1), [`list ${KIND}`, `watch ${KIND} 20`]);
   h.stream.emit({ type: "bookmark", revision: "21" });
   await h.advance(0);
   assert.deepEqual(
@@ -289,7 +291,7 @@ test("watches that close immediately without events trigger a relist after five 
     watches(5, "21"),
     "a watch that delivered an event does not count as short",
   );
-  assert.deepEqual(await endImmediately(1), [`list ${KIND} 21`, `watch ${KIND} 20`]);
+  assert.deepEqual(await endImmediately(1), [`list ${KIND}`, `watch ${KIND} 20`]);
 });
 
 test("longer-lived watches never trigger a relist when they end", async () => {

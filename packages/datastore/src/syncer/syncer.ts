@@ -1,6 +1,7 @@
-import { assert, BoundedQueue, type Clock, must } from "@bulrush/base";
+import { assert, BoundedQueue, type Clock, maxOf, must, pushAll } from "@bulrush/base";
 import { type Budget, BudgetLedger, type Problem } from "@bulrush/convert";
 import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
+import type { Revision } from "@bulrush/proto";
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -8,9 +9,9 @@ import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggr
 import { type Backlog, FairQueue } from "./fair-queue.ts";
 import type { InvalidItems } from "./item-problems.ts";
 import { KindOutput } from "./kind-output.ts";
+import type { KindProgress } from "./kind-progress.ts";
 import { OwnedAddresses } from "./owned-addresses.ts";
 import { kindsOf, type SyncerKind } from "./syncer-kinds.ts";
-import { SharedProbe } from "./shared-probe.ts";
 import { WatcherCache } from "./watcher-cache.ts";
 
 /** Options for {@link createSyncers}. The caller retains ownership of the driver. */
@@ -29,8 +30,6 @@ export interface SyncerConsumer {
   readonly callbacks: SyncerCallbacks;
   /** A kind that several syncers share is logged once, to the logger of the first. */
   readonly logger?: DatastoreLogger;
-  /** Wraps the driver of each kind that this syncer needs, to observe the lists and watches of only those kinds. */
-  readonly observe?: (driver: DatastoreDriver) => DatastoreDriver;
   /** Called with the full list of resource validation problems whenever that list changes. */
   readonly onProblems?: (problems: readonly Problem[]) => void;
 }
@@ -48,12 +47,26 @@ export interface KindReport {
   readonly code?: DatastoreErrorCode;
   /** The time at which the kind became unhealthy, in milliseconds since the epoch. Absent while it is healthy. */
   readonly sinceMs?: number;
+  /** Set from when a watch is found to have stopped delivering changes until a new watch is established. */
+  readonly isStale?: true;
   /** A summary of the kind's invalid resources, if any. They do not block the syncing of other resources. */
   readonly invalid?: InvalidItems;
-  /** Time since the last list, watch or probe response from the server. Undefined before the first response. */
+  /** Time since the last list or watch response from the server. Undefined before the first response. */
   readonly upstreamAgeMs: number | undefined;
   /** The number of keys that the syncer has emitted for this resource kind and has not deleted since. */
   readonly keys: number;
+}
+
+/** How far a syncer has followed one kind, for a server that must not send a client older data than it has. */
+export interface SyncedKind {
+  readonly kind: DatastoreKind;
+  readonly progress: Pick<KindProgress, "read" | "position" | "hasReached" | "hasSameItems" | "guard">;
+  /** Returns whether a watch is open, so that changes are not being missed as far as the syncer knows. */
+  isWatching(): boolean;
+  /** See {@link WatcherCache.disproves}. */
+  readonly disproves: (revision: Revision, sinceMs: number) => boolean;
+  /** Resolves when the callbacks have received every change that `progress` counts as applied. */
+  delivered(): Promise<void>;
 }
 
 /**
@@ -62,6 +75,7 @@ export interface KindReport {
  */
 export interface Syncer {
   readonly type: SyncerType;
+  readonly kinds: readonly SyncedKind[];
   /** The use of each namespace's budget. It is complete only in a felix syncer that is in sync. */
   readonly ledger: Pick<BudgetLedger, "budget" | "usageOf" | "review">;
   /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
@@ -75,10 +89,6 @@ export interface Syncer {
    * response.
    */
   upstreamAgeMs(): number | undefined;
-  /**
-   * Checks that the datastore still responds for every resource kind. Responses reset `upstreamAgeMs`. Rate limited.
-   */
-  probe(): void;
   /** Returns the watch events that are held because their namespace exceeds its write rate. */
   backlogs(): readonly Backlog[];
   /** Returns the paths of the emitted keys that a held event will update or delete. */
@@ -113,17 +123,15 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
   );
   const caches = new Map<string, WatcherCache>();
   const queue = new FairQueue(clock, consumers[0]?.logger);
-  const sharedProbe = new SharedProbe();
+  const peers: WatcherCache[] = [];
   const kinds = needs.map((need) => {
     const { id, kind, name } = need;
     const { logger } = need.consumer;
-    const observed = (): DatastoreDriver =>
-      needs.filter((other) => other.id === id).reduce((next, { consumer }) => consumer.observe?.(next) ?? next, driver);
-    const cache =
-      caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), queue, sharedProbe, clock, logger });
+    const cache = caches.get(id) ?? new WatcherCache({ kind, name, driver, queue, peers, clock, logger });
     caches.set(id, cache);
     return { ...need, cache };
   });
+  pushAll(peers, caches.values());
   return consumers.map(
     (consumer) =>
       new WatcherSyncer(
@@ -139,6 +147,7 @@ export function createSyncers(consumers: readonly SyncerConsumer[], options: Wat
 class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
   readonly ledger: BudgetLedger;
+  readonly kinds: readonly SyncedKind[];
   readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #fairQueue: FairQueue;
   readonly #aggregator: Aggregator;
@@ -180,6 +189,13 @@ class WatcherSyncer implements Syncer {
       cache.attach(output);
       return { cache, output };
     });
+    this.kinds = this.#kinds.map(({ cache, output }) => ({
+      kind: cache.kind,
+      progress: cache.progress,
+      isWatching: () => cache.isWatching,
+      disproves: (revision, sinceMs) => cache.disproves(revision, sinceMs),
+      delivered: () => output.delivered(),
+    }));
   }
 
   start(): void {
@@ -207,26 +223,18 @@ class WatcherSyncer implements Syncer {
       return {
         kind: cache.kind,
         status: cache.status,
-        upstreamAgeMs: cache.freshness.ageMs(),
+        upstreamAgeMs: cache.ageMs,
         keys: output.keys,
         ...cache.health.failure,
+        ...(cache.health.isStale && { isStale: true }),
         ...(invalid !== undefined && { invalid }),
       };
     });
   }
 
   upstreamAgeMs(): number | undefined {
-    let oldest = 0;
-    for (const { cache } of this.#kinds) {
-      const ageMs = cache.freshness.ageMs();
-      if (ageMs === undefined) return undefined;
-      oldest = Math.max(oldest, ageMs);
-    }
-    return oldest;
-  }
-
-  probe(): void {
-    for (const { cache } of this.#kinds) cache.freshness.probeNow();
+    const oldest = maxOf(this.#kinds.map(({ cache }) => cache.ageMs ?? Infinity));
+    return oldest === Infinity ? undefined : oldest;
   }
 
   backlogs(): readonly Backlog[] {

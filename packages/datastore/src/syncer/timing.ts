@@ -20,9 +20,9 @@ export const SHORT_WATCH_MS = 500;
  * after each relist, up to `max`.
  */
 export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
-/** Idle time after which the syncer probes the server. */
-export const PROBE_AFTER_MS = 30_000;
-/** Minimum interval between the datastore connectivity checks that callers request with `Syncer.probe()`. */
+/** Interval at which the syncer probes the server. */
+export const PROBE_INTERVAL_MS = 30_000;
+/** Minimum interval between the probes of one kind, which waiting clients can cause. */
 export const MIN_PROBE_INTERVAL_MS = 3000;
 export const PROBE_TIMEOUT_MS = 10_000;
 /** How long routine errors (an expired revision or HTTP 429) must persist before they are logged as warnings. */

@@ -1,20 +1,23 @@
-import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { type Clock, maxOf, messageOf, sleep, withTimeout } from "@bulrush/base";
 import { type DatastoreKind, KIND_BY_KEY, type SyncStatus } from "@bulrush/model";
-import type { DatastoreDriver, Item, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
-import { datastoreCodeOf, type DatastoreErrorCode } from "../api/errors.ts";
+import { isOlder, parseRevision, type Revision } from "@bulrush/proto";
+import type { DatastoreDriver, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
+import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { FairQueue } from "./fair-queue.ts";
-import { Freshness } from "./freshness.ts";
 import { KindHealth } from "./kind-health.ts";
 import type { KindOutput } from "./kind-output.ts";
+import { KindProgress } from "./kind-progress.ts";
 import { KindQueue } from "./kind-queue.ts";
-import type { OpenWatch, SharedProbe } from "./shared-probe.ts";
 import {
   CONNECTION_TIMEOUT_MS,
   LIST_RETRY_INTERVAL_MS,
   MAX_ERRORS_PER_REVISION,
+  MIN_PROBE_INTERVAL_MS,
   MIN_RESYNC_INTERVAL_MS,
   MISSING_API_RETRY_MS,
+  PROBE_INTERVAL_MS,
+  PROBE_TIMEOUT_MS,
   SHORT_WATCH_MS,
   SHORT_WATCHES,
   WATCH_POLL_INTERVAL_MS,
@@ -26,15 +29,15 @@ interface WatcherCacheOptions {
   readonly name: string | undefined;
   readonly driver: DatastoreDriver;
   readonly queue: FairQueue;
-  readonly sharedProbe: SharedProbe;
+  /** The caches of all kinds of the driver, including this one. */
+  readonly peers: readonly WatcherCache[];
   readonly clock: Clock;
   readonly logger: DatastoreLogger | undefined;
 }
 
-/** A state of the list/watch loop whose next request is a full list, at `revision` or a newer datastore revision. */
+/** A state of the list/watch loop whose next request is a full list. */
 interface ListState {
   readonly type: "list" | "verify" | "retry" | "poll" | "api-missing";
-  readonly revision: string;
 }
 
 /** The watcher cache state in which its next datastore request is a watch from `revision`. */
@@ -49,9 +52,8 @@ interface WatchState {
 
 type State = ListState | WatchState;
 
-const ANY_REVISION = "0";
-const RELIST: State = { type: "list", revision: ANY_REVISION };
-const VERIFY: State = { type: "verify", revision: ANY_REVISION };
+const RELIST: State = { type: "list" };
+const VERIFY: State = { type: "verify" };
 
 /** Errors after which the next response may come from a restored or rebuilt datastore. */
 const DISCONTINUITIES: ReadonlySet<DatastoreErrorCode> = new Set([
@@ -87,7 +89,7 @@ function watchFrom(revision: string): WatchState {
  * | State | Entered when | Action |
  * |---|---|---|
  * | list | At startup, or a watch expired or keeps failing | List |
- * | verify | The connection was lost, or the server's revision decreased | List, staying in sync |
+ * | verify | The connection was lost, the watch is stale, or the server's revision decreased | List, staying in sync |
  * | retry | A list failed | List after 1 s |
  * | poll | The kind cannot be watched | List after 5 s, staying in sync |
  * | api-missing | The server does not have the kind | List once a probe finds it or after 30 min, staying in sync |
@@ -104,7 +106,7 @@ function watchFrom(revision: string): WatchState {
 export class WatcherCache {
   readonly kind: DatastoreKind;
   readonly health: KindHealth;
-  readonly freshness: Freshness;
+  readonly progress: KindProgress;
   readonly #options: WatcherCacheOptions;
   readonly #outputs = new Set<KindOutput>();
   readonly #queue: KindQueue;
@@ -116,13 +118,24 @@ export class WatcherCache {
   /** Set when the datastore may have been restored or rebuilt. Cleared by the next complete list. */
   #isUnverified = false;
   #isRelistDue = false;
-  /** The open watch and the revision that it has reached. */
-  #watching: (OpenWatch & { readonly stream: WatchStream; revision: string }) | undefined;
+  /** The datastore's revision, from a consistent read that began at monotonic time `atMs`. */
+  #probed: { readonly atMs: number; readonly revision: Revision } | undefined;
+  #nextProbeMs = -Infinity;
+  /**
+   * What a client's position has caused. Positions are untrusted, so after a list that found nothing, they cause no other
+   * until the connection is lost.
+   */
+  #doubt: "none" | "listing" | "unfounded" = "none";
+  /** Cancels the request for a watch that has not been established. */
+  #opening: AbortController | undefined;
+  /** The open watch. */
+  #stream: WatchStream | undefined;
   /** Ends the current delay between requests. */
   #delay: AbortController | undefined;
   #status: SyncStatus = "wait-for-ready";
-  /** Monotonic time of the last list or watch response. Undefined while disconnected. */
+  /** Monotonic time of the last list or watch response. */
   #lastResponseMs: number | undefined;
+  #isConnected = false;
   /**
    * The number of immediately closed watches that triggers a relist. Doubles after each relist and resets on an event.
    */
@@ -132,14 +145,20 @@ export class WatcherCache {
     const { kind, clock, logger } = options;
     this.kind = kind;
     this.health = new KindHealth(kind, clock, logger);
-    this.freshness = new Freshness(clock, (signal, isRequested) => this.#checkFreshness(signal, isRequested));
     this.#options = options;
+    this.progress = new KindProgress({
+      kind,
+      count: () => this.#outputs.values().next().value?.items ?? 0,
+      held: () => options.queue.backlogs().flatMap((backlog) => (backlog.kind === kind ? backlog.revision : [])),
+    });
     // Each output has its own clients, so their costs do not add up.
-    const costOf = (apply: (output: KindOutput) => number): number =>
-      this.#outputs.values().reduce((cost, output) => Math.max(cost, apply(output)), 0);
+    const costOf = (revision: string, apply: (output: KindOutput) => number): number => {
+      this.progress.onApplied(revision);
+      return this.#outputs.values().reduce((cost, output) => Math.max(cost, apply(output)), 0);
+    };
     this.#queue = new KindQueue(kind, options.queue, {
-      set: (item) => costOf((output) => output.set(item)),
-      delete: (key, revision) => costOf((output) => output.delete(key, revision)),
+      set: (item, revision) => costOf(revision, (output) => output.set(item)),
+      delete: (key, revision) => costOf(revision, (output) => output.delete(key, revision)),
       supersede: (key) => this.#outputs.forEach((output) => output.supersede(key)),
       flush: () => this.#outputs.forEach((output) => output.flush(this.#status)),
     });
@@ -147,6 +166,15 @@ export class WatcherCache {
 
   get status(): SyncStatus {
     return this.#status;
+  }
+
+  get isWatching(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  /** The milliseconds since the last list or watch response, or undefined before the first. */
+  get ageMs(): number | undefined {
+    return this.#lastResponseMs === undefined ? undefined : this.#options.clock.monotonicMs() - this.#lastResponseMs;
   }
 
   get hasOutputs(): boolean {
@@ -162,7 +190,6 @@ export class WatcherCache {
   async detach(output: KindOutput): Promise<void> {
     this.#outputs.delete(output);
     if (this.hasOutputs) return;
-    this.freshness.stop();
     this.#abort.abort(new Error("Stopped"));
     this.#delay?.abort();
     this.resume();
@@ -183,12 +210,39 @@ export class WatcherCache {
   /** Lists again and emits every item, without leaving the in-sync status. */
   relist(): void {
     this.#isRelistDue = true;
-    this.#watching?.stream.close();
+    this.#stream?.close();
+  }
+
+  /**
+   * Looks for the reason why the kind has not reached a client's revision. Call it repeatedly while the client waits.
+   * Returns true once a consistent read has shown that the datastore has not reached that revision either, as after a
+   * restore.
+   *
+   * If the datastore has reached it and the watch is silent, the watch is stale, or a restored datastore has passed
+   * the revision, or the client lies. A list settles all three.
+   *
+   * @param sinceMs The monotonic time at which the client reported the revision.
+   */
+  disproves(revision: Revision, sinceMs: number): boolean {
+    if (this.#probed === undefined || this.#probed.atMs < sinceMs) {
+      void this.#probe();
+      return false;
+    }
+    if (isOlder(this.#probed.revision, revision)) return !this.#isUnverified;
+    const isReading = this.#state.type === "watch" && this.#outputs.values().some(({ isBlocked }) => !isBlocked);
+    const isSilent = isReading && (this.#lastResponseMs ?? 0) < sinceMs && isOlder(this.progress.read, revision);
+    if (isSilent && this.#doubt === "none") {
+      this.#options.logger?.info("A client is ahead of a silent watch; listing again", { kind: this.kind });
+      this.#doubt = "listing";
+      this.#verify();
+    }
+    return false;
   }
 
   async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#abort;
+    this.#keepProbing().catch(() => {});
     try {
       while (!signal.aborted) {
         const notBeforeMs = clock.monotonicMs() + MIN_RESYNC_INTERVAL_MS;
@@ -204,27 +258,54 @@ export class WatcherCache {
     }
   }
 
-  async #checkFreshness(signal: AbortSignal, isRequested: boolean): Promise<void> {
-    // A kind without a watch may be forbidden or missing, which only its own probe reveals.
-    const canShare = !isRequested && this.#watching !== undefined;
-    if (canShare && (await this.#options.sharedProbe.send(signal))) return;
-    if ((await this.#probe(signal)) === "restored") this.#onRestored();
+  /**
+   * Probes the datastore periodically where a watch says too little: for a kind that has none, for a directory, whose
+   * watches are silent, and to notice a restore behind open watches.
+   */
+  async #keepProbing(): Promise<void> {
+    const { clock, driver, peers } = this.#options;
+    const highest = ({ progress }: WatcherCache): number => maxOf(progress.read);
+    for (;;) {
+      await sleep(clock, PROBE_INTERVAL_MS, this.#abort.signal);
+      // A restore that takes back the revision of any watch also takes back the highest one.
+      const [newest] = peers.filter(({ isWatching }) => isWatching).sort((a, b) => highest(b) - highest(a));
+      if (newest === this || !this.isWatching || driver.type === "file") await this.#probe();
+    }
   }
 
-  async #probe(signal: AbortSignal): ReturnType<OpenWatch["probe"]> {
-    const { driver, logger } = this.#options;
-    const seen = this.#watching?.revision;
-    const current = await driver.probe(this.kind, signal);
-    if (typeof current !== "string") return undefined;
-    if (this.#state.type === "api-missing") this.#delay?.abort();
-    if (seen === undefined || !isOlder(current, seen)) return "current";
-    logger?.warn("The datastore revision decreased; listing again", { kind: this.kind, seen, current });
-    return "restored";
+  /** Reads the datastore's revision, unless it was read a moment ago. Never rejects. */
+  async #probe(): Promise<void> {
+    const { clock, driver, logger, peers } = this.#options;
+    const [atMs, seen] = [clock.monotonicMs(), this.progress.read];
+    if (atMs < this.#nextProbeMs) return;
+    this.#nextProbeMs = Infinity;
+    try {
+      const current = await withTimeout(clock, PROBE_TIMEOUT_MS, (timeout) =>
+        driver.probe(this.kind, AbortSignal.any([timeout, this.#abort.signal])),
+      );
+      // A probe does not use the watch's connection, so it shows that a kind is fresh only if the driver has no other way.
+      if (typeof current !== "string") return this.#onResponse();
+      if (this.#state.type === "api-missing") this.#delay?.abort();
+      const revision = parseRevision(current);
+      if (revision.includes(0)) return;
+      this.#probed = { atMs, revision };
+      if (!this.isWatching || !isOlder(revision, seen)) return;
+      logger?.warn("The datastore revision decreased; listing again", { kind: this.kind, seen, current });
+      for (const peer of peers) peer.#verify();
+    } catch (error) {
+      if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || this.#state.type === "watch") return;
+      this.#probed = { atMs, revision: [] };
+      this.#onResponse();
+    } finally {
+      this.#nextProbeMs = atMs + MIN_PROBE_INTERVAL_MS;
+    }
   }
 
-  #onRestored(): void {
+  /** Ends the watch, so that the kind is listed again. */
+  #verify(): void {
     this.#isUnverified = true;
-    this.#watching?.stream.close();
+    this.#opening?.abort(new Error("Listing again"));
+    this.#stream?.close();
   }
 
   async #list(state: ListState): Promise<State> {
@@ -234,17 +315,17 @@ export class WatcherCache {
       await this.#flush();
     }
     if (state.type === "list" || state.type === "retry")
-      await this.#setStatus(this.#lastResponseMs === undefined ? "wait-for-ready" : "resync");
+      await this.#setStatus(this.#isConnected ? "resync" : "wait-for-ready");
     let lastPage: ListPage | undefined;
     let itemCount = 0;
-    const request = this.#request(this.#isUnverified ? VERIFY : state);
+    this.progress.onListRequested();
     try {
-      for await (const page of this.#options.driver.list(request)) {
+      for await (const page of this.#options.driver.list(this.#request(this.#abort.signal))) {
         if (lastPage === undefined) await this.#startResync();
         lastPage = page;
         itemCount += page.items.length;
         this.#onResponse();
-        await this.#sendItems(page.items);
+        await this.#sendItems(page);
       }
     } catch (error) {
       if (this.#abort.signal.aborted) return state;
@@ -253,13 +334,13 @@ export class WatcherCache {
     this.#onResponse();
     if (lastPage === undefined) await this.#startResync();
     const { revision = "", missing } = lastPage ?? {};
-    const isWatchable = revision !== "" && revision !== ANY_REVISION;
+    const isWatchable = revision !== "" && revision !== "0";
     if (!isWatchable && itemCount > 0) {
       this.health.fail("The list response has no revision", "DATASTORE_MALFORMED");
-      return { ...state, type: "retry" };
+      return { type: "retry" };
     }
     await this.#finishResync(state, revision, missing);
-    return isWatchable ? watchFrom(revision) : { ...state, type: "poll" };
+    return isWatchable ? watchFrom(revision) : { type: "poll" };
   }
 
   async #onListError(state: ListState, error: unknown, hadPages: boolean): Promise<State> {
@@ -269,21 +350,18 @@ export class WatcherCache {
     if (code === "DATASTORE_NOT_FOUND" && !hadPages) {
       this.#onResponse();
       await this.#startResync();
-      await this.#finishResync(state, state.revision, `Resource kind is not available: ${messageOf(error)}`);
-      return { type: "api-missing", revision: ANY_REVISION };
+      await this.#finishResync(state, "", `Resource kind is not available: ${messageOf(error)}`);
+      return { type: "api-missing" };
     }
-    const isBadRevision = code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE";
-    if (isBadRevision) this.#onResponse();
-    else this.#checkConnection();
+    if (code === "DATASTORE_EXPIRED") this.#onResponse();
+    const isConnected = this.#checkConnection();
     this.health.fail(`Cannot list: ${messageOf(error)}`, code);
-    this.#isUnverified ||= DISCONTINUITIES.has(code);
-    if (state.type === "verify" && OUTAGES.has(code) && this.#checkConnection()) return state;
-    // If the failed list already delivered pages, they may be newer than `state.revision`. Retrying at that revision
-    // could revert their updates.
-    return { type: "retry", revision: isBadRevision || hadPages ? ANY_REVISION : state.revision };
+    if (DISCONTINUITIES.has(code)) this.#onDisconnected();
+    return state.type === "verify" && OUTAGES.has(code) && isConnected ? state : { type: "retry" };
   }
 
   async #startResync(): Promise<void> {
+    this.progress.onListStarted();
     if (this.#status === "wait-for-ready") await this.#setStatus("resync");
     for (const output of this.#outputs) output.startResync(this.#isUnverified);
   }
@@ -297,6 +375,14 @@ export class WatcherCache {
     this.#isUnverified = false;
     let hadItems = false;
     for (const output of this.#outputs) hadItems = output.finishResync(revision) || hadItems;
+    const hasChanged = this.progress.onListFinished(missing === undefined ? revision : undefined);
+    if (this.#doubt === "listing") {
+      this.#doubt = hasChanged || hadItems ? "none" : "unfounded";
+      if (this.#doubt === "none")
+        this.#onWatchError(new DatastoreError("the watch has missed changes", { code: "DATASTORE_TIMEOUT" }));
+    }
+    // A kind that cannot be watched has no stale watch.
+    if (revision === "") this.health.isStale = false;
     await this.#flush();
     if (missing === undefined) this.health.recover();
     else if (KIND_BY_KEY[this.kind].optional && !hadItems) {
@@ -310,49 +396,49 @@ export class WatcherCache {
 
   async #watch(state: WatchState): Promise<State> {
     const { signal } = this.#abort;
+    if (this.#doubt === "listing") return VERIFY;
+    const opening = (this.#opening = new AbortController());
+    const request = this.#request(AbortSignal.any([signal, opening.signal]));
     let stream: WatchStream;
     try {
-      stream = await this.#options.driver.watch(this.#request(state));
+      stream = await this.#options.driver.watch({ ...request, revision: state.revision });
     } catch (error) {
-      return signal.aborted ? state : this.#onWatchRefused(state, error);
+      if (signal.aborted) return state;
+      return opening.signal.aborted ? VERIFY : this.#onWatchRefused(state, error);
+    } finally {
+      this.#opening = undefined;
     }
     try {
       if (signal.aborted) return state;
       this.#isUnverified ||= this.#isRelistDue;
       this.#isRelistDue = false;
       if (this.#isUnverified) return VERIFY;
-      this.#watching = {
-        stream,
-        revision: state.revision,
-        probe: (probeSignal) => this.#probe(probeSignal),
-        onResponse: () => this.freshness.recordResponse(),
-        onRestored: () => this.#onRestored(),
-      };
-      this.#options.sharedProbe.watches.add(this.#watching);
+      this.#stream = stream;
       const next = await this.#readStream(state, stream);
-      if (stream.wasDisconnected?.()) this.#isUnverified = true;
+      if (stream.wasDisconnected?.()) this.#onDisconnected();
       return this.#isUnverified && next.type === "watch" ? VERIFY : next;
     } finally {
-      if (this.#watching !== undefined) this.#options.sharedProbe.watches.delete(this.#watching);
-      this.#watching = undefined;
+      this.#stream = undefined;
       stream.close();
     }
   }
 
   #onWatchRefused(state: WatchState, error: unknown): State {
-    const { revision } = state;
     const code = datastoreCodeOf(error);
     if (code === "DATASTORE_NOT_SUPPORTED" || code === "DATASTORE_NOT_FOUND") {
+      this.health.isStale = false;
       this.health.recover();
-      return { type: "poll", revision };
+      return { type: "poll" };
     }
-    this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
-    this.#isUnverified ||= DISCONTINUITIES.has(code);
+    this.#onWatchError(error);
+    if (DISCONTINUITIES.has(code)) this.#onDisconnected();
+    // While watches hang, only lists keep the kind up to date.
+    if (code === "DATASTORE_TIMEOUT") return VERIFY;
     if (code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE") return RELIST;
     if (code === "DATASTORE_CONNECTION_REFUSED" || code === "DATASTORE_TOO_MANY_REQUESTS")
       return this.#checkConnection() ? state : RELIST;
     const errors = state.errors + 1;
-    return errors < MAX_ERRORS_PER_REVISION ? { ...state, errors } : { type: "list", revision };
+    return errors < MAX_ERRORS_PER_REVISION ? { ...state, errors } : RELIST;
   }
 
   async #readStream(initial: WatchState, stream: WatchStream): Promise<State> {
@@ -360,6 +446,7 @@ export class WatcherCache {
     const { signal } = this.#abort;
     const startMs = clock.monotonicMs();
     this.#onResponse();
+    this.health.isStale = false;
     this.health.recover();
     let state = initial;
     try {
@@ -370,7 +457,6 @@ export class WatcherCache {
             const revision = this.#applyEvent(event);
             if (revision === undefined) return RELIST;
             state = watchFrom(revision);
-            if (this.#watching !== undefined) this.#watching.revision = revision;
             this.#shortWatchLimit = SHORT_WATCHES.initial;
             this.health.recover();
           }
@@ -392,6 +478,7 @@ export class WatcherCache {
       case "added":
       case "modified": {
         const revision = event.revision ?? event.item.revision;
+        this.progress.onEvent("written", revision);
         this.#queue.set(event, revision);
         return revision;
       }
@@ -400,9 +487,11 @@ export class WatcherCache {
           this.health.fail("Received a delete event that does not identify the object", "DATASTORE_MALFORMED");
           return undefined;
         }
+        this.progress.onEvent("deleted", event.revision);
         this.#queue.delete(event.item, event.revision);
         return event.revision;
       case "bookmark":
+        this.progress.onEvent("bookmark", event.revision);
         return event.revision;
       case "error":
         throw event.error;
@@ -411,10 +500,22 @@ export class WatcherCache {
 
   #onStreamError(state: WatchState, error: unknown): State {
     const code = datastoreCodeOf(error);
-    this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
+    this.#onWatchError(error);
     this.#isUnverified ||= code === "DATASTORE_REVISION_TOO_LARGE";
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
+  }
+
+  #onWatchError(error: unknown): void {
+    const code = datastoreCodeOf(error);
+    this.health.isStale ||= code === "DATASTORE_TIMEOUT";
+    this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
+  }
+
+  /** Records that the next response may come from a restored or rebuilt datastore. */
+  #onDisconnected(): void {
+    this.#isUnverified = true;
+    this.#doubt = "none";
   }
 
   /**
@@ -426,16 +527,16 @@ export class WatcherCache {
     if (watches < this.#shortWatchLimit) return { ...state, shortWatches: watches };
     this.#options.logger?.warn("Watches keep closing immediately; listing again", { kind: this.kind, watches });
     this.#shortWatchLimit = Math.min(this.#shortWatchLimit * 2, SHORT_WATCHES.max);
-    return { type: "list", revision: state.revision };
+    return RELIST;
   }
 
-  #request({ revision }: State): ListRequest {
+  #request(signal: AbortSignal): ListRequest {
     const { kind, name } = this.#options;
-    return { kind, revision, signal: this.#abort.signal, ...(name !== undefined && { name }) };
+    return { kind, signal, ...(name !== undefined && { name }) };
   }
 
   #onResponse(): void {
-    this.freshness.recordResponse();
+    this.#isConnected = true;
     this.#lastResponseMs = this.#options.clock.monotonicMs();
   }
 
@@ -444,16 +545,14 @@ export class WatcherCache {
    * still connected.
    */
   #checkConnection(): boolean {
-    const { clock, logger } = this.#options;
-    if (this.#lastResponseMs === undefined) return false;
-    if (clock.monotonicMs() - this.#lastResponseMs <= CONNECTION_TIMEOUT_MS) return true;
-    logger?.error("Lost connection to the datastore", { kind: this.kind });
-    this.#lastResponseMs = undefined;
-    return false;
+    if (!this.#isConnected || (this.ageMs ?? 0) <= CONNECTION_TIMEOUT_MS) return this.#isConnected;
+    this.#options.logger?.error("Lost connection to the datastore", { kind: this.kind });
+    return (this.#isConnected = false);
   }
 
-  async #sendItems(items: readonly Item[]): Promise<void> {
+  async #sendItems({ items, part }: ListPage): Promise<void> {
     for (const item of items) {
+      this.progress.onListed(item.revision, part);
       for (const output of this.#outputs) output.set(item);
       // Await only when blocked. Awaiting after every item would split the list page into tiny batches.
       const blocked = this.#flush();
@@ -484,13 +583,4 @@ export class WatcherCache {
  */
 function isFromServer(event: WatchEvent): boolean {
   return event.type !== "error" || datastoreCodeOf(event.error) === "DATASTORE_EXPIRED";
-}
-
-/**
- * Returns true if any slash-separated number in `revision` is lower than the corresponding number in `other`. Revisions
- * look like "12", "12/345" or "12@cluster". Returns false for non-numeric revisions.
- */
-function isOlder(revision: string, other: string): boolean {
-  const others = other.split("/");
-  return revision.split("/").some((part, i) => Number.parseInt(part, 10) < Number.parseInt(others[i] ?? "", 10));
 }

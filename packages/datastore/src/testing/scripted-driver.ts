@@ -63,7 +63,7 @@ export class ScriptedStream implements WatchStream {
 }
 
 /**
- * A fake driver that replays scripted list and watch results per kind, and logs each request with its revision. A kind
+ * A fake driver that replays scripted list and watch results per kind, and logs each request. A kind
  * without a script is empty at revision "1" and emits no events.
  */
 export class ScriptedDriver implements DatastoreDriver {
@@ -78,8 +78,8 @@ export class ScriptedDriver implements DatastoreDriver {
   probeRevision: string | undefined;
   probeError: DatastoreErrorCode | undefined;
 
-  async *list({ kind, revision }: ListRequest): AsyncIterable<ListPage> {
-    this.log.push(`list ${kind} ${revision}`);
+  async *list({ kind }: ListRequest): AsyncIterable<ListPage> {
+    this.log.push(`list ${kind}`);
     await Promise.resolve();
     const steps = this.lists.get(kind) ?? [];
     // The last scripted response is reused for all later list requests.

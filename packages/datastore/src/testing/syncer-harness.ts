@@ -68,7 +68,7 @@ export async function startSyncer(...steps: ListStep[]): Promise<Harness> {
 export async function startWatching(...more: ListStep[]): Promise<Harness> {
   const h = await startSyncer({ pages: [[item("a", "3"), item("b", "4")]], revision: "10" }, ...more);
   assert.deepEqual(h.take(), ["status wait-for-ready", "status resync", "new a 3", "new b 4", "status in-sync"]);
-  assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 10`]);
+  assert.deepEqual(h.driver.takeLog(), [`list ${KIND}`, `watch ${KIND} 10`]);
   return h;
 }
 

@@ -135,6 +135,32 @@ test("serviceServers() lists once and then watches for changes", async () => {
   servers.close();
 });
 
+test("serviceServers() uses unready endpoints only while none is ready, and reports changes of readiness", async (t) => {
+  const api = new FakeApi();
+  const { servers, clock, changes } = startDiscovery(api);
+  t.after(() => servers.close());
+  await servers.list();
+  await clock.advance(0);
+  const [ready, unready, terminating] = [{ ready: true }, { ready: false }, { ready: false, terminating: true }];
+  for (const [states, expected] of [
+    [[ready, unready], ["10.0.0.0:5473"]],
+    [
+      [unready, unready],
+      ["10.0.0.0:5473", "10.0.0.1:5473"],
+    ],
+    [[terminating, unready], ["10.0.0.1:5473"]],
+    // The servers are the same, but a client that is backing off should try again.
+    [[terminating, ready], ["10.0.0.1:5473"]],
+    [[terminating, terminating], []],
+  ] as const) {
+    const before = changes();
+    const endpoints = states.map((conditions, i) => endpoint(`10.0.0.${i}`, { conditions }));
+    api.send([{ type: "set", slice: slice("a", endpoints) }]);
+    await clock.advance(0);
+    assert.deepEqual([names(await servers.list()), changes()], [expected, before + 1], JSON.stringify(states));
+  }
+});
+
 test("serviceServers() relists after a watch ends and keeps its servers during an API outage", async () => {
   const api = new FakeApi();
   api.slices = [slice("a", [endpoint("10.0.0.1")])];

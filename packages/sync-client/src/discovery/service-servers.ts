@@ -57,6 +57,8 @@ class ServiceWatcher implements ServiceServers {
   readonly #listeners = new Set<() => void>();
   #slices = new Map<string, EndpointSliceResource>();
   #servers: readonly ServerAddress[] | undefined;
+  /** Changes with the servers and with their readiness. */
+  #summary: string | undefined;
   #lastError = "not listed yet";
   /** Resolves when the first list request succeeds or fails. */
   readonly #firstList = Promise.withResolvers<void>();
@@ -132,10 +134,13 @@ class ServiceWatcher implements ServiceServers {
   }
 
   #update(): void {
-    const before = this.#servers;
-    this.#servers = sliceServers(this.#slices.values(), this.#options);
+    const before = this.#summary;
+    const ready = sliceServers(this.#slices.values(), this.#options);
+    // Replicas share their permissions, so one unreadable kind makes all of them unready. They still serve the others.
+    this.#servers = ready.length > 0 ? ready : sliceServers(this.#slices.values(), this.#options, false);
+    this.#summary = `${ready.length} ${serializeServers(this.#servers)}`;
     this.#firstList.resolve();
-    if (before !== undefined && serializeServers(before) === serializeServers(this.#servers)) return;
+    if (before === this.#summary) return;
     for (const onChange of this.#listeners) onChange();
   }
 }

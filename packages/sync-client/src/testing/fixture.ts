@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type KV, PROTOCOL_VERSION, type ServerMessage, type Welcome } from "@bulrush/proto";
+import { type KindPosition, type KV, PROTOCOL_VERSION, type ServerMessage, type Welcome } from "@bulrush/proto";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { createSyncClient } from "../client.ts";
 import type { RestoredState, SyncClient, SyncClientOptions } from "../options.ts";
@@ -90,6 +90,13 @@ export function deltaOf(fromSequence: number, sequence: number, ...kvs: readonly
   return { type: "delta", fromSequence, sequence, kvs, seenAtMs: 1 };
 }
 
+/** The position that `sync` states. */
+export const POSITION: KindPosition = { kind: "Tier", revision: [77], epoch: "e1" };
+
+export function positionOf(position: KindPosition): ServerMessage {
+  return { type: "position", position };
+}
+
 export const IN_SYNC: ServerMessage = { type: "status", sequence: 0, status: "in-sync" };
 export const RESYNC: ServerMessage = { type: "status", sequence: 0, status: "resync" };
 
@@ -97,7 +104,7 @@ export const RESYNC: ServerMessage = { type: "status", sequence: 0, status: "res
 export async function sync(fixture: Fixture, server: ScriptedServer): Promise<Peer> {
   const peer = await server.accept();
   await peer.next("hello");
-  peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
+  peer.send(welcome(), positionOf(POSITION), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
   const { recorder } = fixture;
   await waitFor("the client is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(recorder.take(), ["resync", "+a", "+b", "in-sync", "#"]);

@@ -38,6 +38,7 @@ export function createFleet(components: FleetComponents) {
       const clientCertificates = server.sessions().flatMap(({ transport }) => transport.certificate ?? []);
       const certificates = certificateViews(components.tlsFiles(), clientCertificates);
       const ageMs = Math.round(maxOf(pipelines.map((pipeline) => pipeline.upstreamAgeMs())));
+      const staleKinds = [...new Set(pipelines.flatMap((pipeline) => pipeline.staleKinds()))];
       return {
         instance,
         report: { status: views.status(), ...load(), propagation: propagation.view(), certificates, ...history.view() },
@@ -48,6 +49,7 @@ export function createFleet(components: FleetComponents) {
         ...(config.BGPRequired && { requiresBgp: true }),
         unconfirmed: unconfirmedViews(pipelines.flatMap((each) => [...each.unconfirmed.values()])),
         staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
+        ...(staleKinds.length > 0 && { staleKinds }),
       };
     },
     rollout: (request: RolloutRequest): Rollout => ({

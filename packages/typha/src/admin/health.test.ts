@@ -15,6 +15,7 @@ function harness(staleAfterMs = 0) {
   const state = {
     problem: undefined as string | undefined,
     kindProblems: [] as string[],
+    staleKinds: [] as string[],
     isReady: false,
     ages: [0, 0],
   };
@@ -29,6 +30,7 @@ function harness(staleAfterMs = 0) {
     status: "resync",
     cache: { onPublish: () => undefined },
     kindProblems: () => state.kindProblems,
+    staleKinds: () => state.staleKinds,
     readiness: () => ({ ready: state.isReady, detail: ["pipeline detail", ...state.kindProblems].join("; ") }),
     kinds: () => [kind("Tier", state.ages[0]), kind("Node", state.ages[1])],
     upstreamAgeMs: () => Math.max(...state.ages),
@@ -82,5 +84,15 @@ test("TyphaHealth lists the kinds whose last datastore response is too old", asy
     await nextReadiness(),
     `NOT READY stale: no response from the datastore for 130 s (kinds: Tier); ${KIND_PROBLEM}`,
   );
+  close();
+});
+
+test("TyphaHealth is not ready while a watch is stale, even if the datastore responds", async () => {
+  const { state, nextReadiness, close } = harness(120_000);
+  state.isReady = true;
+  state.staleKinds = ["Tier"];
+  assert.equal(await nextReadiness(), "NOT READY stale: a watch has stopped delivering changes (kinds: Tier)");
+  state.staleKinds = [];
+  assert.equal(await nextReadiness(), "ready pipeline detail");
   close();
 });

@@ -81,10 +81,15 @@ export class TyphaHealth {
     }
     const readiness = pipeline.readiness();
     const ageMs = pipeline.upstreamAgeMs();
-    if (!readiness.ready || staleAfterMs <= 0 || ageMs <= staleAfterMs) return readiness;
-    const staleKinds = pipeline.kinds().filter(({ upstreamAgeMs }) => (upstreamAgeMs ?? ageMs) > staleAfterMs);
-    const kindNames = staleKinds.map(({ kind }) => kind).join(", ");
-    const stale = `stale: no response from the datastore for ${Math.round(ageMs / 1000)} s (kinds: ${kindNames})`;
+    const hung = pipeline.staleKinds();
+    if (!readiness.ready || staleAfterMs <= 0 || (ageMs <= staleAfterMs && hung.length === 0)) return readiness;
+    const silent = pipeline
+      .kinds()
+      .flatMap(({ kind, upstreamAgeMs = ageMs }) => (upstreamAgeMs > staleAfterMs ? kind : []));
+    const stale =
+      silent.length > 0
+        ? `stale: no response from the datastore for ${Math.round(ageMs / 1000)} s (kinds: ${silent.join(", ")})`
+        : `stale: a watch has stopped delivering changes (kinds: ${hung.join(", ")})`;
     return { ready: false, detail: [stale, ...pipeline.kindProblems()].join("; ") };
   }
 }

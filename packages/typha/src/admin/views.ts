@@ -51,7 +51,7 @@ export function adminViews(components: Components): AdminViews {
       const pipeline = findPipeline(syncer);
       if (pipeline === undefined) return undefined;
       const { epoch, head } = pipeline.cache;
-      return { epoch, sequence: head.sequence, status: head.status, kvs: head.snapshot.kvs() };
+      return { epoch, sequence: head.sequence, status: pipeline.status, kvs: head.snapshot.kvs() };
     },
   };
 }
@@ -154,7 +154,7 @@ function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView 
     syncer: cache.syncer,
     epoch: cache.epoch,
     sequence: head.sequence,
-    status: head.status,
+    status: pipeline.status,
     keys: cache.head.snapshot.size,
     changedAt: new Date(head.timestampMs).toISOString(),
     upstreamAgeMs: Math.round(pipeline.upstreamAgeMs()),

@@ -1,6 +1,10 @@
 import type { Problem } from "@bulrush/convert";
+import type { SyncedKind, Syncer } from "@bulrush/datastore";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import { ServiceAddresses } from "./service-addresses.ts";
+
+/** The kinds of the `felix` syncer whose objects reach the stream. */
+const FELIX_KINDS: ReadonlySet<string> = new Set(["Node", "KubernetesService", "KubernetesEndpointSlice"]);
 
 /**
  * Completes the `bgp` stream with the results of the `felix` syncer. The ownership of node addresses depends on
@@ -22,7 +26,8 @@ export class BgpFeed implements SyncerCallbacks {
   #status: SyncStatus = "wait-for-ready";
   #sentStatus: SyncStatus = "wait-for-ready";
   #wasFelixInSync = false;
-  #isDelivering = false;
+  /** Set while calls to the pipeline are in progress, and resolved when they end. */
+  #idle: PromiseWithResolvers<void> | undefined;
 
   constructor(next: SyncerCallbacks) {
     this.#next = next;
@@ -62,11 +67,18 @@ export class BgpFeed implements SyncerCallbacks {
     return this.#services.problems();
   }
 
+  /** Returns the kinds that the stream derives from, and a function that waits until the pipeline has their updates. */
+  upstream(bgp: Syncer, felix: Syncer): { kinds: SyncedKind[]; delivered: () => Promise<void> } {
+    const kinds = [...bgp.kinds, ...felix.kinds.filter(({ kind }) => FELIX_KINDS.has(kind))];
+    return { kinds, delivered: async () => this.#idle?.promise };
+  }
+
   async #deliver(): Promise<void> {
-    if (this.#isDelivering) return;
-    this.#isDelivering = true;
+    if (this.#idle !== undefined) return;
+    const { resolve } = (this.#idle = Promise.withResolvers());
     for (let call = this.#nextCall(); call !== undefined; call = this.#nextCall()) await call();
-    this.#isDelivering = false;
+    this.#idle = undefined;
+    resolve();
   }
 
   #nextCall(): (() => void | Promise<void>) | undefined {

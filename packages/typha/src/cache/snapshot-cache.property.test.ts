@@ -30,7 +30,6 @@ const publishInput = fc.record({
 });
 const settings = fc.record({
   maxBatch: fc.constantFrom(1, 2, 100),
-  reuseBytes: fc.constantFrom(0, 5000, 1e9),
   chunkBytes: fc.constantFrom(1, 300, 1e9),
 });
 
@@ -95,10 +94,10 @@ test("the snapshot of every breadcrumb equals a replay of the updates up to it",
   );
 });
 
-async function checkClient(cache: SnapshotCache, allowStale: boolean) {
+async function checkClient(cache: SnapshotCache) {
   const { sequence } = cache.head;
-  const { crumb, frames } = await cache.encodeSnapshot({ allowStale });
-  assert.ok(allowStale || crumb.sequence >= sequence, "A client with state is never rolled back");
+  const { crumb, frames } = await cache.encodeSnapshot();
+  assert.ok(crumb.sequence >= sequence, "A client is never rolled back");
 
   const expected = replay(crumb.snapshot.kvs());
   const received = decodeKVs(frames);
@@ -109,7 +108,7 @@ async function checkClient(cache: SnapshotCache, allowStale: boolean) {
 }
 
 test("snapshots match their breadcrumb despite concurrent publishes and requests", async () => {
-  const client = fc.record({ allowStale: fc.boolean() });
+  const client = fc.constant("client" as const);
   const steps = fc.array(fc.oneof(publishInput, client, fc.constant("turn" as const)), { maxLength: 30, size: "max" });
   await fc.assert(
     fc.asyncProperty(settings, steps, async (options, sequence) => {
@@ -118,8 +117,8 @@ test("snapshots match their breadcrumb despite concurrent publishes and requests
       const clients: Promise<unknown>[] = [];
       for (const step of sequence) {
         if (step === "turn") await turn();
-        else if ("updates" in step) cache.publish(step);
-        else clients.push(checkClient(cache, step.allowStale).catch((error) => errors.push(error)));
+        else if (step !== "client") cache.publish(step);
+        else clients.push(checkClient(cache).catch((error) => errors.push(error)));
       }
       await Promise.all(clients);
       assert.ifError(errors[0]);

@@ -109,7 +109,6 @@ test("snapshots of different sequences share the frames of unchanged chunks", as
   publish(cache, manyKeys(2000, "1"));
   const before = await cache.encodeSnapshot();
   publish(cache, { k7: "2" });
-  assert.equal((await cache.encodeSnapshot({ allowStale: true })).frames, before.frames);
   const after = await cache.encodeSnapshot();
   assert.ok(after.frames.length > 20);
   const encodedAgain = after.frames.filter((frame) => !before.frames.includes(frame));
@@ -122,7 +121,7 @@ test("snapshots of different sequences share the frames of unchanged chunks", as
 test("requests that wait together share one encoding while the head moves", async () => {
   let revision = 0;
   const yieldToEventLoop = async (): Promise<void> => void publish(cache, { k0: ++revision });
-  const cache = createCache({ chunkBytes: 1000, reuseBytes: 0, yieldToEventLoop });
+  const cache = createCache({ chunkBytes: 1000, yieldToEventLoop });
   publish(cache, manyKeys(200, "1"));
   await Promise.all(Array.from({ length: 50 }, () => cache.encodeSnapshot()));
   assert.ok(revision > 20, "Encoding yields between chunks");

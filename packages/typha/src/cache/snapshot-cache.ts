@@ -9,7 +9,6 @@ import {
   type SnapshotCounters,
   SnapshotEncoder,
   type SnapshotEncoderOptions,
-  type SnapshotRequest,
 } from "./snapshot-encoder.ts";
 
 export interface SnapshotCacheOptions extends SnapshotEncoderOptions {
@@ -63,8 +62,7 @@ const MAX_BATCH_BYTES = 4 * 1024 * 1024;
  *          +-----+-----+        +-----+-----+        +-----+-----+
  *                +------------ shared trie nodes ----------+
  * ```
- * The cache does not track clients. A breadcrumb is garbage collected once all clients have passed it, unless it
- * follows the snapshot that is reused for new clients.
+ * The cache does not track clients. A breadcrumb is garbage collected once all clients have passed it.
  */
 export class SnapshotCache {
   readonly syncer: SyncerType;
@@ -129,9 +127,9 @@ export class SnapshotCache {
     return { crumbs, skipped };
   }
 
-  /** Encodes a snapshot that includes all updates published so far, unless the request allows a stale snapshot. */
-  encodeSnapshot(request: SnapshotRequest = {}): Promise<EncodedSnapshot> {
-    return this.#encoder.encode(request);
+  /** Encodes a snapshot that includes all updates published so far. */
+  encodeSnapshot(): Promise<EncodedSnapshot> {
+    return this.#encoder.encode();
   }
 
   /** Calls `listener` after each publish that created breadcrumbs. Returns a function that unsubscribes. */

@@ -4,8 +4,6 @@ import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
 import { entriesOf, split, type TrieNode } from "./trie.ts";
 
-const DEFAULT_REUSE_BYTES = 2 * 1024 * 1024;
-
 export interface SnapshotEncoderOptions {
   readonly encodeFrame: FrameEncoder;
   /** Resolves on a later turn of the event loop. */
@@ -15,19 +13,6 @@ export interface SnapshotEncoderOptions {
    * yields to the event loop between chunks. Default 1.5 MiB.
    */
   readonly chunkBytes?: number;
-  /**
-   * A previously encoded snapshot is reused for `allowStale` requests until the updates published since then exceed
-   * this estimated size. Default 2 MiB.
-   */
-  readonly reuseBytes?: number;
-}
-
-export interface SnapshotRequest {
-  /**
-   * Allows a cached snapshot from shortly before the request. Set it only for clients without state, because an older
-   * snapshot could roll a client's state back.
-   */
-  readonly allowStale?: boolean;
 }
 
 export interface EncodedSnapshot {
@@ -53,8 +38,7 @@ export interface SnapshotCounters {
  * different sequence numbers.
  *
  * Requests run one at a time. A request reuses the previous request's cache version if that version has every update
- * published before the request arrived, or, with `allowStale`, lacks at most `reuseBytes` of them. A burst of
- * connections therefore needs few encodings, even if the cache keeps changing.
+ * published before the request arrived. A burst of connections therefore needs few encodings, even if the cache keeps changing.
  */
 export class SnapshotEncoder {
   readonly counters: SnapshotCounters = { generated: 0, reused: 0, bytes: 0 };
@@ -72,12 +56,12 @@ export class SnapshotEncoder {
   #bytesSinceYield = 0;
 
   constructor(options: SnapshotEncoderOptions, head: () => Breadcrumb) {
-    this.#options = { chunkBytes: 1.5 * 1024 * 1024, reuseBytes: DEFAULT_REUSE_BYTES, ...options };
+    this.#options = { chunkBytes: 1.5 * 1024 * 1024, ...options };
     this.#head = head;
   }
 
-  async encode({ allowStale = false }: SnapshotRequest): Promise<EncodedSnapshot> {
-    const minOffset = this.#head().offsetBytes - (allowStale ? this.#options.reuseBytes : 0);
+  async encode(): Promise<EncodedSnapshot> {
+    const minOffset = this.#head().offsetBytes;
     const previous = this.#queue;
     const finished = Promise.withResolvers<void>();
     this.#queue = finished.promise;
@@ -91,14 +75,9 @@ export class SnapshotEncoder {
     }
   }
 
-  /**
-   * Drops the cached snapshot once it is too old to reuse for new clients. Keeping it would also keep every later batch
-   * of updates in memory.
-   */
+  /** Drops the cached snapshot once it is outdated. Keeping it would also keep every later batch of updates in memory. */
   expire(): void {
-    if (this.#queue !== undefined || this.#current === undefined) return;
-    const ageBytes = this.#head().offsetBytes - this.#current.crumb.offsetBytes;
-    if (ageBytes > this.#options.reuseBytes) this.#current = undefined;
+    if (this.#queue === undefined && this.#current?.crumb !== this.#head()) this.#current = undefined;
   }
 
   async #serve(minOffset: number): Promise<EncodedSnapshot> {

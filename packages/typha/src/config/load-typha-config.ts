@@ -79,3 +79,10 @@ export function syncPort(config: TyphaConfig): number {
   if (config.ServerPort === RANDOM_PORT) return 0;
   return config.ServerPort === 0 ? SYNC_PORT : config.ServerPort;
 }
+
+/** Returns the drivers' idle timeouts, with which a hung watch is noticed within half of StaleAfterSecs. */
+export function watchTimeouts({ StaleAfterSecs }: TyphaConfig): { watchIdleTimeoutMs: number; watchIdleMs: number } {
+  const timeoutMs = Math.min(90_000, Math.max(10_000, StaleAfterSecs > 0 ? StaleAfterSecs * 500 : Infinity));
+  // An etcd watch spends the other half waiting for the response to its progress request.
+  return { watchIdleTimeoutMs: timeoutMs, watchIdleMs: timeoutMs / 2 };
+}

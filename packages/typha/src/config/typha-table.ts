@@ -153,7 +153,7 @@ export const TYPHA_TABLE = {
   StaleAfterSecs: {
     type: seconds(),
     default: 120,
-    doc: "Typha becomes not ready after this long without a datastore response; 0 disables the check.",
+    doc: "Typha becomes not ready after this long without a datastore response, or after half of it (10 to 90 s) on a hung watch. 0 disables the check.",
   },
 
   MaxConnectionsUpperLimit: {

@@ -24,7 +24,7 @@ import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
 import { fastifyRouter } from "../server/http-app.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
-import { DEFAULT_CONFIG_FILE } from "../config/load-typha-config.ts";
+import { DEFAULT_CONFIG_FILE, watchTimeouts } from "../config/load-typha-config.ts";
 import { datastoreConfig, readSettings, servicesConfig } from "./read-settings.ts";
 
 export interface DaemonOptions {
@@ -123,7 +123,8 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     logger,
     metrics,
     health,
-    openDatastore: (onProblems) => openDatastore(datastore, { clock, logger, onProblems }),
+    openDatastore: (onProblems) =>
+      openDatastore({ ...datastore, ...watchTimeouts(config) }, { clock, logger, onProblems }),
     budget: datastore.budget,
     openWriter: () => openDatastoreWriter(datastore, { clock, logger }),
     openServices: async () => openDatastoreWriter(servicesConfig(options.env, datastore), { clock, logger }),

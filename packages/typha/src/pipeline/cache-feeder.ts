@@ -30,10 +30,15 @@ const CHURN_BURST = 10;
  * never overtakes an update. Sustained pod churn waits up to `churnIntervalMs` longer; any other change ends
  * that wait.
  *
+ * Once in sync, the cache stays in sync. It then has a complete state of every kind, which a client can enforce even if
+ * the syncer can no longer read one of them.
+ *
  * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while an update or status
  * is pending.
  */
 export class CacheFeeder implements SyncerCallbacks {
+  /** The syncer's status as of the last publish. */
+  status: SyncStatus = "wait-for-ready";
   readonly #options: CacheFeederOptions;
   readonly #window = new FlushWindow();
   readonly #churn: Throttle;
@@ -44,6 +49,7 @@ export class CacheFeeder implements SyncerCallbacks {
   #isThrottled = false;
   #status: SyncStatus | undefined = undefined;
   #seenAtMs = 0;
+  #afterPublish: (() => void) | undefined = undefined;
   #cancelTimer: CancelTimer | undefined = undefined;
   #closed = false;
 
@@ -78,6 +84,12 @@ export class CacheFeeder implements SyncerCallbacks {
     return updates.length >= maxBatch ? this.#options.yieldToEventLoop() : undefined;
   }
 
+  /** Calls `callback` once the pending updates are published, unless a later call replaces it. */
+  afterPublish(callback: () => void): void {
+    if (this.#cancelTimer === undefined) callback();
+    else this.#afterPublish = callback;
+  }
+
   /** Publishes the pending updates and status immediately. */
   flush(): void {
     this.#cancelTimer?.();
@@ -86,13 +98,16 @@ export class CacheFeeder implements SyncerCallbacks {
     this.#isThrottled = false;
     if (this.#pending.length === 0 && this.#status === undefined) return;
     const updates = this.#pending;
-    const status = this.#status;
+    const status = this.#options.cache.wasInSync ? undefined : this.#status;
+    this.status = this.#status ?? this.status;
     this.#pending = [];
     this.#status = undefined;
     const { cache, clock, onPublished } = this.#options;
     this.#window.onPublish(clock.monotonicMs());
     const result = cache.publish({ updates, status, nowMs: clock.nowMs(), seenAtMs: this.#seenAtMs });
     onPublished?.(result, updates);
+    this.#afterPublish?.();
+    this.#afterPublish = undefined;
   }
 
   /** Publishes the pending updates and ignores later calls from the syncer. */

@@ -23,6 +23,14 @@ export function registerKindMetrics(metrics: Metrics, sources: readonly KindSour
     () => collect(({ kind, status }, syncer) => [[{ syncer, kind }, status === "in-sync" ? 1 : 0] as const]),
   );
   metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_typha_kind_stale",
+      help: "1 if the resource kind's watch has stopped delivering changes and has not been replaced yet, otherwise 0",
+      labels,
+    },
+    () => collect(({ kind, isStale }, syncer) => [[{ syncer, kind }, isStale ? 1 : 0] as const]),
+  );
+  metrics.gaugeFamilyFrom(
     { name: "bulrush_typha_kind_keys", help: "Keys in the cache, by resource kind", labels },
     () => collect(({ kind, keys }, syncer) => [[{ syncer, kind }, keys] as const]),
   );

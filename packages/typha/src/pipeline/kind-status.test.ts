@@ -74,7 +74,7 @@ test("formatKindProblems() truncates a long reason", () => {
 
 test("registerKindMetrics() exports timestamps only for degraded kinds and invalid objects", async () => {
   const metrics = createMetrics();
-  const kinds = [HEALTHY, FORBIDDEN, INVALID];
+  const kinds = [HEALTHY, FORBIDDEN, { ...INVALID, isStale: true as const }];
   const problem = { severity: "error", message: "m", kind: "Tier", name: "ops" } as const;
   const backlog = { kind: "NetworkSet", namespace: "guest", events: 7, revision: "5", ageMs: 0 } as const;
   registerKindMetrics(metrics, [
@@ -85,6 +85,8 @@ test("registerKindMetrics() exports timestamps only for degraded kinds and inval
   const scrape = await lines();
   for (const line of [
     'bulrush_typha_kind_in_sync{syncer="felix",kind="Node"} 1',
+    'bulrush_typha_kind_stale{syncer="felix",kind="Node"} 0',
+    'bulrush_typha_kind_stale{syncer="felix",kind="Tier"} 1',
     'bulrush_typha_held_updates{kind="NetworkSet",namespace="guest"} 7',
     'bulrush_typha_kind_keys{syncer="felix",kind="Node"} 3',
     'bulrush_typha_kind_in_sync{syncer="felix",kind="NetworkPolicy"} 0',

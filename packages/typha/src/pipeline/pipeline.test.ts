@@ -5,7 +5,7 @@ import { ManualClock } from "@bulrush/testkit";
 import { testPipeline } from "../testing/pipeline.ts";
 import { settingUpdate } from "../testing/updates.ts";
 
-test("Pipeline flushes pending updates before it reports its datastore revision", async () => {
+test("Pipeline flushes pending updates before it serves a client that has a position", async () => {
   const clock = new ManualClock(1_000_000);
   const pipeline = testPipeline({ clock });
   const source = pipeline.consumer.callbacks;
@@ -21,7 +21,7 @@ test("Pipeline flushes pending updates before it reports its datastore revision"
   await source.onUpdates([settingUpdate("/calico/v1/config/a=99@49")]);
   await source.onUpdates([settingUpdate("/calico/v1/config/b=1@50")]);
   assert.equal(pipeline.cache.head.snapshot.size, 1, "the second update waits for the end of the flush window");
-  pipeline.stream.revisionState?.();
+  await pipeline.stream.source?.flush();
   assert.equal(pipeline.cache.head.snapshot.size, 2);
   await pipeline.stop();
 });

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { Backlog, KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
+import type { Backlog, KindReport, SyncedKind, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
 import { formatKey, rollbackOf, type SyncStatus, type Update } from "@bulrush/model";
 import { frameMessage, type SyncerType } from "@bulrush/proto";
@@ -14,7 +14,6 @@ import { CacheFeeder } from "./cache-feeder.ts";
 import { formatKindProblems } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
 import { PolicyVersions } from "./policy-versions.ts";
-import { RevisionTracker } from "./revision-tracker.ts";
 
 export interface PipelineOptions {
   readonly type: SyncerType;
@@ -32,6 +31,14 @@ export interface PipelineOptions {
   readonly churnIntervalMs: number;
 }
 
+/** What a stream derives from. */
+interface Upstream {
+  readonly kinds: readonly SyncedKind[];
+  readonly hasSharedRevisions: boolean;
+  /** Resolves when a stage between the syncers and the pipeline has passed on what it has received. */
+  readonly delivered?: () => Promise<void>;
+}
+
 /**
  * Feeds the updates of one syncer type into its snapshot cache.
  *
@@ -40,8 +47,8 @@ export interface PipelineOptions {
  *                ^                                       +-----------------------------+        |
  *                +------------------------------ fan-out duration ------------------------------+
  * ```
- * Every stage preserves order, and the feeder applies backpressure to the syncer through promises. The cache is served
- * before the syncer starts; early clients wait for the in-sync status.
+ * Every stage preserves order, and the feeder applies backpressure to the syncer through promises. Clients can connect
+ * before the syncer starts, and wait until it is in sync.
  */
 export class Pipeline {
   readonly type: SyncerType;
@@ -59,15 +66,15 @@ export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #startedAtMs: number;
-  readonly #revisions: RevisionTracker;
   #syncer: Syncer | undefined = undefined;
+  #upstream: Upstream = { kinds: [], hasSharedRevisions: true };
+  #pods: SyncedKind | undefined = undefined;
 
   constructor(options: PipelineOptions) {
     const { type, clock, yieldToEventLoop, logger, metrics } = options;
     this.#options = options;
     this.type = type;
     this.#startedAtMs = clock.monotonicMs();
-    this.#revisions = new RevisionTracker(clock);
     // On a full stream, each breadcrumb is one message.
     const maxBatch = Math.min(options.maxBatch, options.maxMessageKVs);
     this.cache = new SnapshotCache({
@@ -113,33 +120,47 @@ export class Pipeline {
             if (rollbackOf(update)) this.unconfirmed.set(update.path, update);
             else if (update.key.type === "Policy") this.unconfirmed.delete(update.path);
           }
-          scopes?.onUpdates(updates);
+          if (updates.some(({ key }) => key.type === "WorkloadEndpoint")) void this.#notePodRevision();
           return this.#feeder.onUpdates(updates);
         },
-        onStatusUpdated: (status) => this.#feeder.onStatusUpdated(status),
+        onStatusUpdated: (status) => {
+          this.#feeder.onStatusUpdated(status);
+          void this.#notePodRevision();
+        },
       },
-      observe: (driver) => this.#revisions.observe(driver),
     };
     this.stream = {
       cache: this.cache,
       scopes,
       upstreamAgeMs: () => this.upstreamAgeMs(),
-      probe: () => this.#syncer?.probe(),
-      hurry: () => this.#syncer?.hurry(),
-      revisionState: () => {
-        // Publish pending updates first, so that the cache contains the revision that is reported. A burst of
-        // connections can delay the timer that normally publishes them.
-        this.#feeder.flush();
-        return this.#revisions.state(this.backlogs());
+      isDegraded: () => this.cache.wasInSync && (this.status !== "in-sync" || this.staleKinds().length > 0),
+      source: {
+        kinds: () => this.#upstream.kinds,
+        hasSharedRevisions: () => this.#upstream.hasSharedRevisions,
+        hurry: () => this.#syncer?.hurry(),
+        flush: async () => {
+          await Promise.all(this.#upstream.kinds.map((kind) => kind.delivered()));
+          await this.#upstream.delivered?.();
+          this.#feeder.flush();
+        },
       },
       onFanOut: (durationMs) => this.#feeder.onFanOut(durationMs),
     };
   }
 
   /** Starts the syncer, which must have been created for `consumer`. Call once. */
-  start(syncer: Syncer): void {
+  start(syncer: Syncer, upstream: Upstream): void {
     this.#syncer = syncer;
+    this.#upstream = upstream;
+    this.#pods = syncer.kinds.find(({ kind }) => kind === "WorkloadEndpoint");
     syncer.start();
+  }
+
+  /** Passes the revision of the pods that have been read to the scopes, once those pods are in the cache. */
+  async #notePodRevision(): Promise<void> {
+    const [revision = 0] = this.#pods?.progress.read ?? [];
+    await this.#pods?.delivered();
+    this.#feeder.afterPublish(() => this.stream.scopes?.onPodRevision(revision));
   }
 
   /** Stops the syncer. Updates that it emits while stopping are discarded, so clients keep their state. */
@@ -154,13 +175,19 @@ export class Pipeline {
     return this.cache.wasInSync ? this.#syncer?.ledger : undefined;
   }
 
-  /** Whether pods may have changed unnoticed, because their watch is interrupted or catching up. */
+  /** Whether pods may have changed unnoticed, because their watch is interrupted. */
   get mayMissPods(): boolean {
-    return this.#revisions.isBehind("WorkloadEndpoint");
+    return this.#pods?.isWatching() === false;
   }
 
+  /** The syncer's status. That of the cache stays in-sync. */
   get status(): SyncStatus {
-    return this.cache.head.status;
+    return this.#feeder.status;
+  }
+
+  /** Returns the kinds whose watch has stopped delivering changes. */
+  staleKinds(): string[] {
+    return this.kinds().flatMap(({ kind, isStale }) => (isStale ? kind : []));
   }
 
   /**
@@ -193,8 +220,8 @@ export class Pipeline {
 
   /** True if this is the Felix stream, it is in sync, and the datastore has no ready flag. */
   get lacksReadyFlag(): boolean {
-    const { status, snapshot } = this.cache.head;
-    return this.type === "felix" && status === "in-sync" && !snapshot.get(formatKey({ type: "ReadyFlag" }));
+    const { snapshot } = this.cache.head;
+    return this.type === "felix" && this.status === "in-sync" && !snapshot.get(formatKey({ type: "ReadyFlag" }));
   }
 
   get flushWindowMs(): number {

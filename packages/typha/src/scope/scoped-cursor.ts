@@ -1,5 +1,5 @@
 import { pushAll } from "@bulrush/base";
-import { frameMessage, type ScopeRequest } from "@bulrush/proto";
+import type { KindPosition, ScopeRequest } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { type Cursor, MAX_WRITE_BYTES } from "../server/stream-cursor.ts";
 
@@ -32,22 +32,26 @@ export class ScopedCursor implements Cursor {
   /** The node's last ack, if that has `isClean` and is past the snapshot, whose replay may release addresses. Else -1. */
   cleanSequence = -1;
   readonly setScope: (request: ScopeRequest) => void;
+  readonly addressPosition: () => KindPosition | undefined;
   readonly close: () => void;
   readonly #cache: SnapshotCache;
   readonly #snapshotSequence: number;
   #opening: Buffer[] = [];
   readonly #queue: { readonly frame: Buffer | LazyFrames; readonly span: Span }[] = [];
   readonly #unacked: Span[] = [];
-  /** The sequence number of the last queued frame. */
-  #queuedSequence = 0;
 
-  constructor(cache: SnapshotCache, nowMs: number, setScope: (request: ScopeRequest) => void, close: () => void) {
+  constructor(
+    cache: SnapshotCache,
+    nowMs: number,
+    hooks: Pick<ScopedCursor, "setScope" | "addressPosition" | "close">,
+  ) {
     this.#cache = cache;
     this.#snapshotSequence = cache.head.sequence;
     // The snapshot is the first change that the node must acknowledge.
     this.push([], { fromSequence: 0, sequence: cache.head.sequence, atMs: nowMs });
-    this.setScope = setScope;
-    this.close = close;
+    this.setScope = hooks.setScope;
+    this.addressPosition = hooks.addressPosition;
+    this.close = hooks.close;
   }
 
   get sequence(): number {
@@ -75,16 +79,8 @@ export class ScopedCursor implements Cursor {
       this.#queue.push({ frame, span });
       this.backlogBytes += frame.length + QUEUE_ENTRY_BYTES;
     }
-    this.#queuedSequence = span.sequence;
     const last = this.#unacked.length < TRACKED_CHANGES ? undefined : this.#unacked.pop();
     this.#unacked.push(last === undefined ? span : { ...last, sequence: span.sequence });
-  }
-
-  catchUp(atMs: number): void {
-    const { sequence, seenAtMs } = this.#cache.head;
-    if (sequence === this.#queuedSequence) return;
-    const span = { fromSequence: sequence, sequence };
-    this.push([frameMessage({ type: "delta", ...span, kvs: [], seenAtMs })], { ...span, atMs });
   }
 
   read(): Buffer[] {

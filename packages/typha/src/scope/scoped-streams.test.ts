@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { seededRandom } from "@bulrush/base";
-import { AddressLog } from "@bulrush/calc";
 import { type KV, labelMap, networkSet, policy, update, workload } from "@bulrush/calc/testing";
 import { formatKey, NAMESPACE_LABEL, parseKey, type PeerGroup, type Update } from "@bulrush/model";
-import type { Hello } from "@bulrush/proto";
+import { ADDRESS_CHANGES, type Hello } from "@bulrush/proto";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { Choices, ManualClock } from "@bulrush/testkit";
 import { createServerMetrics } from "../server/server-metrics.ts";
@@ -87,9 +86,12 @@ function start(
     logger: silentLogger,
     metrics: createServerMetrics(createMetrics()),
   });
-  const publish = (...updates: Update[]): Promise<void> => {
-    stream.scopes?.onUpdates(updates);
+  // Each update has the next datastore revision.
+  let revision = 0;
+  const publish = (...changes: Update[]): Promise<void> => {
+    const updates = changes.map((change) => ({ ...change, revision: String(++revision) }));
     cache.publish({ updates, status: "in-sync", nowMs: clock.nowMs() });
+    if (updates.some(({ key }) => key.type === "WorkloadEndpoint")) stream.scopes?.onPodRevision(revision);
     return settle();
   };
   const connect = async (name: string, hello: Partial<Hello> = { scope: SCOPE }): Promise<NodeTransport> => {
@@ -138,11 +140,14 @@ test("sends no peers for a named port of an ingress rule", async () => {
   assert.deepEqual([c.held("Policy").size, c.peers], [2, []]);
 });
 
-test("sends the scope before the in-sync status to a node that connected during the initial sync", async () => {
+test("sends nothing to a node during the initial sync, and then its scope before the in-sync status", async () => {
   const typha = start(undefined);
   const a = await typha.connect("a");
+  assert.equal(a.messages.length, 0);
   await typha.publish(...CLUSTER.map(set));
-  assert.deepEqual([a.peers, a.messages.at(-1)], [["10.0.3.1/32"], { type: "status", sequence: 1, status: "in-sync" }]);
+  await typha.advance(100);
+  const last = a.messages.findLast(({ type }) => type !== "position");
+  assert.deepEqual([a.peers, last], [["10.0.3.1/32"], { type: "status", sequence: 1, status: "in-sync" }]);
 });
 
 test("gives nodes with equal updates the same buffer, and counts the others as current", async () => {
@@ -163,14 +168,13 @@ test("gives nodes with equal updates the same buffer, and counts the others as c
   assert.deepEqual([nodes[0].peers, applied()], [["10.0.3.2/32"], [1, 1, 2]]);
   nodes[0].send({ type: "ack", sequence: 2 });
   assert.deepEqual(applied(), [2, 1, 2]);
-  nodes[2].takeReceived();
-  await typha.advance(11_000);
-  assert.match(nodes[2].takeReceived().join(), /^delta to 2: ,ping at 2/);
 });
 
 test("reports released addresses outside the scope once a second under churn, and a handover at once", async () => {
   const typha = start(CLUSTER.map(set));
   const a = await typha.connect("a");
+  // The first cluster counts took part of the burst, which the jobs then use up.
+  await typha.advance(1000);
   for (let i = 0; i < 10; i++) await typha.publish(set(pod(`job-${i}`, "c", "job", `10.0.4.${i}`)));
   a.messages.length = 0;
   await typha.publish(drop(pod("job-0", "c", "", "")));
@@ -220,16 +224,21 @@ test("releases no address when a pod changes its labels, or returns before the b
 });
 
 test("repeats the releases that a node missed, including those that it infers for the time before its start", async () => {
-  const typha = start([...CLUSTER.map(set), { ...set(pod("new", "c", "job", "10.0.3.9")), createdAtMs: 1e9 - 10_000 }]);
+  // The new pod has revision 7, and the deletions have 8 and 9.
+  const typha = start([...CLUSTER, pod("new", "c", "job", "10.0.3.9")].map(set));
   await typha.publish(drop(WEB));
-  await typha.advance(5000);
   await typha.publish(drop(BATCH));
-  const missed = async (addressesSinceMs: number) =>
-    (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
+  await typha.advance(1000);
+  const missed = async (revision: number) => {
+    const a = await typha.connect("a", { scope: SCOPE, position: [{ kind: ADDRESS_CHANGES, revision: [revision] }] });
+    assert.partialDeepStrictEqual(a.messages.at(-1), { position: { kind: ADDRESS_CHANGES, revision: [9] } });
+    return a.addresses;
+  };
   const [web, batch] = ["10.0.3.1", "10.0.3.2"].map((address) => ({ address, isOwned: false, releasedBy: "c" }));
-  assert.deepEqual(await missed(1e9 + 4000), [batch]);
-  assert.deepEqual(await missed(1e9 - 5000), [{ address: "10.0.3.9", isOwned: true }, web, batch]);
-  assert.deepEqual(await missed(1e9 - 20_000), [{ address: "10.0.3.9", isOwned: true, releasedBy: "" }, web, batch]);
+  assert.deepEqual(await missed(9), []);
+  assert.deepEqual(await missed(8), [batch]);
+  assert.deepEqual(await missed(7), [web, batch]);
+  assert.deepEqual(await missed(6), [{ address: "10.0.3.9", isOwned: true, releasedBy: "" }, web, batch]);
   assert.deepEqual((await typha.connect("b")).addresses, []);
 });
 
@@ -335,20 +344,6 @@ test("stops matching a namespace's selectors that scan all peers, but not those 
   assert.equal(await peersWith((i) => `app == 'app-${i}'`), 101);
   await typha.publish(drop(policy("many", {}, "NetworkPolicy", "shop")));
   assert.equal(await peersWith((i) => `app contains 'z${i}' || !has(app)`), 4104);
-});
-
-test("reports no missed address to a node that was away for long, if no pod was created meanwhile", async () => {
-  const typha = start(CLUSTER.map(set));
-  const missed = async (addressesSinceMs: number) =>
-    (await typha.connect("a", { scope: SCOPE, addressesSinceMs })).addresses;
-  assert.deepEqual(await missed(1e9 - 7_200_000), []);
-});
-
-test("reports an incomplete address history only to a node that left before a pod that is too old to be logged", () => {
-  const [log, hourMs, nowMs] = [new AddressLog(), 3_600_000, 1e9];
-  for (const each of distinctPods(1)) log.assumeHandover(set(each), nowMs - 3 * hourMs, nowMs);
-  assert.deepEqual(log.since(nowMs - 4 * hourMs), [{ address: "*", isOwned: true }]);
-  assert.deepEqual(log.since(nowMs - 2 * hourMs), []);
 });
 
 test("slow, stalled and reconnecting nodes get deltas in order, and reach the current state", async () => {

@@ -1,6 +1,6 @@
 import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
-import { formatKey, sameValue, type Update } from "@bulrush/model";
+import { formatKey, sameValue } from "@bulrush/model";
 import { type AddressChange, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
@@ -18,8 +18,6 @@ const PRUNED_KEYS_PER_TICK = 2000;
 /** A node's changes to its request are costly, so after a burst one is applied per interval. */
 const REQUEST_BURST = 5;
 const REQUEST_INTERVAL_MS = 2000;
-/** Covers the delay of a broadcast, and the clock difference between replicas. */
-const REPLAY_MARGIN_MS = 2000;
 /** A change with more KVs for a node is encoded as the node reads it, so that it does not delay the other nodes. */
 const MAX_EAGER_KVS = 256;
 const COUNTS_PATH = formatKey({ type: "ClusterCounts" });
@@ -37,8 +35,7 @@ interface Client {
  *  breadcrumbs --> ScopeIndex --KVs per node--> one frame per distinct batch --+--> ScopedCursor, per connection
  *                      +--> AddressLog, counts --> one frame for all nodes ----+
  * ```
- * Invariant: between calls, `#crumb` is the cache's head and `#parts` is empty. Until the cache has been in sync, every
- * scope is empty, so that the initial sync does not send each peer group once per pod.
+ * Invariant: between calls, `#crumb` is the cache's head and `#parts` is empty.
  */
 export class ScopedStreams {
   /** Called when frames were queued without a new breadcrumb. */
@@ -79,32 +76,26 @@ export class ScopedStreams {
     cache.onPublish(() => this.#flush());
   }
 
-  /** Receives the syncer's updates, which unlike the cache's KVs have creation times. */
-  onUpdates(updates: readonly Update[]): void {
-    if (this.#wasInSync) return;
-    for (const update of updates) {
-      const { key, createdAtMs } = update;
-      if (key.type === "WorkloadEndpoint" && createdAtMs !== undefined)
-        this.#addresses.assumeHandover(update, createdAtMs, this.#clock.nowMs());
-    }
+  /** Records that the cache has every change of a pod up to a datastore revision. */
+  onPodRevision(revision: number): void {
+    if (this.#wasInSync) this.#addresses.advance(revision);
   }
 
   /**
-   * Starts a node's stream with a snapshot of its scope. The caller must close the cursor.
+   * Starts a node's stream with a snapshot of its scope. The cache must have been in sync. The caller must close the
+   * cursor.
    *
    * @param isAbandoned Returns true if the client has left while it waited. The result is then undefined.
-   * @param addressesSinceMs The Unix time from which address changes are repeated.
+   * @param addressesAfter The pod revision after which address changes are repeated.
    */
   open(
     node: string,
     request: ScopeRequest,
     isAbandoned: () => boolean,
-    addressesSinceMs = Infinity,
+    addressesAfter: number | "unknown" = Infinity,
   ): Promise<Opening | undefined> {
     // One at a time, so that a burst of connections does not delay the updates of connected nodes.
-    const opening = this.#encoding.then(() =>
-      isAbandoned() ? undefined : this.#open(node, request, addressesSinceMs),
-    );
+    const opening = this.#encoding.then(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
     this.#encoding = opening.then(
       () => this.#yieldToEventLoop(),
       () => {},
@@ -116,15 +107,14 @@ export class ScopedStreams {
     this.#cancelTick?.();
   }
 
-  async #open(node: string, request: ScopeRequest, addressesSinceMs: number): Promise<Opening> {
+  async #open(node: string, request: ScopeRequest, addressesAfter: number | "unknown"): Promise<Opening> {
     const client = this.#connect(node);
     const { cursor } = client;
     const { sequence, status, seenAtMs } = this.#crumb;
-    if (this.#wasInSync) client.subscription.request(request);
-    else this.#requests.set(client, request);
+    client.subscription.request(request);
     const batches = toBatches([...(this.#parts.get(client) ?? []), ...(this.#counts ? [this.#counts] : [])]);
     this.#parts = new Map();
-    const missed = this.#addresses.since(addressesSinceMs - REPLAY_MARGIN_MS);
+    const missed = this.#addresses.since(addressesAfter);
     const frames: Buffer[] = [];
     try {
       for (const batch of batches) {
@@ -156,7 +146,11 @@ export class ScopedStreams {
       if (this.#clients.delete(client)) client.subscription.close();
     };
     const client: Client = {
-      cursor: new ScopedCursor(this.#cache, this.#clock.nowMs(), setScope, close),
+      cursor: new ScopedCursor(this.#cache, this.#clock.nowMs(), {
+        setScope,
+        addressPosition: () => this.#addresses.position,
+        close,
+      }),
       subscription: this.#index.subscribe(
         node,
         (part) => void (this.#parts.get(client)?.push(part) ?? this.#parts.set(client, [part])),
@@ -171,21 +165,20 @@ export class ScopedStreams {
   #flush(): void {
     const previous = this.#crumb;
     for (let crumb = previous.next; crumb !== undefined; crumb = crumb.next) this.#index.apply(crumb.deltas);
-    const { sequence, status, seenAtMs } = (this.#crumb = this.#cache.head);
+    const { sequence, seenAtMs } = (this.#crumb = this.#cache.head);
+    if (this.#cache.wasInSync && !this.#wasInSync) this.#addresses.finishInitialSync();
     this.#wasInSync = this.#cache.wasInSync;
     const nowMs = this.#clock.monotonicMs();
-    if (this.#wasInSync)
-      for (const [client, request] of this.#requests)
-        if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
+    for (const [client, request] of this.#requests)
+      if (client.requests.take(nowMs) === 0 && this.#requests.delete(client)) client.subscription.request(request);
 
     const header = { fromSequence: previous.sequence, sequence, seenAtMs };
-    const isDue = status !== previous.status || (this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0);
+    const isDue = this.#hasPendingBroadcast && this.#broadcasts.take(nowMs) === 0;
     const isForAll = isDue || this.#addresses.hasHandover;
     const changes = isForAll ? this.#addresses.take(this.#clock.nowMs()) : this.#addresses.takeReused();
     if (changes.some(({ releasedBy }) => releasedBy !== undefined)) this.#releasedAfter = previous.sequence;
     const broadcast =
       isForAll || changes.length > 0 ? broadcastFrames(header, isDue ? this.#takeCounts() : [], changes) : [];
-    if (status !== previous.status) broadcast.push(encodeSharedFrame({ type: "status", sequence, status }));
     const span: Span = { ...header, atMs: this.#clock.nowMs() };
     const framesOf = deltaEncoder(header, this.#maxMessageKVs);
     for (const client of broadcast.length > 0 ? this.#clients : this.#parts.keys()) {
@@ -201,8 +194,7 @@ export class ScopedStreams {
       client.cursor.push([...frames, ...tail], span);
     }
     this.#parts = new Map();
-    if (this.#hasPendingBroadcast || this.#index.topics.canPrune || (this.#wasInSync && this.#requests.size > 0))
-      this.#scheduleTick();
+    if (this.#hasPendingBroadcast || this.#index.topics.canPrune || this.#requests.size > 0) this.#scheduleTick();
   }
 
   get counts(): ScopeIndex["stats"] {
@@ -216,7 +208,7 @@ export class ScopedStreams {
   /** Returns the cluster counts if they have changed. */
   #takeCounts(): KV[] {
     const { stats } = this.#index;
-    if (!this.#wasInSync || sameValue(this.#counts?.value, stats)) return [];
+    if (sameValue(this.#counts?.value, stats)) return [];
     this.#counts = { path: COUNTS_PATH, value: stats, revision: "", updateType: "updated" };
     return [this.#counts];
   }

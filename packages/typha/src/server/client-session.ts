@@ -1,4 +1,4 @@
-import { abortable, hasCode, messageOf, Throttle } from "@bulrush/base";
+import { abortable, formatList, hasCode, messageOf, Throttle } from "@bulrush/base";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -18,15 +18,18 @@ import {
 } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { ClientPosition, type StreamSource } from "./client-position.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
-import { type Opening, shouldWait } from "./opening.ts";
+import type { Opening } from "./opening.ts";
 import type { Violation, Transport } from "./transport.ts";
 
 /** Time allowed for a graceful close before the socket is destroyed. */
 const CLOSE_TIMEOUT_MS = 3000;
 /** How long Typha keeps serving a client after asking it to move to another replica. */
 const HANDOVER_TIMEOUT_MS = 5000;
+/** Interval at which a waiting client is considered again. A kind can advance without a new breadcrumb. */
+const ADMISSION_POLL_MS = 100;
 /** The rate limit of a client's messages and WebSocket pings. A normal client sends a few per second. */
 const INBOUND_BURST = 500;
 const INBOUND_INTERVAL_MS = 10;
@@ -57,10 +60,14 @@ export interface SessionContext extends StreamContext {
    */
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
   /** Prepares the stream that an admitted client has asked for. May give up once `isAbandoned` returns true. */
-  open(hello: Hello, cache: SnapshotCache, isAbandoned: () => boolean): Promise<Opening | undefined>;
+  open(
+    hello: Hello,
+    cache: SnapshotCache,
+    isAbandoned: () => boolean,
+    addressesAfter: ClientPosition["addressesAfter"],
+  ): Promise<Opening | undefined>;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
-  /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
-  isBehind(hello: Hello, revision: number): boolean;
+  sourceOf(type: SyncerType): StreamSource;
   onNameRequest(session: ClientSession, request: NameRequest): void;
   /** Called when the server sheds a healthy client. `cause` is a stable identifier, and `reason` a sentence. */
   onShed(session: ClientSession, cause: string, reason: string): void;
@@ -71,7 +78,7 @@ export interface SessionContext extends StreamContext {
 /** The state of a session. Deadlines are monotonic. */
 type State =
   | { readonly type: "hello"; readonly deadlineMs: number }
-  | { readonly type: "waiting"; readonly deadlineMs: number; readonly hello: Hello; readonly cache: SnapshotCache }
+  | { readonly type: "waiting" }
   | { readonly type: "opening" }
   /**
    * The client is receiving updates. Once it has been asked to move to another server, `leaveByMs` is its deadline to
@@ -106,7 +113,7 @@ const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
  * The state machine of one client connection, from the WebSocket upgrade to the close.
  *
  * ```
- *  hello --admitted--> waiting --cache is current--> opening --welcome--> streaming
+ *  hello --admitted--> waiting --cache is as new---> opening --welcome--> streaming
  *    |                    |                             |                     | goodbye
  *    +--------------------+---------- reject -----------+-----------------> closing --> closed
  * ```
@@ -150,15 +157,9 @@ export class ClientSession {
     return this.#stream;
   }
 
-  /**
-   * Opens the stream if the client was waiting for the cache to catch up, or sends the client any new deltas. Called
-   * after the cache publishes a breadcrumb.
-   */
+  /** Sends the client any new deltas. Called after the cache publishes a breadcrumb. */
   pump(): void {
-    const state = this.#state;
-    if (state.type !== "waiting") this.#stream?.pump();
-    else if (!shouldWait(state.hello, state.cache, (revision) => this.#context.isBehind(state.hello, revision)))
-      void this.#open(state.hello, state.cache);
+    this.#stream?.pump();
   }
 
   /** Starts handling transport events. Call once, and then call `sweep` periodically to enforce timeouts. */
@@ -211,7 +212,8 @@ export class ClientSession {
     this.#context.metrics.goodbye(code);
     const cause = SHED_CAUSES[code];
     if (cause !== undefined && !this.isLeaving) this.#context.onShed(this, cause, reason);
-    this.#end(this.#goodbyeFrame(code, reason, peers), expected ? CLOSE_GOING_AWAY : CLOSE_POLICY);
+    const frames = [...(this.#stream?.addressFrames() ?? []), this.#goodbyeFrame(code, reason, peers)];
+    this.#end(Buffer.concat(frames), expected ? CLOSE_GOING_AWAY : CLOSE_POLICY);
   }
 
   /**
@@ -245,16 +247,6 @@ export class ClientSession {
     switch (state.type) {
       case "hello":
         if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
-        return;
-      case "waiting":
-        // Check again whether the cache has caught up with the client. The cache's datastore revision can advance
-        // without a new breadcrumb.
-        this.pump();
-        if (this.state === "waiting" && nowMs >= state.deadlineMs)
-          this.reject(
-            "not-in-sync",
-            "This server has not caught up with the client's state; retry or use another replica",
-          );
         return;
       case "closing":
         if (nowMs >= state.deadlineMs) this.transport.destroy();
@@ -334,20 +326,39 @@ export class ClientSession {
 
   #admit(hello: Hello, cache: SnapshotCache): void {
     const context = this.#context;
-    const deadlineMs = context.clock.monotonicMs() + context.settings.inSyncWaitMs;
-    this.#state = { type: "waiting", deadlineMs, hello, cache };
-    this.#stream = new ClientStream(context, cache, this.transport, () => {
+    const position = new ClientPosition({
+      source: context.sourceOf(hello.syncer),
+      hello,
+      epoch: cache.epoch,
+      clock: context.clock,
+      onOlder: (kind) => this.goodbye("stale", `This server is behind the client in ${kind}`),
+    });
+    this.#state = { type: "waiting" };
+    this.#stream = new ClientStream(context, cache, position, this.transport, () => {
       if (this.#state.type === "closing") this.#state.finish?.();
     });
     context.onStreaming(this);
     context.logger.info("Client accepted", this.describe());
-    this.pump();
+    const deadlineMs = context.clock.monotonicMs() + context.settings.inSyncWaitMs;
+    const poll = (): void => {
+      if (this.state !== "waiting") return;
+      // A full stream without state can follow the initial sync, because it has nothing to lose by it.
+      const isEarly = !cache.wasInSync && (hello.position ?? hello.scope) !== undefined;
+      const behind = isEarly ? [] : position.admit();
+      if (!isEarly && behind.length === 0) void this.#open(hello, cache, position);
+      else if (context.clock.monotonicMs() < deadlineMs) context.clock.after(ADMISSION_POLL_MS, poll);
+      else {
+        const problem = isEarly ? "has not listed every kind yet" : `is behind the client in ${formatList(behind, 5)}`;
+        this.reject("not-in-sync", `This server ${problem}; retry or use another replica`);
+      }
+    };
+    poll();
   }
 
-  async #open(hello: Hello, cache: SnapshotCache): Promise<void> {
+  async #open(hello: Hello, cache: SnapshotCache, { addressesAfter }: ClientPosition): Promise<void> {
     this.#state = { type: "opening" };
     try {
-      const opening = await this.#context.open(hello, cache, () => this.state !== "opening");
+      const opening = await this.#context.open(hello, cache, () => this.state !== "opening", addressesAfter);
       if (opening === undefined || this.state !== "opening") return opening?.cursor.close?.();
       this.#state = { type: "streaming" };
       this.#stream?.begin(opening, this.id, Math.min(hello.version, PROTOCOL_VERSION));

@@ -1,6 +1,7 @@
 import { type Clock, pushAll } from "@bulrush/base";
 import { type Ack, frameMessage, type GoodbyeCode, type ScopeRequest, type SyncerType } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
+import type { ClientPosition } from "./client-position.ts";
 import { LagMonitor } from "./lag-monitor.ts";
 import type { Opening } from "./opening.ts";
 import type { PropagationWindow } from "./propagation.ts";
@@ -21,8 +22,8 @@ export interface StreamContext {
   /** Returns the current ping frame, which all clients of a syncer type share. */
   pingFrame(type: SyncerType): Buffer;
   /**
-   * Returns the Unix time of the datastore's last response if the datastore has been silent for so long that Typha's
-   * cache counts as stale. Otherwise returns undefined.
+   * Returns the Unix time of the datastore's last response if Typha's cache is stale, because the datastore has been
+   * silent for too long or a kind cannot be followed. Otherwise returns undefined.
    */
   staleSinceMs(type: SyncerType): number | undefined;
   propagation(type: SyncerType): PropagationWindow;
@@ -86,6 +87,7 @@ const SWEEPS_PER_SAMPLE = 8;
 export class ClientStream {
   readonly #context: StreamContext;
   readonly #cache: SnapshotCache;
+  readonly #position: ClientPosition;
   readonly #transport: Transport;
   readonly #metrics: StreamMetrics;
   readonly #lagMonitor: LagMonitor;
@@ -98,9 +100,16 @@ export class ClientStream {
   #lastAck: Ack | undefined;
 
   /** `onWritten` is called when a write completes, even after `stop()`. */
-  constructor(context: StreamContext, cache: SnapshotCache, transport: Transport, onWritten: () => void) {
+  constructor(
+    context: StreamContext,
+    cache: SnapshotCache,
+    position: ClientPosition,
+    transport: Transport,
+    onWritten: () => void,
+  ) {
     this.#context = context;
     this.#cache = cache;
+    this.#position = position;
     this.#transport = transport;
     this.#metrics = context.metrics.stream(cache.syncer);
     this.#lagMonitor = new LagMonitor(context.settings.maxFallBehindMs, context.settings.newClientGraceMs);
@@ -134,7 +143,7 @@ export class ClientStream {
       pingIntervalMs,
       ...(staleSinceMs !== undefined && { staleSinceMs }),
     });
-    cursor.start([welcome, ...frames]);
+    cursor.start([welcome, ...this.#position.kindFrames(), ...frames]);
     this.#state = { type: "snapshot", cursor };
     this.#metrics.started.inc();
     this.pump();
@@ -152,7 +161,8 @@ export class ClientStream {
     if (this.busy || !("cursor" in state) || !this.#hasPendingFrames(state)) return;
     const startedAtMs = this.#context.clock.monotonicMs();
     const { backlogBytes, oldestUnsentMs } = state.cursor;
-    const frames = state.cursor.read();
+    const frames = state.cursor.atHead ? [] : this.#position.kindFrames();
+    pushAll(frames, state.cursor.read(), this.addressFrames());
     if (state.type === "deltas" && state.ping.type === "due") {
       state.ping = { type: "sent", atMs: startedAtMs };
       frames.push(this.#context.pingFrame(this.#cache.syncer));
@@ -162,6 +172,11 @@ export class ClientStream {
     const oldestTimestampMs = state.cursor.backlogBytes === backlogBytes ? undefined : oldestUnsentMs;
     this.#write = { startedAtMs, oldestTimestampMs };
     this.#transport.write(frames, this.#afterWrite);
+  }
+
+  /** Returns the frame that states up to which pod revision the client has been sent address changes, if that is new. */
+  addressFrames(): Buffer[] {
+    return this.#cursor?.atHead ? this.#position.framesOf(this.#cursor.addressPosition?.()) : [];
   }
 
   onPong(): void {
@@ -233,6 +248,7 @@ export class ClientStream {
   /** Stops writing to the client, and drops the references to its unsent snapshot and updates. */
   stop(): void {
     this.#cursor?.close?.();
+    this.#position.close();
     this.#state = { type: "stopped" };
     this.#reportBytes();
   }
@@ -289,8 +305,6 @@ export class ClientStream {
       return { abort: false, code: "pong-timeout", reason: `No pong received within ${pongTimeoutMs} ms` };
     if (type === "scheduled" && nowMs >= atMs) {
       state.ping = { type: "due", atMs };
-      // A client counts itself as current only if it has reached the ping's sequence number.
-      state.cursor.catchUp?.(this.#context.clock.nowMs());
       this.pump();
     }
     return undefined;

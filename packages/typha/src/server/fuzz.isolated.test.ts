@@ -52,11 +52,17 @@ function masked(payload: Buffer, opcode: number = 2): Buffer {
   return Buffer.concat([Buffer.from([0x80 | opcode, ...head, 0, 0, 0, 0]), payload]);
 }
 
-const hello: Hello = { ...testHello("fuzz"), epoch: "e" };
+const hello: Hello = { ...testHello("fuzz"), position: [{ kind: "Tier", revision: [1], epoch: "e" }] };
 const scope = { allPeers: false, namespaces: ["shop"] };
 const FRAMES: readonly Buffer[] = [
   masked(encodeMessage(hello)),
-  masked(encodeMessage({ ...hello, epoch: "other", scope })),
+  masked(
+    encodeMessage({
+      ...hello,
+      position: [{ kind: "Tier", revision: [2], digest: { count: 1, modified: [1] } }],
+      scope,
+    }),
+  ),
   masked(encodeMessage({ type: "ack", sequence: 1 })),
   masked(encodeMessage({ type: "pong", pingSentAtMs: 1 })),
   masked(Buffer.from("ping"), 9),

@@ -45,9 +45,9 @@ async function run(steps: readonly Step[]): Promise<void> {
       const clientVersion = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
       const hello: Partial<Hello> = {
         new: {},
-        "same-epoch": { epoch: cache.epoch },
-        restored: { revision: 0 },
-        "other-epoch": { epoch: "other" },
+        "same-epoch": { position: [{ kind: "Tier", revision: [clientVersion], epoch: cache.epoch }] },
+        restored: { position: [] },
+        "other-epoch": { position: [{ kind: "Tier", revision: [clientVersion], epoch: "other" }] },
       }[step.connect];
       const name = `client-${clients.length}`;
       const transport = new FakeTransport(name);

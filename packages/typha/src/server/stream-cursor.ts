@@ -1,5 +1,5 @@
 import type { SyncStatus } from "@bulrush/model";
-import { frameMessage, type ScopeRequest } from "@bulrush/proto";
+import { frameMessage, type KindPosition, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
@@ -32,22 +32,18 @@ export interface Cursor {
   unappliedSinceMs(acked: number): number | undefined;
   /** Changes what a node asks for. Only a scoped stream has it. */
   readonly setScope?: (request: ScopeRequest) => void;
-  /** Tells the client of the sequence numbers that its stream has skipped. */
-  catchUp?(nowMs: number): void;
+  /** Returns the position of the address changes that have been queued. Only a scoped stream has it. */
+  readonly addressPosition?: () => KindPosition | undefined;
   readonly close?: () => void;
 }
 
 /**
- * The cursor of a full stream: the welcome and snapshot, then the breadcrumb chain.
- *
- * Status frames are generated per client. The first status is withheld until the client has caught up with
- * `#headSequence`, because an in-sync status from an older breadcrumb would make the client enforce outdated policy.
+ * The cursor of a full stream: the welcome and snapshot, then the breadcrumb chain. Status frames are generated
+ * per client.
  */
 export class StreamCursor implements Cursor {
   readonly #cache: SnapshotCache;
   #openingFrames: Buffer[] = [];
-  /** The cache's newest sequence number when Typha sent the client its welcome message. */
-  #headSequence = 0;
   #crumb: Breadcrumb;
   #sentStatus: SyncStatus | undefined;
 
@@ -79,7 +75,6 @@ export class StreamCursor implements Cursor {
 
   start(frames: readonly Buffer[]): void {
     this.#openingFrames = [...frames];
-    this.#headSequence = this.#cache.head.sequence;
     this.#appendStatus(this.#openingFrames);
   }
 
@@ -114,7 +109,7 @@ export class StreamCursor implements Cursor {
 
   #appendStatus(frames: Buffer[]): void {
     const { sequence, status } = this.#crumb;
-    if (sequence < this.#headSequence || status === this.#sentStatus) return;
+    if (status === this.#sentStatus) return;
     this.#sentStatus = status;
     frames.push(frameMessage({ type: "status", sequence, status }));
   }

@@ -9,7 +9,8 @@ import { memoryServer } from "../testing/memory-server.ts";
 import { testHello } from "../testing/websocket-client.ts";
 
 function start(t: TestContext) {
-  const { server } = memoryServer(new ManualClock(0), { hasScopes: true });
+  const { cache, server } = memoryServer(new ManualClock(0), { hasScopes: true });
+  cache.publish({ updates: [], status: "in-sync", nowMs: 0 });
   t.after(() => server.close());
   /** All clients have one address, as behind a NAT gateway. `answer` is "welcome", or the code of the rejection. */
   return async (node: string, hostname: string, fields: Partial<Hello> = { scope: SCOPE }) => {

@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { encodeMessage, frameMessage, type Hello, PROTOCOL_VERSION } from "@bulrush/proto";
+import { encodeMessage, frameMessage, type Hello, type KindPosition, PROTOCOL_VERSION } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
+import { FakeKind, fakeSource } from "../testing/fake-source.ts";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "./settings.ts";
 import { clientsView } from "../admin/views.ts";
-import { type RevisionState, SyncServer } from "./sync-server.ts";
+import { SyncServer } from "./sync-server.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
@@ -33,7 +34,8 @@ class Fixture {
   readonly clients = new Map<string, FakeTransport>();
   upstreamAgeMs = 250;
   peers: readonly string[] = [];
-  revisionState: RevisionState | undefined = undefined;
+  /** Part of the stream from the first `revision` command on. */
+  kind: FakeKind | undefined = undefined;
   #readRecords = 0;
 
   constructor() {
@@ -43,7 +45,6 @@ class Fixture {
       nowMs: this.clock.nowMs(),
       encodeFrame: frameMessage,
       yieldToEventLoop: settle,
-      reuseBytes: 0,
     });
     this.server = this.#serve({});
   }
@@ -52,7 +53,8 @@ class Fixture {
     const settings = { ...DEFAULT_SERVER_SETTINGS, serverName: "typha-1", ...overrides };
     const { cache, clock, logger } = this;
     const random = (): number => 0.5;
-    const streams = [{ cache, upstreamAgeMs: () => this.upstreamAgeMs, revisionState: () => this.revisionState }];
+    const source = fakeSource(() => (this.kind === undefined ? [] : [this.kind]));
+    const streams = [{ cache, upstreamAgeMs: () => this.upstreamAgeMs, source }];
     const metrics = createServerMetrics(createMetrics());
     return new SyncServer({
       settings,
@@ -115,11 +117,13 @@ class Fixture {
         this.upstreamAgeMs = Number(name) * 1000;
         return "ok";
       case "revision":
-        this.revisionState = { revision: Number(name), isCaughtUp: args[1] !== "lagging" };
+        this.kind ??= new FakeKind();
+        this.kind.progress.position = { kind: this.kind.kind, revision: [Number(name)] };
+        this.kind.isRestored = args[1] === "restored";
         return "ok";
-      case "held":
-        this.revisionState = { revision: Number(name), isCaughtUp: true, heldMs: Number(args[1]) * 1000 };
-        return "ok";
+      case "older-event":
+        for (const onOlder of this.kind?.guards ?? []) onOlder();
+        break;
       case "peers":
         this.peers = args;
         return "ok";
@@ -182,6 +186,12 @@ function parseSettings(args: readonly string[]): Partial<SyncServerSettings> {
 
 function helloOf(name: string, args: readonly string[]): Hello {
   const entries = new Map(args.map((arg): [string, string] => [arg.split("=")[0] ?? "", arg.split("=")[1] ?? ""]));
+  const position: KindPosition = {
+    kind: "Tier",
+    revision: [Number(entries.get("revision"))],
+    ...(entries.has("same-items") && { digest: { count: 1, modified: [1] } }),
+    epoch: entries.get("epoch") ?? "other",
+  };
   return {
     type: "hello",
     version: Number(entries.get("version") ?? PROTOCOL_VERSION),
@@ -189,9 +199,8 @@ function helloOf(name: string, args: readonly string[]): Hello {
     syncer: (entries.get("syncer") ?? "felix") as Hello["syncer"],
     info: "test",
     clientId: entries.get("id") ?? name,
-    ...(entries.has("epoch") && { epoch: entries.get("epoch") ?? "" }),
     ...(entries.has("scoped") && { scope: { allPeers: false, namespaces: [] } }),
-    ...(entries.has("revision") && { revision: Number(entries.get("revision")) }),
+    ...(entries.has("revision") && { position: [position] }),
   };
 }
 

@@ -3,6 +3,7 @@ import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type Synce
 import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ScopedStreams } from "../scope/scoped-streams.ts";
+import type { StreamSource } from "./client-position.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
 import { Drain } from "./drain.ts";
@@ -15,24 +16,6 @@ import type { ServerMetrics } from "./server-metrics.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
 
-/** How long Typha waits for its watches to reach a client's datastore revision before it probes the datastore. */
-const REVISION_WAIT_MS = 3000;
-/**
- * Maximum number of clients tracked as waiting for Typha to reach their datastore revision. Reaching the limit restarts
- * every client's wait, so it is set higher than the number of clients that can wait at once.
- */
-const MAX_CLIENT_REVISIONS = 65_536;
-
-/** A syncer's progress in reading the datastore. */
-export interface RevisionState {
-  /** The highest datastore revision of any resource kind that has reached the cache. */
-  readonly revision: number;
-  /** Whether every resource kind is up to date. If false, changes older than `revision` may be missing. */
-  readonly isCaughtUp: boolean;
-  /** The age of the oldest update that is held because its namespace exceeds its write rate. Absent if there is none. */
-  readonly heldMs?: number;
-}
-
 /** The cache and datastore status of one syncer type. */
 export interface ServedStream {
   readonly cache: SnapshotCache;
@@ -40,12 +23,9 @@ export interface ServedStream {
   readonly scopes?: ScopedStreams | undefined;
   /** Returns the time since the last datastore response for the resource kind that has been silent longest. */
   readonly upstreamAgeMs: () => number;
-  /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
-  readonly revisionState?: () => RevisionState | undefined;
-  /** Probes the datastore for every resource kind, to check that the cache is up to date. */
-  readonly probe?: () => void;
-  /** Releases held updates faster for a moment. */
-  readonly hurry?: () => void;
+  /** Returns whether a kind cannot be read, or has a stale watch. */
+  readonly isDegraded?: () => boolean;
+  readonly source?: StreamSource;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
 }
@@ -92,6 +72,7 @@ const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
   "unsupported-version": 60_000,
   "unknown-syncer": 60_000,
 };
+const NO_SOURCE: StreamSource = { kinds: () => [], hasSharedRevisions: () => true, hurry() {}, flush: async () => {} };
 const DEFAULT_RETRY_AFTER_MS = 5000;
 /** Pings sent within this interval share one encoded frame. */
 const PING_REUSE_MS = 50;
@@ -139,11 +120,6 @@ export class SyncServer {
   readonly #idPrefix: string;
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
-  /**
-   * The last datastore revision at which each client was ahead of this replica, and when the client first reported it.
-   * The key is the syncer type and hostname, so a wait continues when the client reconnects.
-   */
-  readonly #clientRevisions = new Map<string, { readonly revision: number; readonly atMs: number }>();
   readonly #scopeThrottles = new Map<string, Throttle>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
@@ -169,15 +145,16 @@ export class SyncServer {
       log: this.log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
       admit: (session, hello) => this.#admit(session, hello),
-      open: (hello, cache, isAbandoned) => {
-        const { addressesSinceMs, hostname, scope, syncer } = hello;
-        const scopes = this.#streams.get(syncer)?.scopes;
-        if (scopes === undefined || scope === undefined) return openFullStream(hello, cache);
-        return scopes.open(hostname.split("/", 1)[0] ?? "", scope, isAbandoned, addressesSinceMs);
+      open: async (hello, cache, isAbandoned, addressesAfter) => {
+        const { hostname, scope, syncer } = hello;
+        const { scopes, source } = this.#streams.get(syncer) ?? {};
+        await source?.flush();
+        if (scopes === undefined || scope === undefined) return openFullStream(cache);
+        return scopes.open(hostname.split("/", 1)[0] ?? "", scope, isAbandoned, addressesAfter);
       },
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
-      isBehind: (hello, revision) => this.#isBehind(hello, revision),
+      sourceOf: (type) => this.#streams.get(type)?.source ?? NO_SOURCE,
       staleSinceMs: (type) => this.#staleSinceMs(type),
       propagation: (type) => this.propagation(type),
       onNameRequest: options.onNameRequest ?? (() => {}),
@@ -346,51 +323,18 @@ export class SyncServer {
     const nowMs = this.#options.clock.nowMs();
     const cached = this.#pings.get(type);
     if (cached !== undefined && Math.abs(nowMs - cached.atMs) <= PING_REUSE_MS) return cached.frame;
-    const stream = this.#streams.get(type);
-    const upstreamAgeMs = Math.max(0, stream?.upstreamAgeMs() ?? 0);
-    const frame = frameMessage({
-      type: "ping",
-      sentAtMs: nowMs,
-      upstreamAgeMs,
-      sequence: stream?.cache.head.sequence ?? 0,
-      ...(this.#isStale(upstreamAgeMs) && { staleSinceMs: Math.max(0, nowMs - upstreamAgeMs) }),
-    });
+    const staleSinceMs = this.#staleSinceMs(type);
+    const frame = frameMessage({ type: "ping", sentAtMs: nowMs, ...(staleSinceMs !== undefined && { staleSinceMs }) });
     this.#pings.set(type, { atMs: nowMs, frame });
     return frame;
   }
 
   #staleSinceMs(type: SyncerType): number | undefined {
-    const ageMs = this.#streams.get(type)?.upstreamAgeMs() ?? 0;
-    return this.#isStale(ageMs) ? Math.max(0, this.#options.clock.nowMs() - ageMs) : undefined;
-  }
-
-  /**
-   * Returns whether this Typha is behind the datastore revision that a client reports. A datastore restored from a
-   * backup may never reach that revision. Typha therefore also counts as caught up once it has received a datastore
-   * response for every resource kind since this client first reported the revision, and has released the updates that
-   * it read until then. Later held updates do not count, or a namespace that keeps writing would lock the client out.
-   */
-  #isBehind({ syncer: type, hostname }: Hello, revision: number): boolean {
     const stream = this.#streams.get(type);
-    const state = stream?.revisionState?.();
-    if (stream === undefined || state === undefined) return false;
-    const nowMs = this.#options.clock.monotonicMs();
-    if (revision <= state.revision) return !state.isCaughtUp;
-    // Track separately how long each client has waited for Typha to catch up, so that a node that reports a false
-    // datastore revision cannot shorten or extend another node's wait.
-    const client = `${type} ${hostname}`;
-    let seen = this.#clientRevisions.get(client);
-    if (seen?.revision !== revision) {
-      if (this.#clientRevisions.size >= MAX_CLIENT_REVISIONS) this.#clientRevisions.clear();
-      this.#clientRevisions.set(client, (seen = { revision, atMs: nowMs }));
-    }
-    if (!state.isCaughtUp) return true;
-    const waitedMs = nowMs - seen.atMs;
-    if (state.heldMs !== undefined) stream.hurry?.();
-    const mayHoldSeenUpdates = state.heldMs !== undefined && state.heldMs + REVISION_WAIT_MS >= waitedMs;
-    if (stream.upstreamAgeMs() < waitedMs && !mayHoldSeenUpdates) return false;
-    if (waitedMs >= REVISION_WAIT_MS) stream.probe?.();
-    return true;
+    const ageMs = stream?.upstreamAgeMs() ?? 0;
+    return this.#isStale(ageMs) || stream?.isDegraded?.()
+      ? Math.max(0, this.#options.clock.nowMs() - ageMs)
+      : undefined;
   }
 
   #isStale(upstreamAgeMs: number): boolean {

@@ -140,10 +140,10 @@ function formatReceived(message: ServerMessage): string {
       return `delta to ${message.sequence}: ${message.kvs.map((kv) => `${kv.path}=${String(kv.value)}`).join(" ")}`;
     case "status":
       return `status ${message.status} at ${message.sequence}`;
+    case "position":
+      return `position ${message.position.kind} at ${message.position.revision.join("/")}`;
     case "ping":
-      return `ping at ${message.sequence}, upstream ${message.upstreamAgeMs} ms old${
-        message.staleSinceMs === undefined ? "" : `, stale since ${message.staleSinceMs}`
-      }`;
+      return message.staleSinceMs === undefined ? "ping" : `ping, stale since ${message.staleSinceMs}`;
     case "reject":
     case "goodbye":
       return `${message.type} ${message.code}: ${message.reason} (retry after ${message.retryAfterMs} ms${

@@ -1,3 +1,4 @@
+import type { SyncedKind } from "@bulrush/datastore";
 import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
 import type { ManualClock } from "@bulrush/testkit";
 import { encodeSharedFrame } from "../cache/frames.ts";
@@ -7,6 +8,7 @@ import type { SessionContext } from "../server/client-session.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
 import { SyncServer } from "../server/sync-server.ts";
+import { fakeSource } from "./fake-source.ts";
 
 /** Creates a deterministic sync server for fake transports, with default settings and an empty `felix` cache. */
 export function memoryServer(
@@ -14,6 +16,7 @@ export function memoryServer(
   {
     epoch = "e",
     hasScopes = false,
+    kinds = [],
     metrics = createMetrics(),
     yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve)),
     upstreamAgeMs = () => 0,
@@ -22,6 +25,7 @@ export function memoryServer(
   }: {
     readonly epoch?: string;
     readonly hasScopes?: boolean;
+    readonly kinds?: readonly SyncedKind[];
     readonly metrics?: Metrics;
     readonly yieldToEventLoop?: () => Promise<void>;
     readonly upstreamAgeMs?: () => number;
@@ -39,7 +43,12 @@ export function memoryServer(
   const server = new SyncServer({
     settings: DEFAULT_SERVER_SETTINGS,
     streams: [
-      { cache, upstreamAgeMs, scopes: hasScopes ? new ScopedStreams(cache, clock, yieldToEventLoop, 100) : undefined },
+      {
+        cache,
+        upstreamAgeMs,
+        source: fakeSource(() => kinds),
+        scopes: hasScopes ? new ScopedStreams(cache, clock, yieldToEventLoop, 100) : undefined,
+      },
     ],
     suggestPeers,
     onShed,

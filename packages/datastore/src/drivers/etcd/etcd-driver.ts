@@ -71,7 +71,6 @@ export class EtcdDriver implements DatastoreDriver {
     try {
       let revision = "";
       for await (const { entries, header } of rangePages(this.#client, range, { signal, pageItems })) {
-        checkReached(parseRevision(request.revision), header);
         revision = formatRevision(header.revision, header);
         const items: Item[] = [];
         for (const entry of entries) {
@@ -141,7 +140,11 @@ export class EtcdDriver implements DatastoreDriver {
   async #checkWatch(watch: EtcdWatch, from: ClusterRevision, range: KeyRange, signal: AbortSignal): Promise<void> {
     if (watch.serverRevision >= from.revision) return;
     try {
-      checkReached(from, await this.#fetchHeader(range, signal));
+      const current = (await this.#fetchHeader(range, signal))?.revision ?? 0;
+      if (current < from.revision)
+        throw new DatastoreError(`etcd is at revision ${current} and has not reached ${from.revision}`, {
+          code: "DATASTORE_REVISION_TOO_LARGE",
+        });
     } catch (error) {
       watch.close();
       throw error;
@@ -198,18 +201,6 @@ export class EtcdDriver implements DatastoreDriver {
     if (pacer === undefined) this.#pacers.set(kind, (pacer = new Pacer(this.#clock, this.#random)));
     return pacer;
   }
-}
-
-/**
- * Throws DATASTORE_REVISION_TOO_LARGE if the cluster has not reached the revision. Ignores revisions from other
- * clusters.
- */
-function checkReached({ revision, clusterId }: ClusterRevision, header: ResponseHeader | undefined): void {
-  const current = header?.revision ?? 0;
-  if (current >= revision || (clusterId !== undefined && clusterId !== header?.cluster_id)) return;
-  throw new DatastoreError(`etcd is at revision ${current} and has not reached ${revision}`, {
-    code: "DATASTORE_REVISION_TOO_LARGE",
-  });
 }
 
 function matchesRequest(id: Pick<Item, "name">, { name }: ListRequest): boolean {

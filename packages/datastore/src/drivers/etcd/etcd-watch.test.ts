@@ -40,7 +40,7 @@ after(async () => {
 /** Opens a watch on a server at revision 100 and returns the client and server ends of the stream. */
 async function openWatch(
   { etcd, driver }: Fixture,
-  revision = "100",
+  revision = `100@${CLUSTER_ID.toString(16)}`,
 ): Promise<{ readonly stream: Awaited<ReturnType<EtcdDriver["watch"]>>; readonly server: ScriptedWatch }> {
   const index = etcd.watches.length;
   const opening = driver.watch({ kind: "Tier", revision, signal: NEVER });
@@ -143,9 +143,7 @@ for (const [version, isTrusted] of [
     await server.received(2);
     assert.deepEqual(server.requests[1]?.progress_request, {});
     server.send({ header: header(150), watch_id: ALL_WATCHES });
-    server.send({ header: header(151), events: [put("a", 151)] });
-    const first = formatEvents(await next);
-    assert.equal(first, isTrusted ? "bookmark 150" : "added a@151");
+    assert.equal(formatEvents(await next), isTrusted ? "bookmark 150" : "bookmark 100");
     stream.close();
   });
 }
@@ -153,11 +151,14 @@ for (const [version, isTrusted] of [
 test("next() fails a half-open watch, and the next watch uses a new connection", async () => {
   let revision = 100;
   const fixture = await createFixture({ onRange: () => ({ header: header(revision) }) });
-  const { stream } = await openWatch(fixture);
+  const { stream, server: hung } = await openWatch(fixture);
   const next = stream.next();
   // Simulate a write that the watch does not deliver.
   revision = 101;
   await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
+  // Only the second progress request is known to follow the write.
+  await hung.received(3);
+  await fixture.clock.advance(RESPONSE_TIMEOUT_MS);
   assert.equal(formatEvents(await next), "error DATASTORE_TIMEOUT");
   assert.equal(await stream.next(), undefined);
   // The second watch opens immediately. The driver backs off only when it fails to list or to create a watch.
@@ -173,10 +174,28 @@ test("next() tolerates a missing progress response if nothing was written since 
   const { stream, server } = await openWatch(fixture);
   const next = stream.next();
   await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
-  // The watch sends its second progress request after confirming that the revision has not changed.
-  await server.received(3);
+  // The watch reports that it is alive after confirming that the revision has not changed.
+  assert.equal(formatEvents(await next), "bookmark 100");
   server.send({ header: header(101), events: [put("a", 101)] });
-  assert.equal(formatEvents(await next), "added a@101");
+  assert.equal(formatEvents(await stream.next()), "added a@101");
+  stream.close();
+});
+
+test("next() does not time out when another kind is written after a long silence", async () => {
+  let revision = 100;
+  const fixture = await createFixture({ onRange: () => ({ header: header(revision) }) });
+  const { stream, server } = await openWatch(fixture);
+  const idle = stream.next();
+  await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
+  assert.equal(formatEvents(await idle), "bookmark 100");
+  const next = stream.next();
+  await fixture.clock.advance(IDLE_MS);
+  await server.received(3);
+  // The write follows the last progress request, which etcd has ignored.
+  revision = 101;
+  await fixture.clock.advance(RESPONSE_TIMEOUT_MS);
+  void server.received(4).then(() => server.send({ header: header(101), watch_id: ALL_WATCHES }));
+  assert.equal(formatEvents(await next), "bookmark 101");
   stream.close();
 });
 
@@ -230,21 +249,11 @@ for (const [name, response, code] of CANCELLATIONS) {
 test("watch() rejects when the cluster ID changed since the list, even at a higher revision", async () => {
   const fixture = await createFixture();
   let revision = "";
-  for await (const page of fixture.driver.list({ kind: "Tier", revision: "0", signal: NEVER })) ({ revision } = page);
+  for await (const page of fixture.driver.list({ kind: "Tier", signal: NEVER })) ({ revision } = page);
   assert.equal(revision, `100@${CLUSTER_ID.toString(16)}`);
   const opening = fixture.driver.watch({ kind: "Tier", revision, signal: NEVER });
   (await fixture.etcd.watch(0)).send({ created: true, header: header(200, 7n) });
   await assert.rejects(opening, (error) => datastoreCodeOf(error) === "DATASTORE_EXPIRED");
-});
-
-test("list() rejects a future revision unless it belongs to another cluster", async () => {
-  const { driver } = await createFixture();
-  const list = async (revision: string): Promise<void> => {
-    for await (const page of driver.list({ kind: "Tier", revision, signal: NEVER })) assert.ok(page);
-  };
-  await list("100");
-  await list("500@7");
-  await assert.rejects(list("500"), (error) => datastoreCodeOf(error) === "DATASTORE_REVISION_TOO_LARGE");
 });
 
 test("full lists run one at a time, but a single-item list does not wait", async () => {
@@ -256,7 +265,7 @@ test("full lists run one at a time, but a single-item list does not wait", async
     },
   });
   const list = (kind: DatastoreKind, name?: string): AsyncIterator<ListPage> =>
-    driver.list({ kind, revision: "0", signal: NEVER, ...(name !== undefined && { name }) })[Symbol.asyncIterator]();
+    driver.list({ kind, signal: NEVER, ...(name !== undefined && { name }) })[Symbol.asyncIterator]();
   const first = list("Tier");
   assert.equal((await first.next()).done, false);
   // The first list is still in progress.

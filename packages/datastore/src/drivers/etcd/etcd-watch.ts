@@ -35,19 +35,21 @@ export interface EtcdWatchOptions {
  * A watch on a range of etcd keys. It reads the stream only during `next`, which provides backpressure.
  *
  * After `idleMs` without a message, the watch sends a progress request. If no response arrives within
- * `responseTimeoutMs`, the connection is considered half-open and is closed, unless etcd has had no writes since the
- * list.
+ * `responseTimeoutMs`, the connection is considered half-open and is closed. etcd ignores such a request until it has
+ * had a write since the list, so only a request that was sent after a write is known to be owed a response.
  *
  * All events of a revision are delivered together, because the caller resumes after the last revision it received. etcd
  * may fragment a response in the middle of a revision, so the events of a fragment's last revision are buffered.
  */
 export class EtcdWatch implements WatchStream {
-  /** The server's revision when the watch was created. */
+  /** The last revision that the server has reported. */
   serverRevision = 0;
   readonly #options: EtcdWatchOptions;
   readonly #open: OpenWatch;
   /** Events held back because the next fragment of etcd's watch response may have more events of the same revision. */
   #bufferedEvents: readonly Event[] = [];
+  /** The revision of the last event or bookmark. */
+  #revision: string;
   #failure: unknown;
   #isEnded = false;
   #isClosed = false;
@@ -58,6 +60,7 @@ export class EtcdWatch implements WatchStream {
   private constructor(options: EtcdWatchOptions, open: OpenWatch) {
     this.#options = options;
     this.#open = open;
+    this.#revision = options.request.revision;
     const { call } = open;
     call.on("error", (error) => {
       this.#failure ??= error;
@@ -108,19 +111,22 @@ export class EtcdWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { idleMs, responseTimeoutMs } = this.#options;
-    let progressRequested = false;
+    const { from, idleMs, responseTimeoutMs } = this.#options;
+    let progress: "unrequested" | "requested" | "owed" = "unrequested";
     for (;;) {
-      const response = await this.#receive(progressRequested ? responseTimeoutMs : idleMs);
+      const response = await this.#receive(progress === "unrequested" ? idleMs : responseTimeoutMs);
       if (this.#isClosed) return undefined;
       if (response === "timeout") {
-        if (progressRequested && !(await this.#isIdle())) return this.#fail(this.#handleTimeout());
+        if (progress === "owed" || (progress === "requested" && !(await this.#readServerRevision())))
+          return this.#isClosed ? undefined : this.#fail(this.#handleTimeout());
         if (this.#isClosed) return undefined;
-        progressRequested = true;
+        const hasAdvanced = this.serverRevision > from.revision;
+        if (progress === "requested" && !hasAdvanced) return [{ type: "bookmark", revision: this.#revision }];
+        progress = hasAdvanced ? "owed" : "requested";
         this.#send({ progress_request: {} });
         continue;
       }
-      progressRequested = false;
+      progress = "unrequested";
       if (response === undefined) {
         this.#wasDisconnected = true;
         if (this.#failure !== undefined) return this.#fail(this.#handleStreamFailure());
@@ -128,6 +134,7 @@ export class EtcdWatch implements WatchStream {
         return undefined;
       }
       if (response.canceled) return this.#fail(canceledError(response, this.#open));
+      this.serverRevision = response.header?.revision ?? this.serverRevision;
       const events = await this.#eventsOf(response);
       if (events.length > 0) return events;
     }
@@ -145,20 +152,17 @@ export class EtcdWatch implements WatchStream {
     this.#wake?.();
   }
 
-  /**
-   * Returns true if etcd has had no writes since the revision that this watch continues from. The watch then cannot
-   * have missed an event. In that state, etcd ignores progress requests, because it has not reached the first revision
-   * that the watch requested.
-   */
-  async #isIdle(): Promise<boolean> {
-    const { range, from, request } = this.#options;
+  /** Updates `serverRevision` over the watch's connection. Returns false if the server does not respond. */
+  async #readServerRevision(): Promise<boolean> {
+    const { range, request } = this.#options;
     try {
       const { header } = await this.#open.member.call(
         RANGE,
         { key: Buffer.from(range.key), limit: 1, keys_only: true },
         request.signal,
       );
-      return header !== undefined && header.revision <= from.revision;
+      this.serverRevision = header?.revision ?? this.serverRevision;
+      return true;
     } catch {
       return false;
     }
@@ -176,13 +180,12 @@ export class EtcdWatch implements WatchStream {
       const converted = this.#options.read(event, formatRevision(event.kv?.mod_revision ?? 0, header));
       if (converted !== undefined) events.push(converted);
     }
-    if (all.length === 0 && !created && header !== undefined) {
-      const isSafe = watch_id !== ALL_WATCHES || (await this.#open.member.isProgressSafe());
-      if (isSafe) events.push({ type: "bookmark", revision: formatRevision(header.revision, header) });
-    } else if (events.length === 0 && last !== undefined && !fragment) {
-      // Every event was filtered out, so advance the revision with a bookmark.
-      events.push({ type: "bookmark", revision: formatRevision(last, header) });
-    }
+    const isProgress = all.length === 0 && !created && header !== undefined;
+    const isSafe = isProgress && (watch_id !== ALL_WATCHES || (await this.#open.member.isProgressSafe()));
+    const reached = isSafe ? header.revision : all.findLast(isComplete)?.kv?.mod_revision;
+    if (reached !== undefined) this.#revision = formatRevision(reached, header);
+    // A bookmark advances past events that were filtered out. Without a new revision, it shows that the watch is alive.
+    if (events.length === 0 && !fragment && !created) events.push({ type: "bookmark", revision: this.#revision });
     return events;
   }
 

@@ -57,7 +57,7 @@ async function open(
   t.after(() => driver.close());
   const items = async (kind: DatastoreKind = "Tier"): Promise<Item[]> => {
     const out: Item[] = [];
-    for await (const page of driver.list({ kind, revision: "0", signal: t.signal })) out.push(...page.items);
+    for await (const page of driver.list({ kind, signal: t.signal })) out.push(...page.items);
     return out;
   };
   return {
@@ -87,7 +87,7 @@ async function open(
 
 async function revisionOf(driver: DatastoreDriver, t: TestContext): Promise<string> {
   let revision = "";
-  for await (const page of driver.list({ kind: "Tier", revision: "0", signal: t.signal })) revision = page.revision;
+  for await (const page of driver.list({ kind: "Tier", signal: t.signal })) revision = page.revision;
   return revision;
 }
 
@@ -229,7 +229,7 @@ test("FileDriver reports a missing directory and loads it once it is created", a
   const driver = await openDatastore({ type: "file", directory: path, debounceMs: 5, rescanIntervalMs: 20 }, { clock });
   t.after(() => driver.close());
   const list = async (): Promise<void> => {
-    for await (const page of driver.list({ kind: "Tier", revision: "0", signal: t.signal })) assert.ok(page);
+    for await (const page of driver.list({ kind: "Tier", signal: t.signal })) assert.ok(page);
   };
   await assert.rejects(list(), /No such file or directory:/);
   const stream = await driver.watch({ kind: "Tier", revision: "1", signal: t.signal });

@@ -115,15 +115,10 @@ export class FileDriver implements DatastoreDriver {
     await this.#schedule.start();
   }
 
-  async *list({ kind, revision, signal, name }: ListRequest): AsyncIterable<ListPage> {
+  async *list({ kind, signal, name }: ListRequest): AsyncIterable<ListPage> {
     await this.#schedule.start();
     signal.throwIfAborted();
     if (!this.#hasScanned && this.#scanError !== undefined) throw this.#scanError;
-    if (Number(revision) > Number(this.#store.revision)) {
-      throw new DatastoreError(`Revision ${revision} has not been reached yet`, {
-        code: "DATASTORE_REVISION_TOO_LARGE",
-      });
-    }
     const listRevision = this.#store.revision;
     const items = this.#store.list(kind).filter((item) => name === undefined || item.name === name);
     for (let i = 0; i === 0 || i < items.length; i += PAGE_ITEMS)

@@ -59,7 +59,7 @@ test("a directory of 10,000 policies is read once, and then only changed files a
   const list = async (): Promise<{ items: Map<string, Item>; revision: string }> => {
     const items = new Map<string, Item>();
     let revision = "";
-    for await (const page of driver.list({ kind: "NetworkPolicy", revision: "0", signal: t.signal })) {
+    for await (const page of driver.list({ kind: "NetworkPolicy", signal: t.signal })) {
       for (const item of page.items) items.set(item.name, item);
       ({ revision } = page);
     }

@@ -18,8 +18,7 @@ const tier = (name: string, order: number | string): string =>
 /** Lists the tiers of the tests as `name order`, with `!` after one whose errors are reported. */
 async function tiersOf(driver: DatastoreDriver): Promise<string[]> {
   const all: Item[] = [];
-  for await (const { items } of driver.list({ kind: "Tier", revision: "0", signal: new AbortController().signal }))
-    all.push(...items);
+  for await (const { items } of driver.list({ kind: "Tier", signal: new AbortController().signal })) all.push(...items);
   return all
     .filter(({ name }) => name.startsWith("t-"))
     .map(({ name, value, issues }) => `${name.slice(2)} ${Object(value?.spec).order}${issues?.length ? "!" : ""}`);

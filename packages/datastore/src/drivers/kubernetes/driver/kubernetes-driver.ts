@@ -12,7 +12,6 @@ import {
 import { KubeClient } from "@bulrush/kube/client";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
-import type { DatastoreLogger } from "../../../api/logger.ts";
 import type { DatastoreContext } from "../../../api/context.ts";
 import { Discovery } from "../discovery.ts";
 import { throwAsDatastoreError, toDatastoreError } from "../errors.ts";
@@ -24,7 +23,7 @@ import { Pacer } from "../../common/pacer.ts";
 import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
 import { Semaphore } from "../../common/semaphore.ts";
-import { collectionOf, isCalicoKind, joinRevisions, splitRevision, type Selection, sourcesOf } from "./source.ts";
+import { collectionOf, isCalicoKind, joinRevisions, type Selection, sourcesOf } from "./source.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
@@ -43,7 +42,6 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly usePodCIDR: boolean;
   readonly #transport: KubeTransport;
   readonly #clock: Clock;
-  readonly #logger: DatastoreLogger | undefined;
   readonly #random: () => number;
   readonly #conversion: ConversionOptions;
   readonly #watchIdleMs: number;
@@ -60,7 +58,6 @@ export class KubernetesDriver implements DatastoreDriver {
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
-    this.#logger = context.logger;
     this.#random = context.random ?? Math.random;
     this.#conversion = {
       ignoreEarlyAddresses,
@@ -108,7 +105,7 @@ export class KubernetesDriver implements DatastoreDriver {
     const controller = new AbortController();
     try {
       const selections = await this.#selectionsOf(kind, name, signal);
-      const parts = splitRevision(revision, selections.length);
+      const parts = revision.split("/");
       for (const [i, selection] of selections.entries()) {
         const part = parts[i] ?? "";
         const events = await openWatch(this.#transport, collectionOf(selection), {
@@ -134,7 +131,6 @@ export class KubernetesDriver implements DatastoreDriver {
       conversion: this.#conversion,
       skipped: this.#skipped,
       name,
-      onIdle: (watch) => this.#logIdle(watch),
     });
   }
 
@@ -180,15 +176,14 @@ export class KubernetesDriver implements DatastoreDriver {
 
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {
     const { kind, name, signal } = request;
-    const parts = splitRevision(request.revision, selections.length);
     const revisions: string[] = [];
     for (const [i, selection] of selections.entries()) {
       this.#skipped.startList(selection.source.plural);
       let last = "";
-      for await (const page of this.#reader.read(selection, parts[i] ?? "", signal)) {
+      for await (const page of this.#reader.read(selection, signal)) {
         last = page.revision;
         const items = this.#itemsOf(page, selection);
-        yield { items: name === undefined ? items : items.filter((item) => item.name === name), revision: "" };
+        yield { items: name === undefined ? items : items.filter((item) => item.name === name), revision: "", part: i };
       }
       revisions.push(last);
     }
@@ -206,11 +201,6 @@ export class KubernetesDriver implements DatastoreDriver {
       else if (result.type === "malformed") this.#skipped.add(source.plural, source.kind, result.message);
     }
     return items;
-  }
-
-  #logIdle({ selection }: SourceWatch): void {
-    const watch = operationName("Watch", collectionOf(selection));
-    this.#logger?.warn("Watch idle timeout expired; restarting the watch", { watch, idleMs: this.#watchIdleMs });
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {

@@ -2,6 +2,7 @@ import { assert } from "@bulrush/base";
 import type { ConversionOptions } from "@bulrush/convert";
 import type { Frame, KubeEvent, Watch, WatchEnd } from "@bulrush/kube";
 import { type EncodedItem, type Item, LazyItemEvent, type WatchEvent, type WatchStream } from "../../../api/driver.ts";
+import { DatastoreError } from "../../../api/errors.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
 import { toDatastoreError } from "../errors.ts";
 import { peekObject, readObject, type ReadResult } from "./read-object.ts";
@@ -23,12 +24,10 @@ interface KubernetesWatchOptions {
   readonly skipped: SkippedObjects;
   /** If set, only events for the item with this name are delivered. */
   readonly name: string | undefined;
-  /** Called with the watch whose idle timeout has ended the stream. */
-  readonly onIdle: (watch: SourceWatch) => void;
 }
 
 /**
- * Merges the watches of a kind into one stream of converted items, which ends when any of them ends. A lost connection
+ * Merges the watches of a kind into one stream of converted items, which ends when any of them ends. A closed connection
  * is not an error: see `wasDisconnected`.
  *
  * Invariant: until the stream ends, each watch has either one read in flight or one entry in `#ready`.
@@ -45,7 +44,7 @@ export class KubernetesWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { controller, onIdle } = this.#options;
+    const { controller } = this.#options;
     while (!controller.signal.aborted) {
       const ready = this.#ready.shift();
       if (ready === undefined) {
@@ -55,8 +54,10 @@ export class KubernetesWatch implements WatchStream {
       const [watch, result] = ready;
       if (result.done === true) {
         this.#wasDisconnected = result.value !== "completed";
-        if (result.value === "idle") onIdle(watch);
         this.close();
+        if (result.value !== "idle") break;
+        const message = `The watch of ${watch.selection.source.plural} has stopped responding`;
+        return [{ type: "error", error: new DatastoreError(message, { code: "DATASTORE_TIMEOUT" }) }];
       } else {
         void this.#prefetch(watch);
         const events = this.#convertAll(watch, result.value);

@@ -31,7 +31,7 @@ export class ListReader {
   /**
    * Lists a collection in pages. Throws DATASTORE_NOT_FOUND only if discovery does not list the resource type either.
    */
-  async *read(selection: Selection, revision: string, signal: AbortSignal): AsyncGenerator<ObjectPage> {
+  async *read(selection: Selection, signal: AbortSignal): AsyncGenerator<ObjectPage> {
     const collection = collectionOf(selection);
     const path = collectionPath(collection);
     const lastFailure = this.#lastFailure.get(path);
@@ -40,7 +40,7 @@ export class ListReader {
     const pageSize = lastFailure === "expired" ? LARGE_PAGE_SIZE : undefined;
     let hasPages = false;
     try {
-      for await (const page of listPages(this.#transport, collection, { revision, signal, pageSize })) {
+      for await (const page of listPages(this.#transport, collection, { signal, pageSize })) {
         hasPages = true;
         yield page;
       }

@@ -23,12 +23,7 @@ test("list() never uses resourceVersion 0, at which the server ignores the limit
   const { server, driver } = await driverFixture(t);
   await listAll(driver, "Tier");
   await listAll(driver, "Tier");
-  await listAll(driver, "Tier", { revision: "1" });
-  assert.deepEqual(requestsFor(server.requests, TIERS), [
-    "list limit=500",
-    "list limit=500",
-    "list limit=500 resourceVersion=1 resourceVersionMatch=NotOlderThan",
-  ]);
+  assert.deepEqual(requestsFor(server.requests, TIERS), ["list limit=500", "list limit=500"]);
 });
 
 for (const [code, reason] of [
@@ -67,7 +62,7 @@ test("list() reads all pages, fails on an expired continue token and then uses l
   await assert.rejects(
     async () => {
       const { signal } = new AbortController();
-      for await (const _ of driver.list({ kind: "KubernetesService", revision: "0", signal })) {
+      for await (const _ of driver.list({ kind: "KubernetesService", signal })) {
         if (++pages === 1) {
           server.put(service("new"));
           server.objects.compact();
@@ -142,7 +137,7 @@ test("full lists run one at a time, but a single-item list does not wait", async
     await waitFor("a list request", () => pendingResponses.length > 0);
     if (i === 0) {
       const { signal } = new AbortController();
-      for await (const _ of driver.list({ kind: "Node", name: "a", revision: "0", signal }));
+      for await (const _ of driver.list({ kind: "Node", name: "a", signal }));
     }
     pendingResponses.shift()?.();
   }

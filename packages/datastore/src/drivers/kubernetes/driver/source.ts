@@ -50,13 +50,3 @@ export function collectionOf({ source: { apiVersion, plural }, ...subset }: Sele
 export function joinRevisions(parts: readonly string[]): string {
   return parts.every((part) => part === "") ? "" : parts.join("/");
 }
-
-/**
- * Splits a slash-separated revision such as `12/345` into `count` parts. "0" yields "0" for every part. Any other
- * revision with the wrong number of parts yields empty strings.
- */
-export function splitRevision(revision: string, count: number): readonly string[] {
-  const parts = revision.split("/");
-  if (parts.length === count) return parts;
-  return Array.from({ length: count }, () => (revision === "0" ? "0" : ""));
-}

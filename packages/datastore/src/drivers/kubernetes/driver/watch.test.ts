@@ -39,8 +39,8 @@ test("watch() asks the server to end the watch before the idle timeout, even aft
   assert.equal(query.get("allowWatchBookmarks"), "true");
 });
 
-test("a watch on a dead connection ends at the idle timeout and can be resumed", async (t) => {
-  const { server, driver, clock, logged } = await driverFixture(t);
+test("a watch on a dead connection fails at the idle timeout and can be resumed", async (t) => {
+  const { server, driver, clock } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
   const seen = recordEvents(stream);
   await waitFor("the watch to open", () => server.watchCount(TIERS) === 1);
@@ -52,9 +52,8 @@ test("a watch on a dead connection ends at the idle timeout and can be resumed",
   await clock.advance(89_000);
   assert.deepEqual(seen, ["added a"]);
   await clock.advance(1000);
-  await waitFor("the watch to end", () => seen.length === 2);
-  assert.deepEqual(seen, ["added a", "end"]);
-  assert.deepEqual(logged, ["Watch idle timeout expired; restarting the watch"]);
+  await waitFor("the watch to end", () => seen.at(-1) === "end");
+  assert.deepEqual(seen, ["added a", "error DATASTORE_TIMEOUT", "end"]);
   const next = await watchTiers(driver, String(revision));
   const more = recordEvents(next);
   await waitFor("the missed event", () => more.length === 1);
@@ -265,6 +264,9 @@ test("a watch with two sources ends when either ends, and each source resumes fr
   const [event] = (await stream.next()) ?? [];
   assert.ok(event?.type === "added");
   await clock.advance(30_000);
+  const [timeout] = (await stream.next()) ?? [];
+  assert.ok(timeout?.type === "error");
+  assert.match(String(timeout.error), /The watch of serviceaccounts has stopped responding/);
   assert.equal(await stream.next(), undefined);
   const parts = (event.revision ?? "").split("/");
   assert.deepEqual(parts, [String(server.objects.revision), revision.split("/")[1]]);

@@ -63,13 +63,12 @@ const nameOf = (item: ItemKey): string => item.name;
 async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
-  request: { readonly name?: string; readonly revision?: string } = {},
+  request: { readonly name?: string } = {},
 ): Promise<{ readonly items: Item[]; readonly revision: string; readonly missing: string | undefined }> {
-  const { revision = "0", ...rest } = request;
   const items: Item[] = [];
   let lastRevision = "";
   let missing: string | undefined;
-  for await (const page of driver.list({ kind, revision, signal: AbortSignal.timeout(20_000), ...rest })) {
+  for await (const page of driver.list({ kind, signal: AbortSignal.timeout(20_000), ...request })) {
     items.push(...page.items);
     lastRevision = page.revision;
     missing = page.missing;
@@ -208,12 +207,6 @@ export function driverCompliance(
       assert.equal(code, "DATASTORE_EXPIRED");
       const { items } = await listAll(driver, "KubernetesService");
       assert.ok(items.some((item) => item.name === "expired-a"));
-    });
-
-    void test("list() rejects a revision that the server has not reached", async () => {
-      const driver = await open();
-      const code = await codeOf(listAll(driver, "KubernetesService", { revision: "4000000000" }));
-      assert.equal(code, "DATASTORE_REVISION_TOO_LARGE");
     });
 
     void test("list() reports a missing CRD as empty, and probe() fails with DATASTORE_NOT_FOUND", async () => {

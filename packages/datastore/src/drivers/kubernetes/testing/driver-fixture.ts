@@ -52,12 +52,12 @@ export interface ListResult {
 export async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
-  { revision = "0", signal = new AbortController().signal }: { revision?: string; signal?: AbortSignal } = {},
+  { signal = new AbortController().signal }: { signal?: AbortSignal } = {},
 ): Promise<ListResult> {
   const items: Item[] = [];
   let last = { revision: "", missing: undefined as string | undefined };
   let pages = 0;
-  for await (const page of driver.list({ kind, revision, signal })) {
+  for await (const page of driver.list({ kind, signal })) {
     items.push(...page.items);
     last = { revision: page.revision, missing: page.missing };
     pages++;

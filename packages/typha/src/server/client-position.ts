@@ -1,0 +1,114 @@
+import type { Clock } from "@bulrush/base";
+import type { SyncedKind } from "@bulrush/datastore";
+import { ADDRESS_CHANGES, frameMessage, type Hello, type KindPosition, newest, type Revision } from "@bulrush/proto";
+
+/** How long a client waits for the watches alone. A healthy watch is at most milliseconds behind another replica's. */
+const WATCH_WAIT_MS = 2000;
+
+/** The datastore kinds behind one stream. */
+export interface StreamSource {
+  /** Empty until the syncer has started. */
+  kinds(): readonly SyncedKind[];
+  /** Whether other replicas have the same revisions. Those of a directory are local to each replica. */
+  hasSharedRevisions(): boolean;
+  /** Releases held updates faster for a moment. */
+  hurry(): void;
+  /** Resolves when the cache has every change that the kinds count as applied. */
+  flush(): Promise<void>;
+}
+
+interface ClientPositionOptions {
+  readonly source: StreamSource;
+  readonly hello: Hello;
+  readonly epoch: string;
+  readonly clock: Clock;
+  /** Called if the stream is about to get older data of a kind than the client has. It must end at once. */
+  readonly onOlder: (kind: string) => void;
+}
+
+/** A replica's clients share the frame of each position. */
+const frames = new WeakMap<KindPosition, Buffer>();
+
+/**
+ * Decides when a client may be served, and then keeps its position up to date. A kind admits the client if:
+ * - this replica stated the client's position, and so cannot be behind it;
+ * - it has applied every change up to the client's revision;
+ * - it has the same objects as the client, which spares a quiet kind the wait for its next event; or
+ * - the datastore itself is behind the client's revision, because it was restored or rebuilt.
+ */
+export class ClientPosition {
+  readonly #options: ClientPositionOptions;
+  readonly #sinceMs: number;
+  readonly #claimed: ReadonlyMap<string, KindPosition>;
+  /** The client's revisions that this replica had not reached when it admitted the client. */
+  readonly #floors = new Map<string, Revision>();
+  readonly #cancelGuards: (() => void)[] = [];
+  readonly #sent = new Map<string, KindPosition>();
+  #isRestored = false;
+
+  constructor(options: ClientPositionOptions) {
+    this.#options = options;
+    this.#sinceMs = options.clock.monotonicMs();
+    this.#claimed = new Map(options.hello.position?.map((position) => [position.kind, position]));
+  }
+
+  /** The pod revision after which the client lacks address changes. Undefined if it has no state. */
+  get addressesAfter(): number | "unknown" | undefined {
+    const { source, epoch } = this.#options;
+    const claimed = this.#claimed.get(ADDRESS_CHANGES);
+    if (claimed === undefined) return undefined;
+    const isComparable = claimed.epoch === epoch || (source.hasSharedRevisions() && !this.#isRestored);
+    return isComparable ? claimed.revision[0] : "unknown";
+  }
+
+  /**
+   * Returns the kinds in which this replica is behind the client. Call it repeatedly until there are none; the client
+   * is then admitted, and its stream can start after `StreamSource.flush`.
+   */
+  admit(): string[] {
+    const { source, epoch, clock, onOlder } = this.#options;
+    const ahead = (source.hasSharedRevisions() ? source.kinds() : []).flatMap((synced) => {
+      const claimed = this.#claimed.get(synced.kind);
+      const isAhead = claimed !== undefined && claimed.epoch !== epoch && !synced.progress.hasReached(claimed.revision);
+      return isAhead ? { ...synced, claimed } : [];
+    });
+    const differing = ahead.filter(({ progress, claimed }) => !progress.hasSameItems(claimed));
+    if (differing.length > 0) source.hurry();
+    const mayAsk = clock.monotonicMs() - this.#sinceMs >= WATCH_WAIT_MS;
+    const behind = differing.filter(
+      ({ disproves, claimed }) => !(mayAsk && disproves(claimed.revision, this.#sinceMs)),
+    );
+    if (behind.length > 0) return behind.map(({ kind }) => kind);
+    this.#isRestored = differing.length > 0;
+    for (const { kind, progress, claimed } of this.#isRestored ? [] : ahead) {
+      this.#floors.set(kind, claimed.revision);
+      this.#cancelGuards.push(progress.guard(claimed.revision, () => onOlder(kind)));
+    }
+    return [];
+  }
+
+  /** Returns the frames of the kinds whose position has changed. Send them before any KV that is in the cache now. */
+  kindFrames(): Buffer[] {
+    return this.#options.source.kinds().flatMap(({ progress }) => this.framesOf(progress.position));
+  }
+
+  /** Returns the frame of a position, unless it was returned before. */
+  framesOf(position: KindPosition | undefined): Buffer[] {
+    if (position === undefined || this.#sent.get(position.kind) === position) return [];
+    this.#sent.set(position.kind, position);
+    const floor = this.#floors.get(position.kind) ?? [];
+    // The client keeps the higher revision, so that a third replica cannot take it back to one in between.
+    const revision = newest(position.revision, floor);
+    if (revision.some((number, i) => number !== position.revision[i]))
+      return [frameMessage({ type: "position", position: { ...position, revision } })];
+    this.#floors.delete(position.kind);
+    const { epoch } = this.#options;
+    const frame = frames.get(position) ?? frameMessage({ type: "position", position: { ...position, epoch } });
+    frames.set(position, frame);
+    return [frame];
+  }
+
+  close(): void {
+    for (const cancel of this.#cancelGuards.splice(0)) cancel();
+  }
+}
