@@ -13,7 +13,7 @@ import { RELEASE_REGISTRY } from "./registry.ts";
  * The release that the upgrade starts from. After each release, set it to that release's commit and version. The
  * version must differ from the one in package.json.
  */
-const EARLIER = { commit: "1e9508f7aa68c2303ccb5725091998edbf51f2b5", version: "0.0.1" };
+const EARLIER = { commit: "6fb8ffb3b4c8c4f2732c27c0fdb06d0f9183ea31", version: "0.0.1" };
 
 /** The images that the upgrade runs. A release may have more. */
 export const COMPONENTS = ["typha", "agent"] as const;
