@@ -16,7 +16,8 @@ import { report } from "./test-reporter.ts";
 import { affectedTests, changedFiles, defaultBase, packageOf } from "./test-selection.ts";
 
 /** The tests of `e2e` that need no server, browser or other download, and the one smoke test. */
-const LIGHT_E2E = /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/)/;
+const LIGHT_E2E =
+  /^e2e\/src\/(?:tests\/(?:smoke\.|docs\.|explain\/)|harness\/(?:lab|oracles|random)\/|bench\/|scenarios\/robustness\/)/;
 const isUnit = (file: string): boolean =>
   file.startsWith("e2e/") ? LIGHT_E2E.test(file) : !file.endsWith(".slow.test.ts");
 

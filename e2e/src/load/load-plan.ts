@@ -33,8 +33,6 @@ export interface LoadPlan {
   /** Interval at which the load generator's lightweight clients acknowledge updates, or 0 for never. */
   readonly ackEveryMs: number;
   readonly slowBytesPerSecond: number;
-  /** Dial timeout of the verifying clients. Defaults to the sync client's timeout. */
-  readonly dialTimeoutMs?: number;
 }
 
 /** Returns a load plan with only full sync clients that verify their state, at 100 new connections per second. */

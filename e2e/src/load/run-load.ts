@@ -11,8 +11,6 @@ export interface LoadOptions {
   readonly seconds: number;
   /** Time allowed for all clients to get in sync after fault injection stops. */
   readonly settleSeconds: number;
-  /** An additional condition to wait for after fault injection stops. */
-  readonly isSettled?: (summary: LoadSummary) => boolean;
   /** Ends the load test early. Clients still have `settleSeconds` to get in sync. */
   readonly signal: AbortSignal;
   /** Interval between calls to `onProgress`. Defaults to 5,000 ms. */
@@ -29,16 +27,7 @@ const SETTLE_POLL_MS = 500;
  * @throws Error if a worker process fails to start or exits early.
  */
 export async function runLoad(options: LoadOptions): Promise<LoadSummary> {
-  const {
-    plan,
-    processes,
-    program,
-    seconds,
-    settleSeconds,
-    signal,
-    progressMs = 5000,
-    isSettled = () => true,
-  } = options;
+  const { plan, processes, program, seconds, settleSeconds, signal, progressMs = 5000 } = options;
   const startMs = performance.now();
   const workers = splitPlan(plan, processes).map((share) => new WorkerProcess(program, share));
   const collectSummary = async (): Promise<LoadSummary> =>
@@ -55,7 +44,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadSummary> {
     for (const worker of workers) worker.stopFaults();
     const settleEndMs = performance.now() + settleSeconds * 1000;
     let last = await collectSummary();
-    while ((last.problems.length > 0 || !isSettled(last)) && performance.now() < settleEndMs) {
+    while (last.problems.length > 0 && performance.now() < settleEndMs) {
       await sleep(SETTLE_POLL_MS);
       last = await collectSummary();
     }

@@ -40,7 +40,6 @@ export class VerifyingClient {
       info: "bulrush-sync-load",
       syncer: plan.syncer,
       ...(scoped && { scope: DEFAULT_SCOPE }),
-      ...(plan.dialTimeoutMs !== undefined && { dialTimeoutMs: plan.dialTimeoutMs }),
       clock,
       random,
       callbacks: {

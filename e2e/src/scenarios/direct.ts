@@ -20,7 +20,7 @@ const QUICK_CASES = 5;
 const FULL_CASES = 64;
 
 /** Creates a test cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
-export async function openDirectCluster(
+async function openDirectCluster(
   workDir: string,
 ): Promise<{ readonly cluster: LabCluster; readonly store: KubernetesStore }> {
   const kubeconfig = join(workDir, "agent.kubeconfig");

@@ -4,9 +4,11 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { SEED } from "@bulrush/testkit";
 import { execa } from "execa";
 import { REPOSITORY } from "../harness/paths.ts";
 import { SCENARIOS } from "./registry.ts";
+import { SEEDS_PER_TABLE } from "./robustness/scenario.ts";
 import { EXIT_SKIPPED } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 
@@ -15,9 +17,17 @@ const clusterScenarios = SCENARIOS.filter(
   (scenario) => scenario !== sharedClusters && !existsSync(join(import.meta.dirname, `tests/${scenario.name}.test.ts`)),
 );
 
+/** `test:long` runs `robustness` with one seed. The following seeds run the rest of its faults. */
+const robustnessRuns = Array.from({ length: SEEDS_PER_TABLE - 1 }, (_, i) => [
+  "e2e",
+  "--",
+  "robustness",
+  `--seed=${SEED + 1 + i}`,
+]);
+
 /** The arguments of `npm run` for each part. A part fits into one job of the scheduled workflow. */
 const PARTS = new Map<string, readonly (readonly string[])[]>([
-  ["long", [["test:long"]]],
+  ["long", [["test:long"], ...robustnessRuns]],
   ["clusters", clusterScenarios.map(({ name }) => ["e2e", "--", name])],
   ["vm", [["test:vm"]]],
 ]);

@@ -9,11 +9,12 @@ const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--
 
 Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
 
-  --only X     Run only this stage of distributions or page of guides, such as k3s or monitor. Repeat it for more
+  --only X     Run only this stage of distributions, page of guides or fault of robustness, such as k3s, monitor or
+               lagging-replica+restore. Repeat it for more
   --quick      Run the short form, as \`npm run test:e2e\` does
-  --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
-  --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500, hostile-node: 30,
-               domain-names on the real cluster: 1000)
+  --minutes N  Duration of a long-running scenario (soak: 10)
+  --steps N    Number of steps or rounds (datastore-same: 1000, hostile-tenant: 500, hostile-node: 30,
+               domain-names on the real cluster: 1000, pairs of faults in robustness: 1)
   --network X  Run a scenario of the real cluster on one pod network: ${NETWORKS.join(", ")}
   --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)

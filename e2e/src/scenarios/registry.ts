@@ -1,12 +1,8 @@
 import { adopt } from "./adopt/scenario.ts";
-import { agentChaos } from "./agent-chaos/scenario.ts";
-import { agentKill } from "./agent-kill.ts";
 import { bareHost } from "./bare-host.ts";
 import { bgp } from "./bgp/scenario.ts";
 import { cluster } from "./cluster.ts";
-import { coldStart } from "./cold-start.ts";
 import { conformance } from "./conformance.ts";
-import { datastoreChurn } from "./datastore-churn/scenario.ts";
 import { datastoreDegraded } from "./datastore-degraded/scenario.ts";
 import { datastoreSame } from "./datastore-same/scenario.ts";
 import { direct } from "./direct.ts";
@@ -29,18 +25,13 @@ import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
 import { release } from "./release/scenario.ts";
-import { restore } from "./restore.ts";
 import { revocation } from "./revocation/scenario.ts";
-import { rollingRestart } from "./rolling-restart.ts";
+import { robustness } from "./robustness/scenario.ts";
 import { semanticsKernel } from "./semantics-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 import { sharedClusters } from "./shared-clusters.ts";
 import { soak } from "./soak/scenario.ts";
-import { staleTypha } from "./stale-typha.ts";
 import { tunnelAddress } from "./tunnel-address.ts";
-import { typhaChaos } from "./typha-chaos.ts";
-import { typhaChaosProcesses } from "./typha-chaos-processes.ts";
-import { typhaKill } from "./typha-kill.ts";
 
 /** Every scenario, in the order in which `--list` shows them. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -48,10 +39,7 @@ export const SCENARIOS: readonly Scenario[] = [
   oracleVxlan,
   semanticsKernel,
   randomKernel,
-  agentKill,
-  agentChaos,
-  coldStart,
-  restore,
+  robustness,
   bareHost,
   domainNames,
   liveConfig,
@@ -59,12 +47,6 @@ export const SCENARIOS: readonly Scenario[] = [
   direct,
   policyOnly,
   tunnelAddress,
-  typhaKill,
-  rollingRestart,
-  staleTypha,
-  typhaChaos,
-  typhaChaosProcesses,
-  datastoreChurn,
   datastoreSame,
   datastoreDegraded,
   limits,

@@ -1,9 +1,8 @@
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
 import { waitFor } from "@bulrush/testkit";
-import { fetchMetric, fetchReadiness } from "../endpoints.ts";
+import { fetchReadiness } from "../endpoints.ts";
 import { FABRIC_ADDRESS } from "../lab/network.ts";
 import { type Env, Program } from "../program.ts";
 import { clientTlsParameters, issueSyncTls, typhaTlsEnv } from "../tls.ts";
@@ -25,18 +24,13 @@ export class TyphaProcesses {
   readonly #settings: Env;
   readonly #programs: (Program | undefined)[] = [];
 
-  /**
-   * @param datastore A directory of manifests, or a function that returns the datastore settings of each Typha.
-   * @param settings Additional settings for every Typha.
-   */
-  constructor(workDir: string, datastore: string | ((index: number) => Env), settings: Env = {}) {
-    if (typeof datastore === "string") mkdirSync(datastore, { recursive: true });
+  /** @param datastore Returns the datastore settings of each Typha. */
+  constructor(workDir: string, datastore: (index: number) => Env) {
     const { server, client } = issueSyncTls();
     this.tls = clientTlsParameters(client);
     this.#workDir = workDir;
-    this.#datastore =
-      typeof datastore === "string" ? () => ({ DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: datastore }) : datastore;
-    this.#settings = { ...typhaTlsEnv(server), ...settings };
+    this.#datastore = datastore;
+    this.#settings = typhaTlsEnv(server);
   }
 
   address(index: number): ServerAddress {
@@ -85,27 +79,6 @@ export class TyphaProcesses {
     return code;
   }
 
-  /** Suspends a Typha with SIGSTOP until `thaw()`. Its connections stay open. */
-  freeze(index: number): void {
-    process.kill(this.#program(index).pid, "SIGSTOP");
-  }
-
-  thaw(index: number): void {
-    process.kill(this.#program(index).pid, "SIGCONT");
-  }
-
-  /** Returns each Typha's resident memory in MB. All Typhas must be running and not frozen. */
-  async residentMB(): Promise<readonly number[]> {
-    // Use Typha's own memory metric, because the PIDs in /proc do not match those of the test's PID namespace.
-    const sizes = await this.#metrics("process_resident_memory_bytes");
-    return sizes.map((bytes) => Math.round(bytes / 1e6));
-  }
-
-  /** Returns the size in bytes of the largest compressed `felix` snapshot among the Typhas. */
-  async snapshotBytes(): Promise<number> {
-    return Math.max(...(await this.#metrics('typha_snapshot_compressed_bytes{syncer="felix"}')));
-  }
-
   /** Throws an error with the log tail if a Typha has exited unexpectedly. */
   assertRunning(): void {
     for (const program of this.#programs) program?.assertRunning();
@@ -113,15 +86,6 @@ export class TyphaProcesses {
 
   async stopAll(): Promise<void> {
     for (const program of this.#programs) await program?.stop("SIGKILL");
-  }
-
-  /** Returns the value of a metric series for each Typha. Throws if the series is missing. */
-  #metrics(name: string): Promise<readonly number[]> {
-    return Promise.all(
-      this.#programs.map(async (_, i) =>
-        must(await fetchMetric(FIRST_METRICS_PORT + i, name), `${name} of Typha ${i}`),
-      ),
-    );
   }
 
   #program(index: number): Program {

@@ -4,6 +4,7 @@ import { Agent, createServer, request, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { ExpiredEvents } from "./expired-events.ts";
 import type { KubeFiles } from "./kube-files.ts";
+import { WatchDelays } from "./watch-delays.ts";
 
 export interface ApiProxyOptions {
   /** URL of the API server: `https://127.0.0.1:PORT`. */
@@ -32,7 +33,7 @@ const UNFORWARDED_HEADERS: ReadonlySet<string> = new Set(["connection", "keep-al
 
 /**
  * A TLS-terminating proxy in front of an API server that counts lists, watches and 410 Gone responses. It can also
- * reduce the page size, and delay a continuation request so that a test can act in the middle of a list.
+ * reduce the page size, delay watches, and delay a continuation request so that a test can act in the middle of a list.
  */
 export class ApiProxy {
   readonly traffic: RequestCounts = {
@@ -42,11 +43,14 @@ export class ApiProxy {
     watches: 0,
     expiredWatches: 0,
   };
+  readonly delays: WatchDelays = new WatchDelays();
+  /** Number of lists of Pods. */
+  podLists = 0;
   readonly port: number;
   readonly #options: ApiProxyOptions;
   readonly #agent: Agent;
   readonly #server: Server;
-  readonly #watches = new Map<ServerResponse, IncomingMessage>();
+  readonly #watches = new Set<ServerResponse>();
   #isThrottling = false;
   #beforeContinuation: ((path: string) => Promise<void>) | undefined;
 
@@ -69,11 +73,6 @@ export class ApiProxy {
     return new ApiProxy(options, server);
   }
 
-  /** Number of open watches. */
-  get openWatches(): number {
-    return this.#watches.size;
-  }
-
   /**
    * Sets a hook that runs once, with the list's URL path, before the next continuation request is forwarded. Replaces
    * any pending hook.
@@ -87,10 +86,7 @@ export class ApiProxy {
    */
   async throttleWatches(during: () => Promise<void>): Promise<void> {
     this.#isThrottling = true;
-    for (const [response, upstreamResponse] of this.#watches) {
-      upstreamResponse.unpipe(response);
-      response.end();
-    }
+    for (const response of this.#watches) response.end();
     await during();
     this.#isThrottling = false;
   }
@@ -105,6 +101,7 @@ export class ApiProxy {
     const url = new URL(incoming.url ?? "/", this.#options.url);
     const type = classifyRequest(incoming.method ?? "", url.searchParams);
     if (type === "watch" && this.#isThrottling) return void response.writeHead(429).end();
+    if (type === "list" && url.pathname.endsWith("/pods")) this.podLists++;
     this.#capPageSize(url.searchParams);
     if (type === "continuation") {
       const hook = this.#beforeContinuation;
@@ -122,14 +119,14 @@ export class ApiProxy {
     });
     // Close the client's connection if the API server is unreachable.
     upstreamRequest.on("error", () => response.destroy());
-    upstreamRequest.on("response", (upstreamResponse) => this.#relayResponse(type, upstreamResponse, response));
+    upstreamRequest.on("response", (upstreamResponse) => this.#relayResponse(type, url, upstreamResponse, response));
     incoming.pipe(upstreamRequest);
   }
 
-  #relayResponse(type: RequestType, upstreamResponse: IncomingMessage, response: ServerResponse): void {
+  #relayResponse(type: RequestType, url: URL, upstreamResponse: IncomingMessage, response: ServerResponse): void {
     const status = upstreamResponse.statusCode ?? 0;
     this.#count(type, status);
-    if (type === "watch" && status === 200) this.#watches.set(response, upstreamResponse);
+    if (type === "watch" && status === 200) this.#watches.add(response);
     const headers = Object.entries(upstreamResponse.headers).filter(([name]) => !UNFORWARDED_HEADERS.has(name));
     response.writeHead(status, Object.fromEntries(headers));
     // Send the headers now, because a watch may have no events for a long time.
@@ -140,10 +137,9 @@ export class ApiProxy {
     }
     // The close handler deals with errors.
     upstreamResponse.on("error", () => {});
-    upstreamResponse.on("close", () => {
-      if (!upstreamResponse.complete && !response.writableEnded) response.destroy();
-    });
-    upstreamResponse.pipe(response);
+    const onEnd = (): void => void (upstreamResponse.complete ? response.end() : response.destroy());
+    if (type === "watch") this.delays.relay(url.pathname, upstreamResponse, response, onEnd);
+    else upstreamResponse.on("close", onEnd).pipe(response, { end: false });
   }
 
   #capPageSize(query: URLSearchParams): void {

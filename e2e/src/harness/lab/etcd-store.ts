@@ -33,12 +33,12 @@ const KUBERNETES_POLICY_PREFIX = "knp.default.";
 export class EtcdStore implements LabStore {
   readonly server: EtcdServer;
   readonly typhaEnv: Readonly<Record<string, string>>;
-  readonly #writer: DatastoreWriter;
+  readonly writer: DatastoreWriter;
   readonly #written = new Map<string, ResourceId>();
 
   private constructor(server: EtcdServer, writer: DatastoreWriter) {
     this.server = server;
-    this.#writer = writer;
+    this.writer = writer;
     this.typhaEnv = { DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: server.endpoint };
   }
 
@@ -59,7 +59,7 @@ export class EtcdStore implements LabStore {
     const warnings: string[] = [];
     const desired = new Map<string, Resource>();
     const signal = AbortSignal.timeout(TIMEOUT_MS);
-    const information = await this.#writer.get(CLUSTER_INFORMATION_ID, signal);
+    const information = await this.writer.get(CLUSTER_INFORMATION_ID, signal);
     const present = information === undefined ? [] : [information.resource];
     for (const resource of withBuiltIn([...resources, ...present])) {
       const copy = toEtcdResource(resource, warnings);
@@ -69,11 +69,11 @@ export class EtcdStore implements LabStore {
     }
     for (const [identity, id] of this.#written) {
       if (desired.has(identity)) continue;
-      await this.#writer.delete(id, undefined, signal);
+      await this.writer.delete(id, undefined, signal);
       this.#written.delete(identity);
     }
     for (const [identity, resource] of desired) {
-      await applyResource(this.#writer, resource, signal);
+      await applyResource(this.writer, resource, signal);
       this.#written.set(identity, resourceIdOf(resource));
     }
     const { updates, problems } = convertResources([...desired.values()]);
@@ -81,7 +81,7 @@ export class EtcdStore implements LabStore {
   }
 
   async stop(): Promise<void> {
-    await this.#writer.close();
+    await this.writer.close();
     await this.server.stop();
   }
 }

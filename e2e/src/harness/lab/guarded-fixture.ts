@@ -20,7 +20,7 @@ interface HasNetwork {
   readonly cluster: { readonly network: LabNetwork };
 }
 
-const PORTS: Readonly<Record<Exclude<TrafficKind, "persistent">, number>> = {
+const PORTS: Readonly<Record<TrafficKind, number>> = {
   established: 7001,
   connects: 7002,
   datagrams: 7003,
@@ -87,13 +87,11 @@ export async function startGuardedSession(agentEnv: Readonly<Record<string, stri
 
 /**
  * Starts TCP and UDP traffic from each client to the server, plus `extraFlows`. Names of allowed flows begin with
- * `friend`, and names of denied flows with `stranger`. Unless `waitForAllowed` is false, waits until the allowed
- * clients' flows deliver.
+ * `friend`, and names of denied flows with `stranger`. Waits until the allowed clients' flows deliver.
  */
 export async function startGuardedTraffic(
   session: HasNetwork,
   extraFlows: readonly TrafficFlow[] = [],
-  { waitForAllowed = true }: { readonly waitForAllowed?: boolean } = {},
 ): Promise<Traffic> {
   const { network } = session.cluster;
   const server = network.pod("world/server");
@@ -109,7 +107,7 @@ export async function startGuardedTraffic(
   );
   const traffic = new Traffic([...flows, ...extraFlows]);
   const allowedFlows = flows.map(({ name }) => name).filter((name) => name.startsWith("friend"));
-  await traffic.start(waitForAllowed ? allowedFlows : [], START_TIMEOUT_MS);
+  await traffic.start(allowedFlows, START_TIMEOUT_MS);
   traffic.reset();
   return traffic;
 }

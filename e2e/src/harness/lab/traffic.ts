@@ -23,9 +23,8 @@ import {
  * - `established`: one byte on a single long-lived TCP connection.
  * - `connects`: a new TCP connection.
  * - `datagrams`: a UDP datagram.
- * - `persistent`: a new TCP connection; the most recent connections stay open and keep sending bytes.
  */
-export type TrafficKind = "established" | "connects" | "datagrams" | "persistent";
+export type TrafficKind = "established" | "connects" | "datagrams";
 
 export interface TrafficFlow {
   readonly name: string;
@@ -51,8 +50,6 @@ interface FlowState {
   sender: number | undefined;
   readonly accepted: number[];
   readonly attempts: { readonly fd: number; readonly sinceMs: number }[];
-  /** Open client sockets of a `persistent` flow, oldest first. */
-  readonly connections: number[];
   sent: number;
   delivered: number;
   lastDeliveryMs: number;
@@ -64,13 +61,10 @@ const INTERVAL_MS: Readonly<Record<TrafficKind, number>> = {
   established: 4,
   connects: 10,
   datagrams: 2,
-  persistent: 10,
 };
 /** Time after which an unanswered TCP connect is abandoned. */
 const CONNECT_TIMEOUT_MS = 300;
 const MAX_ATTEMPTS = 32;
-/** Maximum number of open connections per `persistent` flow. */
-const MAX_OPEN_CONNECTIONS = 8;
 const BYTE = Buffer.from([1]);
 
 /**
@@ -98,7 +92,6 @@ export class Traffic {
         sender: undefined,
         accepted: [],
         attempts: [],
-        connections: [],
         sent: 0,
         delivered: 0,
         lastDeliveryMs: nowMs,
@@ -145,10 +138,10 @@ export class Traffic {
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#loop;
-    for (const { listener, sender, accepted, attempts, connections } of this.#states) {
+    for (const { listener, sender, accepted, attempts } of this.#states) {
       closeSocket(listener);
       if (sender !== undefined) closeSocket(sender, { reset: true });
-      for (const fd of [...accepted, ...connections]) closeSocket(fd, { reset: true });
+      for (const fd of accepted) closeSocket(fd, { reset: true });
       for (const { fd } of attempts) closeSocket(fd, { reset: true });
     }
   }
@@ -175,8 +168,7 @@ function recordDelivery(state: FlowState, nowMs: number, amount = 1): void {
 
 function send(state: FlowState, nowMs: number): void {
   const { flow } = state;
-  for (const fd of state.connections) tryWrite(fd);
-  if (flow.kind === "connects" || flow.kind === "persistent") {
+  if (flow.kind === "connects") {
     if (state.attempts.length >= MAX_ATTEMPTS) return;
     const fd = flow.from.run(() => openSocket(flow.address.family, "stream"));
     state.sent++;
@@ -224,12 +216,9 @@ function receive(state: FlowState, nowMs: number): void {
   }
   for (let fd = accept(listener); fd !== undefined; fd = accept(listener)) {
     if (flow.kind === "established") accepted.push(fd);
-    else if (flow.kind === "persistent") {
-      accepted.push(fd);
-      while (accepted.length > MAX_OPEN_CONNECTIONS) closeSocket(accepted.shift() ?? 0, { reset: true });
-    } else closeSocket(fd, { reset: true });
+    else closeSocket(fd, { reset: true });
   }
-  if (flow.kind === "connects" || flow.kind === "persistent") {
+  if (flow.kind === "connects") {
     const ready = pollSockets(
       attempts.map(({ fd }) => ({ fd, events: POLLOUT })),
       0,
@@ -242,12 +231,9 @@ function receive(state: FlowState, nowMs: number): void {
       const errno = isDone ? socketError(attempt.fd) : -1;
       if (errno === 0 || errno === 104) recordDelivery(state, nowMs);
       attempts.splice(i, 1);
-      if (errno === 0 && flow.kind === "persistent") state.connections.push(attempt.fd);
-      else closeSocket(attempt.fd, { reset: true });
-      while (state.connections.length > MAX_OPEN_CONNECTIONS)
-        closeSocket(state.connections.shift() ?? 0, { reset: true });
+      closeSocket(attempt.fd, { reset: true });
     }
-    if (flow.kind === "connects") return;
+    return;
   }
   const ready = pollSockets(
     accepted.map((fd) => ({ fd, events: POLLIN })),

@@ -1,10 +1,15 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { must } from "@bulrush/base";
 import { openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
 import { type LinkChange, withNetworkNamespace } from "@bulrush/netlink/testing";
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
 import type { Choices } from "@bulrush/testkit";
-import type { LabSession } from "../../harness/lab/session.ts";
-import type { DriftItem } from "./checks.ts";
+import type { Fault } from "./fault.ts";
+import type { Run } from "./run.ts";
 
 const CALICO = { family: "ip", name: "calico" } as const;
 const NOISE = { family: "ip", name: "noise" } as const;
@@ -14,30 +19,25 @@ const NOISE_ELEMENTS = 120_000;
 const NOISE_ROUTES = 20_000;
 
 /** Netlink connections to one host's kernel, used to change its state without involving the agent. */
-export interface HostConnections {
-  readonly name: string;
+interface HostConnections {
   readonly nft: NftConnection;
   readonly routes: RouteConnection;
-  close(): void;
 }
 
-export function openHostConnections(session: LabSession, name: string): HostConnections {
-  const namespace = must(session.cluster.network.host(name), name).namespace.path;
-  const nft = withNetworkNamespace(namespace, openNftConnection);
-  const routes = withNetworkNamespace(namespace, openRouteConnection);
-  return {
-    name,
-    nft,
-    routes,
-    close() {
-      nft.close();
-      routes.close();
-    },
-  };
+/** An entry of the agent's drift report, limited to the fields that this scenario uses. */
+interface DriftItem {
+  readonly kind: "table" | "chain" | "set" | "map" | "route" | "neighbor" | "device";
+}
+
+interface DriftReport {
+  readonly ready: boolean;
+  readonly pending: boolean;
+  readonly differences: readonly DriftItem[];
+  readonly repairs: readonly { readonly atMs: number; readonly items: readonly DriftItem[] }[];
 }
 
 /** An out-of-band change to a host's kernel state that the agent must repair. */
-export interface Fault {
+interface Damage {
   readonly name: string;
   /** Whether the fault damages the ruleset, so that denied packets may pass until the agent repairs it. */
   readonly breaksEnforcement: boolean;
@@ -48,9 +48,9 @@ export interface Fault {
 const isRuleset = ({ kind }: DriftItem): boolean => kind !== "route" && kind !== "neighbor" && kind !== "device";
 const isRoute = ({ kind }: DriftItem): boolean => kind === "route";
 
-export const FAULTS: readonly Fault[] = [
+const DAMAGES: readonly Damage[] = [
   {
-    name: "calico table deleted",
+    name: "table-deleted",
     breaksEnforcement: true,
     inject({ nft }) {
       nft.run(new Transaction().deleteTable(CALICO));
@@ -58,7 +58,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "all chains flushed",
+    name: "chains-flushed",
     breaksEnforcement: true,
     inject({ nft }) {
       const transaction = new Transaction();
@@ -68,7 +68,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "sets deleted, with the rules that use them",
+    name: "sets-deleted",
     breaksEnforcement: true,
     inject({ nft }, choices) {
       const table = must(nft.readTable("ip", "calico"), "the calico table");
@@ -82,7 +82,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "sets flushed",
+    name: "sets-flushed",
     breaksEnforcement: true,
     inject({ nft }) {
       const transaction = new Transaction();
@@ -93,7 +93,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "workload routes deleted",
+    name: "routes-deleted",
     breaksEnforcement: false,
     inject({ routes }) {
       for (const route of workloadRoutes(routes)) routes.write({ kind: "delete-route", route });
@@ -101,7 +101,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "workload routes redirected to loopback",
+    name: "routes-redirected",
     breaksEnforcement: false,
     inject({ routes }) {
       const lo = must(routes.link("lo"), "lo").index;
@@ -111,7 +111,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "workload interfaces flapped",
+    name: "interfaces-flapped",
     breaksEnforcement: false,
     inject({ routes }) {
       for (const link of workloadLinks(routes)) {
@@ -122,7 +122,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "workload interfaces renamed and restored",
+    name: "interfaces-renamed",
     breaksEnforcement: false,
     inject({ routes }) {
       for (const name of workloadLinks(routes)) {
@@ -141,8 +141,59 @@ export const FAULTS: readonly Fault[] = [
   },
 ];
 
+/** Changes of a node's kernel by another process. The last row also makes the agent miss the notifications. */
+export const KERNEL_FAULTS: readonly Fault[] = [
+  ...DAMAGES.map((each): Fault => ({ name: each.name, target: "kernel", inject: (run) => damage(run, each, false) })),
+  { name: "lost-notifications", target: "kernel", inject: (run) => damage(run, run.choices.pick(DAMAGES), true) },
+];
+
+/** Damages a random node, and waits until its agent has repaired and reported that. */
+async function damage(run: Run, { name, breaksEnforcement, inject }: Damage, losesNotifications: boolean) {
+  await run.converge();
+  const { cluster } = run.topology;
+  const node = run.choices.pick(run.liveNodes);
+  const { path } = must(cluster.network.host(node), node).namespace;
+  const nft = withNetworkNamespace(path, openNftConnection);
+  const routes = withNetworkNamespace(path, openRouteConnection);
+  const sinceMs = Date.now();
+  run.note(`${name} on ${node}`);
+  run.except([node], breaksEnforcement ? "anything" : "drops");
+  if (losesNotifications) {
+    cluster.agent(node).child.kill("SIGSTOP");
+    floodNotifications({ nft, routes });
+  }
+  const isExpected = inject({ nft, routes }, run.choices);
+  // While the agent is paused, denied flows become connections, which it must terminate.
+  if (losesNotifications) await run.observe(5);
+  cluster.agent(node).child.kill("SIGCONT");
+  nft.close();
+  routes.close();
+  if (isExpected !== undefined)
+    await run.until(`${node} reports the repair`, async () =>
+      (await fetchDrift(run, node)).repairs.some(({ atMs, items }) => atMs >= sinceMs && items.some(isExpected)),
+    );
+  await waitForNoDrift(run, node);
+  await run.converge();
+}
+
+/** Waits until the agent is ready and reports no drift and no pending changes. */
+export async function waitForNoDrift(run: Run, node: string): Promise<void> {
+  await run.until(`the kernel of ${node} has no drift`, async () => {
+    const { differences, pending, ready } = await fetchDrift(run, node);
+    assert.deepEqual(differences.slice(0, 5), []);
+    return ready && !pending;
+  });
+}
+
+/** Fetches the drift report from an agent's admin socket. */
+async function fetchDrift({ topology }: Run, node: string): Promise<DriftReport> {
+  const request = get({ socketPath: join(topology.stateDir(node), "agent.sock"), path: "/api/v1/drift", agent: false });
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return (await json(response)) as DriftReport;
+}
+
 /** Overflows the agent's netlink buffers by adding and deleting many unrelated routes and nftables set elements. */
-export function floodNotifications({ nft, routes }: HostConnections): void {
+function floodNotifications({ nft, routes }: HostConnections): void {
   const device = must(routes.link("lo"), "lo").index;
   const operations = (kind: "add-route" | "delete-route"): RouteOperation[] =>
     Array.from({ length: NOISE_ROUTES }, (_, i) => ({

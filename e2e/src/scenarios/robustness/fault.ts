@@ -1,0 +1,22 @@
+import type { Datastore } from "./datastores.ts";
+import type { Run } from "./run.ts";
+
+/** The part of the topology that a fault disturbs. */
+export type Target = "link" | "replica" | "agent" | "kernel" | "datastore" | "cluster";
+
+/** A row of the table of faults. */
+export interface Fault {
+  /** The name for `--only`. */
+  readonly name: string;
+  readonly target: Target;
+  /** The targets of the faults that can happen during this one. */
+  readonly pairsWith?: readonly Target[];
+  /** Set if the other datastore cannot have this fault. */
+  readonly only?: Datastore["name"];
+  /**
+   * Injects the fault and ends it. The round then waits for the recovery.
+   *
+   * @param during Writes random changes, or runs the second fault of a pair. A row with `pairsWith` calls it once.
+   */
+  inject(run: Run, during: () => Promise<void>): Promise<void>;
+}

@@ -1,0 +1,114 @@
+import { join } from "node:path";
+import { messageOf, must, seededRandom } from "@bulrush/base";
+import { Choices } from "@bulrush/testkit";
+import { prepareLabBundle } from "../../harness/bundle.ts";
+import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { LimitError, type Scenario, type ScenarioOptions } from "../scenario.ts";
+import { AGENT_FAULTS } from "./agent-faults.ts";
+import { DATASTORE_FAULTS } from "./datastore-faults.ts";
+import { type Datastore, openEtcd, openKubernetes } from "./datastores.ts";
+import type { Fault } from "./fault.ts";
+import { formatHistory, validate } from "./history.ts";
+import { KERNEL_FAULTS } from "./kernel-faults.ts";
+import { Run } from "./run.ts";
+import { DIRECT_NODE, Topology, TYPHA_NODES } from "./topology.ts";
+import { TYPHA_FAULTS } from "./typha-faults.ts";
+
+const FAULTS: readonly Fault[] = [...TYPHA_FAULTS, ...DATASTORE_FAULTS, ...AGENT_FAULTS, ...KERNEL_FAULTS];
+const DATASTORES = { kubernetes: openKubernetes, etcd: openEtcd };
+/** Any this many consecutive seeds run every fault alone on each datastore. */
+export const SEEDS_PER_TABLE = 10;
+/** Default number of random pairs on each datastore. */
+const PAIRS = 1;
+const QUICK_ROUNDS = ["idle-rolling-restart", "busy-rolling-upgrade", "hung-policy-watches"];
+/** The longest time from a replica's SIGTERM until another serves its agents, in a rolling restart. */
+const MAX_ADMISSION_MS = 2000;
+
+/** A fault, and optionally a second one that happens during it. */
+type Round = readonly [Fault, (Fault | undefined)?];
+
+function parseRound(text: string): Round {
+  const [first, second] = text.split("+").map((name) => {
+    const fault = FAULTS.find((each) => each.name === name);
+    if (fault !== undefined) return fault;
+    throw new Error(`Unknown fault '${name}'. The faults are: ${FAULTS.map((each) => each.name).join(", ")}`);
+  });
+  return [must(first, "a fault"), second];
+}
+
+function planRounds(datastore: Datastore["name"], options: ScenarioOptions, choices: Choices): Round[] {
+  const { only, quick, seed, steps = PAIRS } = options;
+  const applies = (fault: Fault | undefined): boolean => (fault?.only ?? datastore) === datastore;
+  if (quick && datastore === "etcd") return [];
+  if (quick || only !== undefined) return (only ?? QUICK_ROUNDS).map(parseRound).filter((each) => each.every(applies));
+  // The offset keeps a slow fault from running twice with one seed.
+  const share = (seed + (datastore === "etcd" ? SEEDS_PER_TABLE / 2 : 0)) % SEEDS_PER_TABLE;
+  const faults = FAULTS.filter(applies);
+  const pairs = Array.from({ length: steps }, (): Round => {
+    const first = choices.pick(faults.filter(({ pairsWith }) => pairsWith !== undefined));
+    const target = choices.pick(first.pairsWith ?? []);
+    return [first, choices.pick(faults.filter((fault) => fault.target === target))];
+  });
+  return [...faults.filter((_, i) => i % SEEDS_PER_TABLE === share).map((fault): Round => [fault]), ...pairs];
+}
+
+async function runRounds(run: Run, rounds: readonly Round[], { seed, progress }: ScenarioOptions): Promise<void> {
+  const datastore = run.topology.datastore.name;
+  let name = "";
+  try {
+    await run.start();
+    for (const [first, second] of rounds) {
+      const startMs = performance.now();
+      name = second === undefined ? first.name : `${first.name}+${second.name}`;
+      run.note(`FAULT ${name}; the victim is ${run.victim.name}`);
+      const change = (): Promise<void> => run.change();
+      await first.inject(run, second === undefined ? change : () => second.inject(run, change));
+      await run.endRound();
+      progress(`${datastore}: ${name} passed in ${Math.round((performance.now() - startMs) / 1000)} s`);
+    }
+  } catch (cause) {
+    const violations = validate(run.history);
+    const lines = [
+      run.topology.logs(),
+      "--- history",
+      formatHistory(run.history, Math.min(run.roundStartMs, violations[0]?.atMs ?? Infinity), performance.now()),
+      `--- Seed ${seed} failed on ${datastore} in '${name}': ${messageOf(cause)}`,
+      ...violations.map(({ property, text }) => `${property}: ${text}`),
+    ];
+    throw new Error(lines.join("\n"), { cause });
+  }
+  await run.stop();
+}
+
+/**
+ * Modeled on etcd's robustness tests. A random workload and continuous probes run against a topology while faults are
+ * injected. The validator in history.ts then judges what the probes saw.
+ */
+export const robustness: Scenario = {
+  name: "robustness",
+  summary: "Under faults of the datastore, Typha, agents and kernels, no node goes back in time, leaks or drops",
+  needsKube: true,
+  prepare: prepareLabBundle,
+  async run(options) {
+    const figures = { rounds: 0, writes: 0, packets: 0, admissions: 0, refusals: 0, worstAdmissionMs: 0 };
+    // The plan has a generator of its own, because the number of random writes depends on timing.
+    const planner = new Choices(seededRandom(options.seed));
+    for (const name of ["etcd", "kubernetes"] as const) {
+      const rounds = planRounds(name, options, planner);
+      if (rounds.length === 0) continue;
+      const nodes = options.quick ? TYPHA_NODES : [...TYPHA_NODES, DIRECT_NODE];
+      const topology = await Topology.create(join(WORK_DIR, name), DATASTORES[name], nodes);
+      const run = new Run(topology, new Choices(seededRandom(planner.below(2 ** 31))));
+      await runRounds(run, rounds, options);
+      figures.rounds += rounds.length;
+      figures.writes += run.history.writes.length;
+      figures.packets += run.history.packets.length;
+      figures.admissions += run.figures.admissions;
+      figures.refusals += run.figures.refusals;
+      figures.worstAdmissionMs = Math.max(figures.worstAdmissionMs, run.figures.worstAdmissionMs);
+    }
+    if (!options.quick && figures.worstAdmissionMs > MAX_ADMISSION_MS)
+      throw new LimitError(`In a rolling restart, a node waited more than ${MAX_ADMISSION_MS} ms`, figures);
+    return figures;
+  },
+};

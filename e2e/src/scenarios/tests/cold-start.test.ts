@@ -1,4 +1,0 @@
-import { coldStart } from "../cold-start.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(coldStart);

@@ -1,4 +1,0 @@
-import { datastoreChurn } from "../datastore-churn/scenario.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(datastoreChurn);

@@ -1,0 +1,4 @@
+import { robustness } from "../robustness/scenario.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(robustness);

@@ -1,4 +1,0 @@
-import { rollingRestart } from "../rolling-restart.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(rollingRestart);

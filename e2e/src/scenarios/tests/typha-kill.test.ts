@@ -1,4 +1,0 @@
-import { typhaKill } from "../typha-kill.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(typhaKill);
