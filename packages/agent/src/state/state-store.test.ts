@@ -113,7 +113,7 @@ test("keeps the previous state when a snapshot is never committed", async () => 
   await save(store, [setting("A", "1")]);
   store.append([setting("B", "1")]);
   await store.flush();
-  await store.begin().write([setting("other", "1")]);
+  await store.begin().write(advance(store, 2));
   await store.close();
   assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
 });
@@ -143,6 +143,12 @@ const POSITION_CASES: Readonly<Record<string, (store: StateStore) => unknown>> =
   async "a new base"(store) {
     store.append(advance(store, 2));
     await save(store, advance(store, 50));
+  },
+  async "an acknowledgment while a new base is written"(store) {
+    const base = store.begin();
+    await base.write(advance(store, 50));
+    store.append([]);
+    await base.done();
   },
   "an advance without updates": (store) => advance(store, 50),
 };

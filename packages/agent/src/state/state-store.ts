@@ -83,6 +83,8 @@ export class StateStore {
   #state: State = { phase: "idle" };
   readonly #savedPositions = new WeakSet<KindPosition>();
   #appendedAtMs = -Infinity;
+  /** True from `begin` until `done`. No journal is open then, and the base ends with the position anyway. */
+  #isWritingBase = false;
   /** Returns the stream's position, which must cover the updates that have been passed to the store. */
   position: () => readonly KindPosition[] = () => [];
   /** Called when saving fails, and when it starts again. */
@@ -201,14 +203,17 @@ export class StateStore {
   begin(): { write(updates: readonly Update[]): Promise<void>; done(): Promise<void> } {
     const { directory, logger } = this.#options;
     if (this.#state.phase !== "saving") this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0 });
+    this.#isWritingBase = true;
     void this.#run((writer) => writer.startBase());
     return {
       write: (updates) => this.#run((writer) => writer.writeBase(updates)),
-      done: () =>
-        this.#run(async (writer) => {
+      done: () => {
+        this.#isWritingBase = false;
+        return this.#run(async (writer) => {
           const keys = await writer.commitBase();
           logger.info("Saved a snapshot of the agent's state to disk", { directory, keys, bytes: writer.bytes });
-        }),
+        });
+      },
     };
   }
 
@@ -216,8 +221,8 @@ export class StateStore {
   append(updates: readonly Update[]): void {
     const state = this.#state;
     const { clock } = this.#options;
-    const isDue = updates.length > 0 || clock.monotonicMs() - this.#appendedAtMs >= POSITION_INTERVAL_MS;
-    if (state.phase !== "saving" || !isDue) return;
+    const isPositionDue = !this.#isWritingBase && clock.monotonicMs() - this.#appendedAtMs >= POSITION_INTERVAL_MS;
+    if (state.phase !== "saving" || (updates.length === 0 && !isPositionDue)) return;
     try {
       const changed = this.position().filter((position) => !this.#savedPositions.has(position));
       const records = changed.map(positionRecord);
