@@ -41,7 +41,8 @@ export function holderOf({ path, value }: Pick<Update, "path" | "value">): Addre
 export class AddressReleases {
   readonly #hostname: string;
   readonly #holdingAt: (path: string) => Holding | undefined;
-  readonly #held: (string[] | undefined)[] = Array.from({ length: BUCKETS });
+  // oxlint-disable-next-line unicorn/no-new-array -- Array.from() takes longer than building the rest of the graph.
+  readonly #held = new Array<string[] | undefined>(BUCKETS);
   /** The number of local workloads that have each address. */
   readonly #heldLocally = new Map<string, number>();
   /** The distinct workloads that lost each address since the last flush. */
