@@ -1,3 +1,4 @@
+import { flushCompileCache } from "node:module";
 import { describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { restartTestRandom, SEED } from "@bulrush/testkit";
@@ -26,6 +27,8 @@ export async function runTestFiles(files: readonly string[]): Promise<void> {
         void test("loads", () => Promise.reject(error));
       }
     });
+    // Node.js would write the cache at exit, after the other processes have stripped the same modules themselves.
+    flushCompileCache();
   }
   // Without this, a leak would be reported only at the timeout of the whole process, and without a hint.
   setTimeout(() => {

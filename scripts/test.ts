@@ -6,7 +6,7 @@
  * `--changed` those that a change since COMMIT can affect.
  */
 import { execFileSync } from "node:child_process";
-import { globSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -40,11 +40,11 @@ const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-paths)\.kernel\.test\.ts$/
 const MISSING_KERNEL_FEATURE = "on a kernel without";
 
 /**
- * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs two processes per
+ * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs three processes per
  * core, because kernel tests mostly wait for packets.
  */
 const SUITES = new Map([
-  ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 2, testTimeoutSeconds: 180 }],
+  ["unit", { includes: (file: string) => isUnit(file) && !needsVm(file), filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
   ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 3600 }],
   [
@@ -57,6 +57,12 @@ const SUITES = new Map([
   ],
   ["boot", { includes: bootsVm, filesPerCore: 1, testTimeoutSeconds: 3600 }],
 ]);
+
+/** The number of processes for a package whose tests would otherwise run long after all others have ended. */
+const PROCESSES_PER_PACKAGE: Readonly<Record<string, number>> = { "packages/ctl": 2 };
+
+/** How many times longer a kernel test or a test in `e2e` takes than a pure test of the same size, roughly. */
+const SLOW_TEST_WEIGHT = 8;
 
 /** Timeout for all tests of a package that share a process. */
 const MAX_PACKAGE_SECONDS = 780;
@@ -112,19 +118,27 @@ async function selectChanged(tests: readonly string[]): Promise<string[]> {
 
 /**
  * Returns the scripts to start, each with the test files that it runs. Loading modules costs more than most tests, so
- * the files of a package share one process. The largest packages come first, so that none runs alone at the end.
+ * the files of a package share one process. Processes start in the order of the size of their tests, so that no long one
+ * runs alone at the end, and so that kernel tests wait for packets while packages use the CPU.
  */
 function planProcesses(): Map<string, readonly string[]> {
-  const plan = new Map<string, readonly string[]>();
-  const groups = [...Map.groupBy(files.filter(sharesProcess), packageOf)];
-  for (const [name, members] of groups.toSorted(([, a], [, b]) => b.length - a.length)) {
-    const script = join(scratch, `${name.replace("/", "-")}.mjs`);
-    const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
-    writeFileSync(script, `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`);
-    plan.set(script, members);
-  }
-  for (const file of files) if (!sharesProcess(file)) plan.set(file, [file]);
-  return plan;
+  const sizeOf = (members: readonly string[]): number => members.reduce((sum, file) => sum + statSync(file).size, 0);
+  // The size of a file in another suite says little, because a scenario's test has four lines. These keep their order.
+  const weightOf = (file: string): number => (isUnit(file) ? SLOW_TEST_WEIGHT * sizeOf([file]) : Number.MAX_VALUE);
+  const plan = files
+    .filter((file) => !sharesProcess(file))
+    .map((file) => ({ script: file, members: [file], weight: weightOf(file) }));
+  const runner = JSON.stringify(import.meta.resolve("./test-group.ts"));
+  for (const [name, all] of Map.groupBy(files.filter(sharesProcess), packageOf))
+    for (const [part, members] of Map.groupBy(all, (_, index) => index % (PROCESSES_PER_PACKAGE[name] ?? 1))) {
+      const script = join(scratch, `${name.replace("/", "-")}-${part}.mjs`);
+      writeFileSync(
+        script,
+        `import { runTestFiles } from ${runner};\nawait runTestFiles(${JSON.stringify(members)});\n`,
+      );
+      plan.push({ script, members, weight: sizeOf(all) * (name === "e2e" ? SLOW_TEST_WEIGHT : 1) });
+    }
+  return new Map(plan.toSorted((a, b) => b.weight - a.weight).map(({ script, members }) => [script, members]));
 }
 
 const scratch = mkdtempSync(join(tmpdir(), "bulrush-tests-"));
