@@ -20,7 +20,7 @@ import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
 import { parseManifest } from "./manifest/parse.ts";
 
 /** Long test runs use a random seed; the default run uses a fixed seed. */
-const PARAMETERS = { numRuns: IS_LONG ? 30_000 : 400 };
+const PARAMETERS = { numRuns: IS_LONG ? 30_000 : 200 };
 
 const OBJECTS = JSON.parse(
   readFileSync(join(import.meta.dirname, "..", "testdata", "every-field.json"), "utf8"),

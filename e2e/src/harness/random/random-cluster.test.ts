@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
-import { Choices, tempDirectory } from "@bulrush/testkit";
+import { Choices, IS_LONG, tempDirectory } from "@bulrush/testkit";
 import { writeManifest } from "../lab/write-manifest.ts";
 import { explainRandomFlow, createEvaluator } from "./explain-flows.ts";
 import { guardResources } from "./guard.ts";
@@ -15,7 +15,7 @@ const SEEDS = 60;
 
 test("RandomCluster generates manifests that load and convert without problems", async () => {
   const directory = tempDirectory();
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = 1; seed <= (IS_LONG ? SEEDS : 10); seed++) {
     const choices = new Choices(seededRandom(seed));
     const cluster = new RandomCluster(choices);
     for (let step = 0; step < 3; step++) {

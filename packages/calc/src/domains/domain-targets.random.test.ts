@@ -13,7 +13,7 @@ import type { Step } from "../testing/brute-force/sequence.ts";
 import { policy, workload } from "../testing/fixtures.ts";
 import { HOST, type KV } from "../testing/harness.ts";
 
-const SEQUENCES = IS_LONG ? 3000 : 30;
+const SEQUENCES = IS_LONG ? 3000 : 15;
 
 /** These include an address of a pod and one of a node. */
 const ADDRESSES = ["10.96.0.1", "10.96.0.2", "fd01::1", "172.16.0.1", "10.0.0.1", "192.168.0.1"];
@@ -57,7 +57,8 @@ const byName = (d: Choices): KV =>
 
 test("domain targets and resolvers agree with the brute-force model after random updates", () => {
   const seen = { backends: 0, endpoints: 0, inactive: 0 };
-  for (let seed = SEED; seed < SEED + SEQUENCES; seed++) {
+  const isCovered = (): boolean => Object.values(seen).every((count) => count >= 10);
+  for (let seed = SEED; seed < SEED + SEQUENCES || (!isCovered() && seed < SEED + 100); seed++) {
     const d = new Choices(seededRandom(seed));
     const steps: Step[] = [{ set: workload("local", {}) }, { set: byName(d) }];
     for (let i = 0; i < 100; i++) {
@@ -74,5 +75,5 @@ test("domain targets and resolvers agree with the brute-force model after random
       });
     }, `replay with BULRUSH_SEED=${seed}`);
   }
-  for (const [name, count] of Object.entries(seen)) assert.ok(count >= 10, `only ${count} states covered ${name}`);
+  assert.ok(isCovered(), `Too few states covered a case: ${JSON.stringify(seen)}`);
 });

@@ -118,6 +118,15 @@ test("apply --confirm-within writes nothing if a change could not be reverted, a
 
 test("a manifest cannot hide a policy in its previous spec from apply or diff", async (t) => {
   const { directory, run } = setUp(t);
+  // Each failsafe port multiplies the flows that diff evaluates.
+  const spec = { failsafeInboundHostPorts: [], failsafeOutboundHostPorts: [] };
+  const settings = {
+    apiVersion: "projectcalico.org/v3",
+    kind: "FelixConfiguration",
+    metadata: { name: "default" },
+    spec,
+  };
+  writeFileSync(join(directory, "settings.json"), JSON.stringify(settings));
   const hidden = (deadline: string) =>
     policy("web", "Allow", 10, {
       "bulrush.io/confirm-by": deadline,

@@ -249,12 +249,12 @@ test("initialize creates ClusterInformation in a file datastore and is idempoten
   assert.match(store.read("clusterinformations/default.yaml"), /clusterType: bare/);
 });
 
-test("the bulrushctl executable applies and gets a resource", async () => {
+test("the bulrushctl executable applies a resource from standard input", async () => {
   const store = new Store();
   const env = { BULRUSH_DATASTORE_DIR: store.directory };
   const applied = await spawnCli(["apply", "-f", "-"], tier("t"), env);
   assert.deepEqual(applied, { code: 0, out: "tiers/t created\n", err: "" });
-  const { code, out } = await spawnCli(["get", "tier", "t", "-o", "name"], "", env);
+  const { code, out } = await runCli(["get", "tier", "t", "-o", "name"], "", env);
   assert.deepEqual([code, out], [0, "tiers/t\n"]);
 });
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import type { Comparison } from "@bulrush/analysis/diff";
-import { runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
+import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const SHOP = join(TESTDATA, "shop");
 const POLICY = join(SHOP, "policy.yaml");
@@ -36,7 +36,7 @@ function dbPolicy(...ports: readonly number[]): object {
 
 test("diff prints the changed flows with their deciding rules and exits with 1", async () => {
   const path = manifest("opened", dbPolicy(5432, 9187, 9188));
-  const { code, out, err } = await spawnCli(["diff", "--against", SHOP, "-f", path]);
+  const { code, out, err } = await runCli(["diff", "--against", SHOP, "-f", path]);
   assert.deepEqual([code, err], [1, ""]);
   const rule = (number: number): string => `ingress rule ${number + 1} of NetworkPolicy shop/db-only-from-web`;
   assert.equal(

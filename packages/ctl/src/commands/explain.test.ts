@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { tempDirectory } from "@bulrush/testkit";
+import { IS_LONG, tempDirectory } from "@bulrush/testkit";
 import { runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
 
 const SHOP = `${TESTDATA}/shop`;
@@ -145,7 +145,8 @@ test("explain --flows prints one result or error per input line, in order", asyn
 test("explain --flows streams a large file through the real program", async () => {
   const directory = tempDirectory();
   const path = join(directory, "flows.ndjson");
-  const count = 20_000;
+  // Both sizes exceed the buffers of a file stream and of a pipe.
+  const count = IS_LONG ? 20_000 : 2000;
   writeFileSync(
     path,
     Array.from({ length: count }, (_, index) =>

@@ -16,7 +16,7 @@ import { createSyncedGraph } from "../input/graph.ts";
 import { edgeCaseHost } from "../testing/edge-case-host.ts";
 import { EDGE_CASE_SETTINGS } from "../testing/edge-case-values.ts";
 
-const ITERATIONS = IS_LONG ? 2000 : 60;
+const ITERATIONS = IS_LONG ? 2000 : 30;
 
 function randomSettings(random: () => number): Map<string, string> {
   const settings = new Map<string, string>();

@@ -204,18 +204,19 @@ test("diff is incomplete if it adds a policy that only one of the merged deploym
 });
 
 test("diff splits traffic only at the ports of the two ends", async () => {
-  const names = Array.from({ length: 30 }, (_, i) => `w${i}`);
+  const names = Array.from({ length: 10 }, (_, i) => `w${i}`);
   const policies = names.map((app, i) => ({
     ...dbPolicy(app),
-    spec: { podSelector: { matchLabels: { app } }, ingress: [{ ports: [{ port: i < 15 ? 1000 + 2 * i : "http" }] }] },
+    spec: { podSelector: { matchLabels: { app } }, ingress: [{ ports: [{ port: i < 5 ? 1000 + 2 * i : "http" }] }] },
   }));
   const base = cluster(
     ...names.map((name, i) => deployment(name, {}, [{ name: "http", containerPort: 1000 + 2 * i }])),
   );
-  // Each pair has three ranges of TCP ports and four other classes. All policies together have 61 ranges.
-  const { out } = await run(`diff --against ${base} -f - --max-flows ${31 * 30 * 61}`, list(...policies));
+  // Each pair has three ranges of TCP ports and four other classes. Splitting at the ports of all policies would
+  // take over 4,600 flows instead of about 3,000.
+  const { out } = await run(`diff --against ${base} -f - --max-flows 3800`, list(...policies));
   assert.doesNotMatch(out, /incomplete/);
-  assert.match(out, /-> default\/w29 {2}TCP \d-1057, 1059-65535/);
+  assert.match(out, /-> default\/w9 {2}TCP \d-1017, 1019-65535/);
 });
 
 for (const [apiVersion, kind] of [

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
+import { IS_LONG } from "@bulrush/testkit";
 import fc from "fast-check";
 import { FakeHost } from "../testing/fake-host.ts";
 import {
@@ -165,6 +166,6 @@ it("incremental updates produce the same ruleset as renderRuleset() on the final
       assert.deepEqual(host.fatal, []);
       assert.equal(host.rulesetDiff(messages, SETTINGS), "");
     }),
-    { numRuns: 60 },
+    { numRuns: IS_LONG ? 300 : 30 },
   );
 });

@@ -179,7 +179,7 @@ describe("createDataplane() with fuzzed messages", () => {
       await dataplane.stop();
     };
     // Use a fixed seed unless long tests are enabled.
-    const parameters = { numRuns: IS_LONG ? 2000 : 60 };
+    const parameters = { numRuns: IS_LONG ? 2000 : 30 };
     await fc.assert(fc.asyncProperty(messages, run), parameters);
   });
 });

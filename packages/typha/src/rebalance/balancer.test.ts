@@ -101,11 +101,14 @@ for (const testCase of IS_LONG ? [...fleets, ...largeFleets] : fleets) {
   });
 }
 
-test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 replicas)", async () => {
-  // The 20 replicas average 412 connections each, above the limit of 381 (127 for each of 3 syncer types). The limit
-  // per type is 2,000 nodes shared by the 19 replicas left after a failure, plus 20% headroom and one spare connection.
+test("Balancer stops shedding if the limit is below the mean (100 nodes per replica)", async () => {
+  // The limit for each of 3 syncer types is the nodes shared by the replicas left after a failure, plus 20% headroom and
+  // one spare connection. 20 replicas average 412 connections with a limit of 381, and 6 average 470 with one of 435.
+  const size = IS_LONG
+    ? { servers: 20, nodes: 2000, connections: 8240 }
+    : { servers: 6, nodes: 600, connections: 2820 };
   const settings = { syncerTypes: 3, lower: 1 };
-  const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
+  const fleet = makeFleet({ ...size, settings });
   await fleet.run(IS_LONG ? 10 : 2);
   fleet.resetCounters();
   await fleet.run(IS_LONG ? 10 : 1);

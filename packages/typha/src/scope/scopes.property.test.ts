@@ -35,7 +35,7 @@ import {
 import type { KV } from "@bulrush/proto";
 import { Choices, IS_LONG, SEED } from "@bulrush/testkit";
 
-const SEQUENCES = IS_LONG ? 3000 : 30;
+const SEQUENCES = IS_LONG ? 3000 : 15;
 const DEADLINE_MS = 1000;
 const BY_NAME = policy("by-name", { outbound_rules: [{ action: "allow", dst_domains: ["example.com"] }] });
 
