@@ -55,6 +55,8 @@ export class Cluster {
     this.#environment = {
       PATH: [...toolDirectories, process.env["PATH"], SHELLS].join(delimiter),
       HOME: this.directory,
+      // With Go's default of 100, the API server spends about a seventh of its CPU time on garbage collection.
+      GOGC: "300",
       KUBECONFIG: join(this.directory, "control-plane/admin.conf"),
     };
     this.controlPlane = new Sandbox(join(this.directory, "control-plane"), this.#environment);

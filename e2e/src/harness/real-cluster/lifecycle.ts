@@ -142,10 +142,14 @@ const NODE_INVENTORY = `
   find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d`;
 
 /**
- * Uninstalls Bulrush while a deny policy is in effect. Checks that nothing is left behind and that new pods have full
- * connectivity.
+ * Uninstalls Bulrush while a deny policy is in effect. Checks that nothing is left behind and, with `checkPods`, that
+ * new pods have full connectivity.
  */
-export async function uninstall(cluster: Cluster, network: Network): Promise<void> {
+export async function uninstall(
+  cluster: Cluster,
+  network: Network,
+  { checkPods = true }: { readonly checkPods?: boolean } = {},
+): Promise<void> {
   await enforce(cluster, "deny");
   await followGuide(cluster, "uninstall");
   // The agent's routes have protocol 80, and BIRD's have protocol 12.
@@ -170,6 +174,7 @@ export async function uninstall(cluster: Cluster, network: Network): Promise<voi
     CLUSTER_WAIT,
   );
 
+  if (!checkPods) return;
   progress("Checking new pods after the uninstall");
   if (isBuiltIn(network)) await cluster.installCni("ptp");
   else await expectTraffic(cluster, "none");

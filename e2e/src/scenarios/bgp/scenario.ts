@@ -46,7 +46,7 @@ async function checkBgp(cluster: Cluster, quick: boolean): Promise<ScenarioFigur
   paths += await enforce(cluster, "allow");
   const upgrade = quick ? {} : { upgradePackets: await upgradeUnderTraffic(cluster, router, 10_000) };
   if (!quick) await followGuide(cluster, "verify");
-  await uninstall(cluster, "bgp");
+  await uninstall(cluster, "bgp", { checkPods: !quick });
   return { paths, ...times, ...upgrade };
 }
 
