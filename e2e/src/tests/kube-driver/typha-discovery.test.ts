@@ -78,6 +78,9 @@ test("discovers Typha through its Service and tracks EndpointSlice changes", {
     assert.deepEqual(await hosts(), ["10.0.0.1"], "Known Typha endpoints must survive an API server outage");
     await kube.restart();
     await admin.delete(slice("a", "calico-typha", []));
+    // With no ready endpoint left, the unready one is tried.
+    await waitForHosts(["10.0.0.3"]);
+    await admin.delete(slice("b", "calico-typha", []));
     await waitForHosts([]);
   } finally {
     servers.close();
