@@ -59,15 +59,15 @@ export class Probes {
       if (flow.kind === "tcp") this.#probeTcp(flow, payload);
       else this.#probeUdp(flow, payload);
     }
+    // The next sweep has other source ports, so its packets are new flows.
+    for (const { from } of this.#flows) this.#close(from, "sweep");
     this.sweeps++;
   }
 
   #probeUdp({ from, to, port, kind, node, name }: ProbedFlow, payload: Buffer): void {
     const listener = this.#socket(to, `udp ${port}`, () => bound("datagram", port));
-    const purpose = `${node} ${name}`;
-    const sender = this.#socket(from, purpose, () => openSocket(4, "datagram"));
+    const sender = this.#socket(from, kind === "new" ? "sweep" : `${node} ${name}`, () => openSocket(4, "datagram"));
     sendTo(sender, payload, this.#address(to), port);
-    if (kind === "new") this.#close(from, purpose);
     for (let datagram = receiveFrom(listener); datagram !== undefined; datagram = receiveFrom(listener)) {
       this.#arrived(datagram.bytes);
       // A reply makes the flow an established connection.

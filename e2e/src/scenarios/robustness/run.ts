@@ -12,6 +12,7 @@ import { flowsOf, nodeResources, OBJECTS } from "./workload.ts";
 
 /** Timeout of each wait. It covers the agents' longest backoff and a loaded machine. */
 const WAIT_MS = 150_000;
+const POLL_MS = 40;
 /** Number of consecutive sweeps that must show the latest versions at a checkpoint. */
 const STABLE_SWEEPS = 3;
 /** An agent that is killed may not have saved the changes of this last period. */
@@ -98,7 +99,7 @@ export class Run {
     const onRetry = (): void => {
       for (const program of this.topology.programs) if (!this.#stopped.has(program)) program.assertRunning();
     };
-    await waitFor(description, check, { timeoutMs, onRetry });
+    await waitFor(description, check, { timeoutMs, intervalMs: POLL_MS, onRetry });
   }
 
   /** Waits until every flow has been probed `sweeps` more times. A second has 25 sweeps. */

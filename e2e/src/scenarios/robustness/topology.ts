@@ -94,7 +94,7 @@ export class Replica {
 
   /** Returns how often this replica has refused the node's agent for being ahead. */
   refusals(node: string): number {
-    const lines = this.program.log().map((record) => JSON.stringify(record));
+    const lines = this.program.logTail(Number.POSITIVE_INFINITY).split("\n");
     return lines.filter((line) => line.includes("not-in-sync") && line.includes(node)).length;
   }
 }
@@ -189,7 +189,8 @@ export class Topology {
       FELIX_TYPHAADDR: node === DIRECT_NODE || hasDiscovery ? "" : `typha:${PORT}`,
       ...((node === DIRECT_NODE || hasDiscovery) && env),
       ...(hasDiscovery && { FELIX_TYPHAK8SSERVICENAME: SERVICE }),
-      FELIX_TYPHAREADTIMEOUT: "10",
+      // Shorter than the default, but longer than a replica holds the hello of a client that is ahead.
+      FELIX_TYPHAREADTIMEOUT: "15",
       // Status reports would make etcd's revisions unpredictable.
       FELIX_REPORTINGINTERVALSECS: "0",
     });
