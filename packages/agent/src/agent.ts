@@ -23,7 +23,13 @@ import {
   type Update,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import type { ConfigUpdate, Encapsulation, Sandbox } from "@bulrush/proto";
+import {
+  ADDRESS_CHANGES,
+  type ConfigUpdate,
+  type Encapsulation,
+  type KindPosition,
+  type Sandbox,
+} from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
@@ -168,6 +174,8 @@ export class Agent {
   #startDeadlineMs = Infinity;
   /** The namespaces of this node's static pods, oldest first. Undefined until sandboxes or saved state show them. */
   #staticNamespaces: ReadonlySet<string> | undefined;
+  /** The position of the address changes as of the last time that no released address awaited its cleanup. */
+  #cleanedPosition: readonly KindPosition[] = [];
   #clusterGuid: unknown;
   #hasReadyFlag = false;
   /** True while a running agent waits for a rebuilt datastore to be initialized. */
@@ -214,7 +222,7 @@ export class Agent {
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
     if (options.state === undefined) return;
     options.state.onChange = () => this.#reportNode();
-    options.state.position = () => this.#source.position?.() ?? [];
+    options.state.position = () => this.#positionToSave();
   }
 
   /** The running dataplane, or undefined until it has started. */
@@ -599,6 +607,14 @@ export class Agent {
     this.#source.reportNode?.(nodeReport(flowLogs, protection, this.rejected.list(), notices, stateError));
   }
 
+  /** Leaves out the address changes whose cleanup is under way, so that Typha repeats them after a crash. */
+  #positionToSave(): KindPosition[] {
+    const position = this.#source.position?.() ?? [];
+    if (this.#health.dataplaneStatus?.isClean !== false)
+      this.#cleanedPosition = position.filter(({ kind }) => kind === ADDRESS_CHANGES);
+    return [...position.filter(({ kind }) => kind !== ADDRESS_CHANGES), ...this.#cleanedPosition];
+  }
+
   #isInputStale(): boolean {
     const { connected, isStale = false } = this.#source.report();
     return !connected || isStale || this.#driver.status !== "in-sync";
@@ -617,6 +633,7 @@ export class Agent {
         // Not every source has marks, which also pass this on.
         this.dataplane?.setReplacedByStaged(this.#driver.lookups.replacedByStaged);
         this.#health.onDataplaneStatus(status);
+        this.#options.state?.append([]);
         this.#protectionLog.update(protection.problems, status.notices ?? []);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);

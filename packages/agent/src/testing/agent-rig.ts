@@ -6,7 +6,7 @@ import type {
   DataplaneStatus,
 } from "@bulrush/dataplane";
 import { formatKey, type Key, type Update, type Value } from "@bulrush/model";
-import type { NodeReport, ToDataplane } from "@bulrush/proto";
+import type { KindPosition, NodeReport, ToDataplane } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { Agent, type AgentOptions } from "../agent.ts";
@@ -82,6 +82,7 @@ class FakeDataplane {
     counters: Partial<DataplaneCounters> = {},
     protection: DataplaneStatus["protection"] = { workloads: 0, problems: [] },
     notices: DataplaneStatus["notices"] = [],
+    isClean = true,
   ): void {
     this.events?.onStatus?.({
       phase,
@@ -89,6 +90,7 @@ class FakeDataplane {
       ready: phase === "in-sync",
       protection,
       notices,
+      isClean,
       counters: { ...COUNTERS, ...counters },
     });
   }
@@ -109,6 +111,8 @@ export interface AgentRig {
   readonly requests: { reason: string; exitCode: number }[];
   /** The connection status that the fake source reports. */
   report: { connected: boolean; detail: string };
+  /** The position that the fake source states. */
+  position: readonly KindPosition[];
   sourceStopped: boolean;
   /** The last node report that the agent passed to the fake source. */
   nodeReport: NodeReport | undefined;
@@ -156,9 +160,10 @@ export function agentRig(
   const staticNamespaces: (readonly string[])[] = [];
   const controller = new AbortController();
   let callbacks: SourceCallbacks | undefined;
-  const state: Pick<AgentRig, "restored" | "report" | "sourceStopped" | "nodeReport"> = {
+  const state: Pick<AgentRig, "restored" | "position" | "report" | "sourceStopped" | "nodeReport"> = {
     nodeReport: undefined,
     restored: undefined,
+    position: [],
     report: { connected: true, detail: "connected to a test source" },
     sourceStopped: false,
   };
@@ -181,6 +186,7 @@ export function agentRig(
         ack: (sequence) => void acks.push(sequence),
         setStaticNamespaces: (namespaces) => void staticNamespaces.push(namespaces),
         reportNode: (report) => void (state.nodeReport = report),
+        position: () => state.position,
         report: () => state.report,
       };
     },
