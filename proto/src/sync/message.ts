@@ -82,6 +82,8 @@ const kindPosition = v.object({
    * not those of a single revision, as during a list.
    */
   digest: v.exactOptional(v.object({ count: uint(), modified: revision })),
+  /** For `ADDRESS_CHANGES`, a hash of which workload has which address. */
+  holders: v.exactOptional(uint()),
   /** The epoch of the server that has read the datastore up to `revision`. */
   epoch: v.exactOptional(text(1, 64)),
 });

@@ -7,14 +7,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import { type Flow, openConntrack } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
-import { skipWithoutKube } from "../../harness/kube/binaries.ts";
-import type { ClusterOptions } from "../../harness/lab/cluster.ts";
-import { EtcdStore } from "../../harness/lab/etcd-store.ts";
 import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import type { NetNamespace } from "../../harness/lab/namespace.ts";
@@ -141,9 +138,9 @@ labTests(import.meta.filename, () => {
     await waitFor("host-a drops the flows", () => entriesOf("host-a", lost).length === 0);
   }
 
-  async function start(options: Omit<ClusterOptions, "manifestDir">): Promise<void> {
+  before(async () => {
     write(undefined);
-    session = await LabSession.start({ ...options, manifestDir: MANIFESTS });
+    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
     await session.refresh();
     for (const [i, family] of ["ip", "ip6"].entries()) {
       const rule = `${family} daddr ${ADDRESSES.service[i]} dnat to ${ADDRESSES.peer[i]}`;
@@ -154,52 +151,35 @@ labTests(import.meta.filename, () => {
     for (const name of HOSTS)
       for (const timeout of ["udp_timeout", "udp_timeout_stream"])
         host(name).run(() => writeFileSync(`/proc/sys/net/netfilter/nf_conntrack_${timeout}`, "3600"));
+  }, OPTIONS);
+  after(() => session.stop());
+
+  for (const isAgentDown of [false, true]) {
+    const when = isAgentDown ? " while the other node's agent is down" : "";
+
+    test(`a stranger that gets a pod's address${when} inherits no flows`, OPTIONS, async () => {
+      const { bystander, tcpIn, tcpOut, udpIn, udpOut } = await connect("old");
+      await replace({ uid: "stranger", labels: {} }, [...udpIn, ...udpOut], isAgentDown);
+      await waitFor("host-a drops the denied connections", () => entriesOf("host-a", tcpIn).length === 0);
+      // The member may send to anyone, so its packet could make conntrack track the connection again.
+      for (const connection of tcpIn) connection.send("server", 2);
+      for (const connection of [...tcpIn, ...udpIn]) connection.send("client", 2);
+      for (const connection of udpOut) connection.send("server", 2);
+      await exchange([...bystander, ...tcpOut], 2);
+      const atMember = [...tcpIn, ...udpIn].map((connection) => connection.received("server"));
+      assert.deepEqual([...atMember, ...udpOut.map((connection) => connection.received("client"))], [1, 1, 1, 1, 1, 1]);
+    });
   }
 
-  describe("on a directory", () => {
-    before(() => start({ workDir: WORK_DIR }), OPTIONS);
-    after(() => session.stop());
-
-    for (const isAgentDown of [false, true]) {
-      const when = isAgentDown ? " while the other node's agent is down" : "";
-
-      test(`a stranger that gets a pod's address${when} inherits no flows`, OPTIONS, async () => {
-        const { bystander, tcpIn, tcpOut, udpIn, udpOut } = await connect("old");
-        await replace({ uid: "stranger", labels: {} }, [...udpIn, ...udpOut], isAgentDown);
-        await waitFor("host-a drops the denied connections", () => entriesOf("host-a", tcpIn).length === 0);
-        // The member may send to anyone, so its packet could make conntrack track the connection again.
-        for (const connection of tcpIn) connection.send("server", 2);
-        for (const connection of [...tcpIn, ...udpIn]) connection.send("client", 2);
-        for (const connection of udpOut) connection.send("server", 2);
-        await exchange([...bystander, ...tcpOut], 2);
-        const atMember = [...tcpIn, ...udpIn].map((connection) => connection.received("server"));
-        assert.deepEqual(
-          [...atMember, ...udpOut.map((connection) => connection.received("client"))],
-          [1, 1, 1, 1, 1, 1],
-        );
-      });
-    }
-  });
-
-  // A directory has no revisions that outlive a Typha process, so after a restart any address may have a new owner.
-  describe("on etcd", { skip: skipWithoutKube() }, () => {
-    before(() => start({ workDir: join(WORK_DIR, "etcd"), openStore: () => EtcdStore.start() }), OPTIONS);
-    after(() => session.stop());
-
-    test("a label change and a new snapshot release nothing, and a deletion releases everything", OPTIONS, async () => {
-      const { bystander, ...ofPeer } = await connect("relabeled");
-      const connections = Object.values(ofPeer).flat();
-      write({ uid: "relabeled", labels: {} });
-      await session.refresh();
-      await session.cluster.typha.stop();
-      session.cluster.startTypha();
-      await session.refresh();
-      await exchange(connections, 2);
-      write(undefined);
-      await session.refresh();
-      for (const name of HOSTS)
-        await waitFor(`${name} drops the flows`, () => entriesOf(name, connections).length === 0);
-      await exchange(bystander, 2);
-    });
+  test("a label change and a new snapshot release nothing, and a deletion releases everything", OPTIONS, async () => {
+    const { bystander, ...ofPeer } = await connect("relabeled");
+    const connections = Object.values(ofPeer).flat();
+    await session.cluster.typha.stop();
+    write({ uid: "relabeled", labels: {} });
+    session.cluster.startTypha();
+    await session.refresh();
+    await exchange(connections, 2);
+    await replace(undefined, connections, false);
+    await exchange(bystander, 2);
   });
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "@bulrush/base";
 import type { KV } from "@bulrush/proto";
 import { update, workload } from "../testing/index.ts";
 import { AddressLog } from "./address-log.ts";
@@ -32,13 +33,34 @@ test("replays the releases after a pod revision, however late a replica saw them
   remove(log, JOB, 12);
   log.take(1e12);
   const [web, job] = ["10.0.0.1", "10.0.0.2"].map((address) => ({ address, isOwned: false, releasedBy: "c" }));
-  assert.deepEqual([log.since(10), log.since(11), log.since(12)], [[web, job], [job], []]);
+  assert.deepEqual(
+    [log.since({ revision: [10] }), log.since({ revision: [11] }), log.since({ revision: [12] })],
+    [[web, job], [job], []],
+  );
 });
 
 test("assumes that only the listed pods that were written after a node's position took over an address", () => {
   const log = listed();
-  assert.deepEqual([log.since(7), log.since(8)], [[{ address: "10.0.0.2", isOwned: true, releasedBy: "" }], []]);
+  assert.deepEqual(
+    [log.since({ revision: [7] }), log.since({ revision: [8] })],
+    [[{ address: "10.0.0.2", isOwned: true, releasedBy: "" }], []],
+  );
 });
+
+const LISTS: readonly (readonly [string, readonly KV[], readonly string[]])[] = [
+  ["only rewritten", [pod("web", "10.0.0.1", 20), pod("job", "10.0.0.2", 21)], []],
+  ["given each other's addresses", [pod("web", "10.0.0.2", 20), pod("job", "10.0.0.1", 21)], ["10.0.0.2", "10.0.0.1"]],
+  ["replaced", [WEB, pod("other", "10.0.0.2", 21)], ["10.0.0.2"]],
+];
+for (const [title, pods, released] of LISTS)
+  test(`a new replica releases ${released.length} addresses of pods that were ${title} before it started`, () => {
+    const position = must(listed().position, "a position");
+    const addresses = (revision: readonly number[]) =>
+      listed(pods)
+        .since({ ...position, revision })
+        .map(({ address }) => address);
+    assert.deepEqual([addresses(position.revision), addresses([])], [released, released.length > 0 ? ["*"] : []]);
+  });
 
 test("states no position beyond a change that has not been taken", () => {
   const log = listed();
@@ -50,7 +72,10 @@ test("states no position beyond a change that has not been taken", () => {
 
 test("reports an incomplete history for an unknown position, and for one before what it has forgotten", () => {
   const log = listed(Array.from({ length: 32_770 }, (_, i) => pod(`p${i}`, `10.1.${i >> 8}.${i & 255}`, 100 + i)));
-  assert.deepEqual([log.since("unknown"), log.since(100).at(-1), log.since(101).length], [[ANY], ANY, 32_768]);
+  assert.deepEqual(
+    [log.since({ revision: [] }), log.since({ revision: [100] }).at(-1), log.since({ revision: [101] }).length],
+    [[ANY], ANY, 32_768],
+  );
 });
 
 test("forgets the revisions of a datastore that was restored", () => {
@@ -58,5 +83,8 @@ test("forgets the revisions of a datastore that was restored", () => {
   remove(log, WEB, 50);
   log.advance(20);
   log.take(0);
-  assert.deepEqual([log.since(19).map(({ address }) => address), log.since(20)], [["10.0.0.1", "*"], []]);
+  assert.deepEqual(
+    [log.since({ revision: [19] }).map(({ address }) => address), log.since({ revision: [20] })],
+    [["10.0.0.1", "*"], []],
+  );
 });

@@ -1,4 +1,4 @@
-import { addCount, copyString, maxOf, putRecent } from "@bulrush/base";
+import { addCount, copyString, hashSuffix, maxOf, putRecent } from "@bulrush/base";
 import type { WorkloadEndpoint } from "@bulrush/model";
 import {
   ADDRESS_CHANGES,
@@ -34,6 +34,10 @@ export class AddressLog {
   readonly #pending = new Map<string, { readonly losers: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
   readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
+  /** The sum of a hash of each address with its holder. */
+  #digest = 0;
+  /** The digest and the newest revision of the initial sync. */
+  #listed = { digest: 0, revision: 0 };
   /** Changes up to this revision may be missing from the log. */
   #forgotten = 0;
   #revision = 0;
@@ -52,6 +56,7 @@ export class AddressLog {
     const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
     for (const net of after) addCount(this.#holders, net, 1);
     for (const net of before) addCount(this.#holders, net, -1);
+    this.#digest = (this.#digest + digestOf(next, after) - (old ? digestOf(old, before) : 0)) >>> 0;
     // A workload that gains or loses a disputed address keeps its old revision.
     const revision = Math.max(maxOf(parseRevision(next.revision)), this.#revision + 1);
     if (nowMs === undefined) return void this.#initial.push({ nets: before.concat(after), revision });
@@ -75,6 +80,7 @@ export class AddressLog {
    */
   finishInitialSync(): void {
     const initial = this.#initial.splice(0).sort((a, b) => a.revision - b.revision);
+    this.#listed = { digest: this.#digest, revision: initial.at(-1)?.revision ?? 0 };
     this.#forgotten = initial.at(-MAX_LOGGED_ADDRESSES - 1)?.revision ?? 0;
     for (const { nets, revision } of initial.slice(-MAX_LOGGED_ADDRESSES))
       for (const net of nets) this.#put(net, { revision, release: { revision, atMs: -Infinity, node: "" } });
@@ -118,14 +124,19 @@ export class AddressLog {
     return changes;
   }
 
-  /** Returns the logged changes after a pod revision, one per address, and then ANY_ADDRESS if some may be missing. */
-  since(after: number | "unknown"): AddressChange[] {
+  /**
+   * Returns the logged changes after a node's position, one per address, and then ANY_ADDRESS if some may be missing.
+   * The position has no revision if it belongs to another history.
+   */
+  since({ revision: [known], holders }: Pick<KindPosition, "revision" | "holders">): AddressChange[] {
+    // If the node knew the holders of the initial sync, the pods that were written since its revision kept their addresses.
+    const after = holders === this.#listed.digest ? Math.max(known ?? 0, this.#listed.revision) : known;
     const changes: AddressChange[] = [];
-    if (after !== "unknown")
+    if (after !== undefined)
       for (const [net, { revision, release }] of this.#log)
         if (revision > after)
           changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
-    if (after === "unknown" || after < this.#forgotten) changes.push({ address: ANY_ADDRESS, isOwned: true });
+    if (after === undefined || after < this.#forgotten) changes.push({ address: ANY_ADDRESS, isOwned: true });
     return changes;
   }
 
@@ -136,8 +147,8 @@ export class AddressLog {
   }
 
   #updatePosition(): void {
-    if (this.position?.revision[0] !== this.#revision)
-      this.position = { kind: ADDRESS_CHANGES, revision: [this.#revision] };
+    if (this.position?.revision[0] !== this.#revision || this.position.holders !== this.#digest)
+      this.position = { kind: ADDRESS_CHANGES, revision: [this.#revision], holders: this.#digest };
   }
 
   #changeOf(net: string, releasedBy: string | undefined): AddressChange {
@@ -147,6 +158,13 @@ export class AddressLog {
       ...(releasedBy !== undefined && { releasedBy }),
     };
   }
+}
+
+function digestOf(workload: KV, nets: readonly string[]): number {
+  const holder = hashSuffix(endpointOf(workload)?.uid_hash ?? 0, workload.path, workload.path.length);
+  const hashes = nets.map((net) => hashSuffix(holder, net, net.length));
+  // The hash is linear. Without this step, the sum would stay the same if two workloads exchanged their addresses.
+  return hashes.reduce((sum, hash) => sum + Math.imul(hash ^ (hash >>> 15), hash | 1), 0);
 }
 
 function endpointOf(kv: KV | undefined): WorkloadEndpoint | undefined {

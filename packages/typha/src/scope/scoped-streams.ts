@@ -1,7 +1,7 @@
 import { type CancelTimer, type Clock, pushAll, Throttle } from "@bulrush/base";
 import { AddressLog, ScopeIndex, type StreamPart, type Subscription } from "@bulrush/calc";
 import { formatKey, sameValue } from "@bulrush/model";
-import { type AddressChange, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
+import { type AddressChange, type KindPosition, type KV, MAX_ADDRESS_CHANGES, type ScopeRequest } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { encodeInFrames, encodeSharedFrame, encodeSnapshotFrames } from "../cache/frames.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -86,13 +86,13 @@ export class ScopedStreams {
    * cursor.
    *
    * @param isAbandoned Returns true if the client has left while it waited. The result is then undefined.
-   * @param addressesAfter The pod revision after which address changes are repeated.
+   * @param addressesAfter The position after which address changes are repeated.
    */
   open(
     node: string,
     request: ScopeRequest,
     isAbandoned: () => boolean,
-    addressesAfter: number | "unknown" = Infinity,
+    addressesAfter?: KindPosition,
   ): Promise<Opening | undefined> {
     // One at a time, so that a burst of connections does not delay the updates of connected nodes.
     const opening = this.#encoding.then(() => (isAbandoned() ? undefined : this.#open(node, request, addressesAfter)));
@@ -107,14 +107,14 @@ export class ScopedStreams {
     this.#cancelTick?.();
   }
 
-  async #open(node: string, request: ScopeRequest, addressesAfter: number | "unknown"): Promise<Opening> {
+  async #open(node: string, request: ScopeRequest, addressesAfter?: KindPosition): Promise<Opening> {
     const client = this.#connect(node);
     const { cursor } = client;
     const { sequence, status, seenAtMs } = this.#crumb;
     client.subscription.request(request);
     const batches = toBatches([...(this.#parts.get(client) ?? []), ...(this.#counts ? [this.#counts] : [])]);
     this.#parts = new Map();
-    const missed = this.#addresses.since(addressesAfter);
+    const missed = addressesAfter === undefined ? [] : this.#addresses.since(addressesAfter);
     const frames: Buffer[] = [];
     try {
       for (const batch of batches) {

@@ -52,13 +52,13 @@ export class ClientPosition {
     this.#claimed = new Map(options.hello.position?.map((position) => [position.kind, position]));
   }
 
-  /** The pod revision after which the client lacks address changes. Undefined if it has no state. */
-  get addressesAfter(): number | "unknown" | undefined {
+  /** The position after which the client lacks address changes. A revision of another history is left out. */
+  get addressesAfter(): KindPosition | undefined {
     const { source, epoch } = this.#options;
     const claimed = this.#claimed.get(ADDRESS_CHANGES);
     if (claimed === undefined) return undefined;
     const isComparable = claimed.epoch === epoch || (source.hasSharedRevisions() && !this.#isRestored);
-    return isComparable ? claimed.revision[0] : "unknown";
+    return isComparable ? claimed : { ...claimed, revision: [] };
   }
 
   /**
