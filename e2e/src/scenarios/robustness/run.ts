@@ -145,7 +145,7 @@ export class Run {
   /** Creates or deletes a pod that no flow depends on. */
   async churn(): Promise<void> {
     await this.write({ job: this.states["job"] === "absent" ? "present" : "absent" });
-    await this.observe(1);
+    await this.observe(4);
   }
 
   /** Lets the agents reach only these replicas, and resets their connections to the others. */

@@ -148,7 +148,7 @@ async function rollReplicas(run: Run): Promise<void> {
 async function whileBusy(run: Run, action: () => Promise<void>): Promise<void> {
   let isDone = false;
   const write = async (): Promise<void> => {
-    for (let step = 0; !isDone; step++) await (step % 20 === 0 ? run.change() : run.churn());
+    for (let step = 0; !isDone; step++) await (step % 10 === 0 ? run.change() : run.churn());
   };
   await Promise.all([write(), action().finally(() => (isDone = true))]);
 }
@@ -183,7 +183,7 @@ export const TYPHA_FAULTS: readonly Fault[] = [
   behind("partitioned-replica", partition),
   stranded("failover-from-lagging-replica", lag, async (run) => {
     // Let the releases age, so that no margin of time covers them.
-    for (let i = 0; i < 50; i++) await run.churn();
+    for (let i = 0; i < 15; i++) await run.churn();
     run.route(run.other);
   }),
   // No client is ahead, so the replica has to notice by itself.
