@@ -17,8 +17,10 @@ interface KindFailure {
 
 /** Tracks the current failure of one kind, and logs each change once. */
 export class KindHealth {
-  /** Whether the last watch stopped delivering changes. A list repairs the items, but only a new watch clears this. */
+  /** Whether the watch has stopped delivering changes. A list repairs the items, but only a new watch clears this. */
   isStale = false;
+  /** The number of established watches that have timed out since the last one that worked. */
+  timeouts = 0;
   readonly #kind: DatastoreKind;
   readonly #clock: Clock;
   readonly #logger: DatastoreLogger | undefined;
@@ -49,6 +51,18 @@ export class KindHealth {
     this.#loggedLevel = level;
     const since = new Date(sinceMs).toISOString();
     this.#logger?.[level]("Cannot sync resource kind", { kind: this.#kind, reason, code, since });
+  }
+
+  /** Clears the failure, unless the last replacement of a hung watch was also established and then hung. */
+  onWatchOpened(): void {
+    this.isStale = this.timeouts > 1;
+    this.recover();
+  }
+
+  /** Records that a watch has delivered an event or completed, or that the kind needs none. */
+  onWatchWorks(): void {
+    this.timeouts = 0;
+    this.onWatchOpened();
   }
 
   recover(): void {

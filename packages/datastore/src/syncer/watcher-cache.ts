@@ -426,8 +426,7 @@ export class WatcherCache {
   #onWatchRefused(state: WatchState, error: unknown): State {
     const code = datastoreCodeOf(error);
     if (code === "DATASTORE_NOT_SUPPORTED" || code === "DATASTORE_NOT_FOUND") {
-      this.health.isStale = false;
-      this.health.recover();
+      this.health.onWatchWorks();
       return { type: "poll" };
     }
     this.#onWatchError(error);
@@ -446,8 +445,7 @@ export class WatcherCache {
     const { signal } = this.#abort;
     const startMs = clock.monotonicMs();
     this.#onResponse();
-    this.health.isStale = false;
-    this.health.recover();
+    this.health.onWatchOpened();
     let state = initial;
     try {
       for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
@@ -458,7 +456,7 @@ export class WatcherCache {
             if (revision === undefined) return RELIST;
             state = watchFrom(revision);
             this.#shortWatchLimit = SHORT_WATCHES.initial;
-            this.health.recover();
+            this.health.onWatchWorks();
           }
         } finally {
           // Flush even if an event in this batch ended the watch, because the outputs have recorded the earlier events.
@@ -468,6 +466,7 @@ export class WatcherCache {
     } catch (error) {
       return signal.aborted ? state : this.#onStreamError(state, error);
     }
+    if (!this.#isUnverified && !stream.wasDisconnected?.()) this.health.onWatchWorks();
     const isShort = state === initial && !signal.aborted && clock.monotonicMs() - startMs < SHORT_WATCH_MS;
     return isShort ? this.#onShortWatch(state) : state;
   }
@@ -501,6 +500,7 @@ export class WatcherCache {
   #onStreamError(state: WatchState, error: unknown): State {
     const code = datastoreCodeOf(error);
     this.#onWatchError(error);
+    if (code === "DATASTORE_TIMEOUT") this.health.timeouts++;
     this.#isUnverified ||= code === "DATASTORE_REVISION_TOO_LARGE";
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };

@@ -11,29 +11,27 @@ type KindSource = Pick<Pipeline, "type" | "kinds" | "backlogs" | "problems">;
  * `*_since_timestamp_seconds` series, so dashboards show only problems.
  */
 export function registerKindMetrics(metrics: Metrics, sources: readonly KindSource[]): void {
-  const labels = ["syncer", "kind"] as const;
   const collect = <T>(read: (report: KindReport, syncer: SyncerType) => readonly T[]): readonly T[] =>
     sources.flatMap((source) => source.kinds().flatMap((report) => read(report, source.type)));
-  metrics.gaugeFamilyFrom(
-    {
-      name: "bulrush_typha_kind_in_sync",
-      help: "1 if the resource kind is in sync with the datastore, otherwise 0",
-      labels,
-    },
-    () => collect(({ kind, status }, syncer) => [[{ syncer, kind }, status === "in-sync" ? 1 : 0] as const]),
+  /** Registers a gauge with one series per kind. A kind for which `read` returns undefined has none. */
+  const perKind = (name: string, help: string, read: (report: KindReport) => number | undefined): void =>
+    metrics.gaugeFamilyFrom({ name, help, labels: ["syncer", "kind"] }, () =>
+      collect((report, syncer) => {
+        const value = read(report);
+        return value === undefined ? [] : [[{ syncer, kind: report.kind }, value] as const];
+      }),
+    );
+  perKind(
+    "bulrush_typha_kind_in_sync",
+    "1 if the resource kind is in sync with the datastore, otherwise 0",
+    ({ status }) => (status === "in-sync" ? 1 : 0),
   );
-  metrics.gaugeFamilyFrom(
-    {
-      name: "bulrush_typha_kind_stale",
-      help: "1 if the resource kind's watch has stopped delivering changes and has not been replaced yet, otherwise 0",
-      labels,
-    },
-    () => collect(({ kind, isStale }, syncer) => [[{ syncer, kind }, isStale ? 1 : 0] as const]),
+  perKind(
+    "bulrush_typha_kind_stale",
+    "1 if the resource kind's watch has stopped delivering changes and has not been replaced yet, otherwise 0",
+    ({ isStale }) => (isStale ? 1 : 0),
   );
-  metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_kind_keys", help: "Keys in the cache, by resource kind", labels },
-    () => collect(({ kind, keys }, syncer) => [[{ syncer, kind }, keys] as const]),
-  );
+  perKind("bulrush_typha_kind_keys", "Keys in the cache, by resource kind", ({ keys }) => keys);
   metrics.gaugeFamilyFrom(
     {
       name: "bulrush_typha_kind_degraded_since_timestamp_seconds",
@@ -56,20 +54,15 @@ export function registerKindMetrics(metrics: Metrics, sources: readonly KindSour
         .flatMap((source) => source.backlogs())
         .map(({ kind, namespace, events }) => [{ kind, namespace }, events] as const),
   );
-  metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_invalid_objects", help: "Invalid objects in the datastore, by resource kind", labels },
-    () => collect(({ kind, invalid }, syncer) => [[{ syncer, kind }, invalid?.items ?? 0] as const]),
+  perKind(
+    "bulrush_typha_invalid_objects",
+    "Invalid objects in the datastore, by resource kind",
+    ({ invalid }) => invalid?.items ?? 0,
   );
-  metrics.gaugeFamilyFrom(
-    {
-      name: "bulrush_typha_invalid_objects_since_timestamp_seconds",
-      help: "Unix time at which the oldest invalid object was detected; absent if there is none",
-      labels,
-    },
-    () =>
-      collect(({ kind, invalid }, syncer) =>
-        invalid === undefined ? [] : [[{ syncer, kind }, invalid.sinceMs / 1000] as const],
-      ),
+  perKind(
+    "bulrush_typha_invalid_objects_since_timestamp_seconds",
+    "Unix time at which the oldest invalid object was detected; absent if there is none",
+    ({ invalid }) => invalid && invalid.sinceMs / 1000,
   );
   metrics.gaugeFamilyFrom(
     {

@@ -243,6 +243,19 @@ test("a watch is stale from its timeout until another is established, and lists 
   assert.deepEqual([a.pipeline.staleKinds(), client.state, client.sets], [[], "in-sync", ["first@2", "second@3"]]);
 });
 
+test("a kind whose watches keep hanging after they are established is stale until one delivers", async (t) => {
+  const { advance, start, store } = createFleet(t);
+  const { driver, pipeline } = await start();
+  for (const expected of [[], [GLOBAL], [GLOBAL]]) {
+    driver.disconnect(GLOBAL, "DATASTORE_TIMEOUT");
+    await advance(1000);
+    assert.deepEqual(pipeline.staleKinds(), expected);
+  }
+  store.write("set");
+  await advance();
+  assert.deepEqual(pipeline.staleKinds(), []);
+});
+
 test("a replica admits no client beyond an event that its fair queue holds, except its own", async (t) => {
   const { advance, client, move, start, store } = createFleet(t);
   const a = await start();

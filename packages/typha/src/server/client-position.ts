@@ -26,8 +26,8 @@ interface ClientPositionOptions {
   readonly onOlder: (kind: string) => void;
 }
 
-/** A replica's clients share the frame of each position. */
-const frames = new WeakMap<KindPosition, Buffer>();
+/** A stream's clients share the frame of each position. Streams share some kinds, but not their epochs. */
+const frames = new WeakMap<KindPosition, Record<string, Buffer>>();
 
 /**
  * Decides when a client may be served, and then keeps its position up to date. A kind admits the client if:
@@ -103,9 +103,9 @@ export class ClientPosition {
       return [frameMessage({ type: "position", position: { ...position, revision } })];
     this.#floors.delete(position.kind);
     const { epoch } = this.#options;
-    const frame = frames.get(position) ?? frameMessage({ type: "position", position: { ...position, epoch } });
-    frames.set(position, frame);
-    return [frame];
+    const byEpoch = frames.get(position) ?? {};
+    frames.set(position, byEpoch);
+    return [(byEpoch[epoch] ??= frameMessage({ type: "position", position: { ...position, epoch } }))];
   }
 
   close(): void {

@@ -103,6 +103,10 @@ export class KubernetesDriver implements DatastoreDriver {
     await pacer.wait(signal);
     const watches: SourceWatch[] = [];
     const controller = new AbortController();
+    // The server sends no bookmark until a kind's revision advances, so it must end a quiet watch before that looks like
+    // a half-open connection. The jitter keeps the watches of different kinds from ending together.
+    const timeoutSeconds = Math.max(1, Math.floor((this.#watchIdleMs / 1000) * (0.8 + 0.1 * this.#random())));
+    const dueMs = this.#clock.monotonicMs() + timeoutSeconds * 1000;
     try {
       const selections = await this.#selectionsOf(kind, name, signal);
       const parts = revision.split("/");
@@ -110,9 +114,7 @@ export class KubernetesDriver implements DatastoreDriver {
         const part = parts[i] ?? "";
         const events = await openWatch(this.#transport, collectionOf(selection), {
           revision: part,
-          // The server sends no bookmark until a kind's revision advances, so it must end a quiet watch before that
-          // looks like a half-open connection. The jitter keeps watches from ending together.
-          timeoutSeconds: Math.max(1, Math.floor((this.#watchIdleMs / 1000) * (0.8 + 0.1 * this.#random()))),
+          timeoutSeconds,
           idleMs: this.#watchIdleMs,
           signal: AbortSignal.any([signal, controller.signal]),
         });
@@ -131,6 +133,7 @@ export class KubernetesDriver implements DatastoreDriver {
       conversion: this.#conversion,
       skipped: this.#skipped,
       name,
+      isDue: () => this.#clock.monotonicMs() >= dueMs,
     });
   }
 

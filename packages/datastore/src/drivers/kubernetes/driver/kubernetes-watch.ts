@@ -24,18 +24,21 @@ interface KubernetesWatchOptions {
   readonly skipped: SkippedObjects;
   /** If set, only events for the item with this name are delivered. */
   readonly name: string | undefined;
+  /** Returns whether the time has come at which the server must end all of `watches`. */
+  readonly isDue: () => boolean;
 }
 
 /**
- * Merges the watches of a kind into one stream of converted items, which ends when any of them ends. A closed connection
+ * Merges the watches of a kind into one stream of converted items, which ends when any of them ends early. A closed connection
  * is not an error: see `wasDisconnected`.
  *
- * Invariant: until the stream ends, each watch has either one read in flight or one entry in `#ready`.
+ * Invariant: until the stream ends, each watch that has not completed has either one read in flight or one entry in `#ready`.
  */
 export class KubernetesWatch implements WatchStream {
   readonly #options: KubernetesWatchOptions;
   readonly #ready: (readonly [SourceWatch, IteratorResult<readonly KubeEvent[], WatchEnd>])[] = [];
   #wasDisconnected = false;
+  #completed = 0;
   #wake: (() => void) | undefined;
 
   constructor(options: KubernetesWatchOptions) {
@@ -44,7 +47,7 @@ export class KubernetesWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { controller } = this.#options;
+    const { controller, isDue, watches } = this.#options;
     while (!controller.signal.aborted) {
       const ready = this.#ready.shift();
       if (ready === undefined) {
@@ -53,6 +56,8 @@ export class KubernetesWatch implements WatchStream {
       }
       const [watch, result] = ready;
       if (result.done === true) {
+        // Closing the other watches now would hide one that hangs from its idle timeout.
+        if (result.value === "completed" && isDue() && ++this.#completed < watches.length) continue;
         this.#wasDisconnected = result.value !== "completed";
         this.close();
         if (result.value !== "idle") break;

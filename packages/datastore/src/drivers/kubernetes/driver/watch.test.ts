@@ -97,6 +97,21 @@ test("the idle timeout also applies while waiting for the watch response headers
   assert.equal(await code, "DATASTORE_TIMEOUT");
 });
 
+test("one of a kind's two watches times out although the server ends the other on time", async (t) => {
+  const { server, driver, clock } = await driverFixture(t, { watchIdleTimeoutMs: 20_000 });
+  const [namespaces, accounts] = ["/api/v1/namespaces", "/api/v1/serviceaccounts"];
+  const revision = `${server.objects.revision}/${server.objects.revision}`;
+  const seen = recordEvents(await driver.watch({ kind: "Profile", revision, signal: t.signal }));
+  await waitFor("the watches to open", () => server.watchCount(namespaces) + server.watchCount(accounts) === 2);
+  await clock.advance(18_000);
+  server.bookmark(namespaces);
+  server.endWatches(namespaces);
+  await waitFor("the server to end the watch", () => seen.length > 0 && server.watchCount(namespaces) === 0);
+  await clock.advance(2000);
+  await waitFor("the stream to end", () => seen.at(-1) === "end");
+  assert.deepEqual(seen.slice(1), ["error DATASTORE_TIMEOUT", "end"]);
+});
+
 test("bookmarks keep a quiet watch open and advance its revision", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
