@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { type Address, type Cidr, CidrTrie, cidrOf, formatAddress, isHostCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -63,9 +64,7 @@ export class AddressTraits {
 
   #trait(reference: string, detail: string): Trait {
     const key = `${reference} ${detail}`;
-    let trait = this.#traits.get(key);
-    if (trait === undefined) this.#traits.set(key, (trait = { reference, id: this.#traits.size }));
-    return trait;
+    return getOrInsert(this.#traits, key, () => ({ reference, id: this.#traits.size }));
   }
 
   #add(text: string, trait: Trait): void {

@@ -1,5 +1,5 @@
 /** Pods, host endpoints, network sets and nodes that a cluster may have although the input does not. */
-import { must } from "@bulrush/base";
+import { getOrInsert, must } from "@bulrush/base";
 import type { IpSetDescription } from "@bulrush/calc";
 import {
   hasPorts,
@@ -146,8 +146,7 @@ export class Possible {
     const { kind, namespace, profile, facts } = this.spec;
     const { states, definedProfiles, changed } = this.#surroundings;
     const variable = (...preferred: Variable["preferred"]): Reading => {
-      let known = this.#variables.get(label);
-      if (known === undefined) this.#variables.set(label, (known = { id: this.#id + label, preferred }));
+      const known = getOrInsert(this.#variables, label, () => ({ id: this.#id + label, preferred }));
       return valueOf(known);
     };
     const inherited = (name: string): string | undefined => states[index]?.profileLabels.get(name)?.get(label);

@@ -1,4 +1,4 @@
-import { assert, messageOf, setOrDelete, weakCache } from "@bulrush/base";
+import { assert, getOrInsert, messageOf, setOrDelete, weakCache } from "@bulrush/base";
 import {
   type HostEndpoint,
   type Policy,
@@ -250,9 +250,7 @@ export class ActiveRules {
   #guardOf(namespace: string): OverloadGuard | undefined {
     if (namespace === "" || this.#guardOptions === undefined) return undefined;
     const { limits, indexes } = this.#guardOptions;
-    let guard = this.#guards.get(namespace);
-    if (guard === undefined) this.#guards.set(namespace, (guard = new OverloadGuard(namespace, limits, indexes)));
-    return guard;
+    return getOrInsert(this.#guards, namespace, () => new OverloadGuard(namespace, limits, indexes));
   }
 
   #reviewGuards(maxRestoredSets: number, onChanged: (policy: PolicyState) => void): void {
@@ -287,8 +285,7 @@ export class ActiveRules {
   }
 
   #useProfile(name: string, change: 1 | -1): void {
-    let profile = this.#profiles.get(name);
-    if (profile === undefined) this.#profiles.set(name, (profile = new ProfileState(name)));
+    const profile = getOrInsert(this.#profiles, name, () => new ProfileState(name));
     profile.refCount += change;
     assert(profile.refCount >= 0, () => `Profile ${name} has a negative reference count`);
     this.#dirtyProfiles.add(profile);

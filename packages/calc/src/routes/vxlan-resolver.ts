@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { derivedVtepMac, nodeAddresses, type NodeResource } from "@bulrush/model";
 import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
@@ -57,9 +58,7 @@ export class VxlanResolver {
   }
 
   #node(name: string): Node {
-    let node = this.#nodes.get(name);
-    if (node === undefined) this.#nodes.set(name, (node = { ipv4: "", ipv6: "", settings: {} }));
-    return node;
+    return getOrInsert(this.#nodes, name, () => ({ ipv4: "", ipv6: "", settings: {} }));
   }
 }
 

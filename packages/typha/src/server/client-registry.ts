@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import { type Hello, SHADOW_AGENT_INFO } from "@bulrush/proto";
 
 /** A session, identified by the fields of its hello message. */
@@ -78,7 +79,5 @@ function nameOf({ hello }: RegisteredSession): string {
 }
 
 function getOrCreateSet<K, V>(map: Map<K, Set<V>>, key: K): Set<V> {
-  let set = map.get(key);
-  if (set === undefined) map.set(key, (set = new Set()));
-  return set;
+  return getOrInsert(map, key, () => new Set());
 }

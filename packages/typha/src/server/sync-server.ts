@@ -1,4 +1,4 @@
-import { type Clock, putRecent, Throttle } from "@bulrush/base";
+import { type Clock, getOrInsert, putRecent, Throttle } from "@bulrush/base";
 import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type SyncerType } from "@bulrush/proto";
 import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -193,9 +193,7 @@ export class SyncServer {
 
   /** Returns the recent propagation latencies of a syncer type. */
   propagation(type: SyncerType): PropagationWindow {
-    let window = this.#propagation.get(type);
-    if (window === undefined) this.#propagation.set(type, (window = new PropagationWindow()));
-    return window;
+    return getOrInsert(this.#propagation, type, () => new PropagationWindow());
   }
 
   /** Returns whether another connected client uses this session's node name. */

@@ -1,3 +1,4 @@
+import { getOrInsert } from "@bulrush/base";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { NO_INTERFACE, ROUTE_CLASSES, type RouteClass, type RouteTarget } from "./route-class.ts";
 
@@ -65,8 +66,7 @@ export class RouteCandidates {
     const key = routeKey(target.destination, target.metric);
     this.#metrics.add(target.metric);
     const candidate: Candidate = { routeClass, interfaceName, target };
-    let classes = this.#bySource.get(interfaceName);
-    if (classes === undefined) this.#bySource.set(interfaceName, (classes = new Map()));
+    const classes = getOrInsert(this.#bySource, interfaceName, () => new Map());
     let candidates = classes.get(routeClass);
     if (candidates === undefined) classes.set(routeClass, (candidates = new Map()));
     candidates.set(key, candidate);

@@ -1,4 +1,4 @@
-import { type Clock, must } from "@bulrush/base";
+import { type Clock, getOrInsert, must } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import {
@@ -197,9 +197,7 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {
-    let pacer = this.#pacers.get(kind);
-    if (pacer === undefined) this.#pacers.set(kind, (pacer = new Pacer(this.#clock, this.#random)));
-    return pacer;
+    return getOrInsert(this.#pacers, kind, () => new Pacer(this.#clock, this.#random));
   }
 }
 

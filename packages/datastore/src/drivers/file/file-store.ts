@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { getOrInsert } from "@bulrush/base";
 import type { ConvertedItem, ItemKey, SourcedItem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { Item, WatchEvent } from "../../api/driver.ts";
@@ -119,8 +120,7 @@ export class FileStore {
 
   #log(kind: DatastoreKind, event: WatchEvent, staleBytes = 0): void {
     this.#staleBytes.set(kind, (this.#staleBytes.get(kind) ?? 0) + staleBytes);
-    let log = this.#logs.get(kind);
-    if (log === undefined) this.#logs.set(kind, (log = []));
+    const log = getOrInsert(this.#logs, kind, () => []);
     log.push({ revision: this.#revision, event });
     if (log.length > 2 * MAX_EVENTS_PER_KIND) this.#compact(kind, MAX_EVENTS_PER_KIND);
   }

@@ -1,4 +1,4 @@
-import { type Clock, messageOf } from "@bulrush/base";
+import { type Clock, getOrInsert, messageOf } from "@bulrush/base";
 import type { ConversionOptions, Problem } from "@bulrush/convert";
 import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
 import {
@@ -207,8 +207,6 @@ export class KubernetesDriver implements DatastoreDriver {
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {
-    let pacer = this.#pacers.get(kind);
-    if (pacer === undefined) this.#pacers.set(kind, (pacer = new Pacer(this.#clock, this.#random)));
-    return pacer;
+    return getOrInsert(this.#pacers, kind, () => new Pacer(this.#clock, this.#random));
   }
 }
