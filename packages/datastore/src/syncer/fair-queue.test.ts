@@ -110,6 +110,17 @@ test("FairQueue releases faster only while it is hurried, and names the namespac
   assert.equal(logger.records.length, 1);
 });
 
+test("FairQueue ends a hurried release whose events take as long as they earn", async (t) => {
+  const { clock, queue, applied, write, exhaust } = fixture();
+  exhaust();
+  for (let i = 0; i < 1000; i++) write({ name: `p${i}`, cost: 10_000 });
+  const monotonicMs = clock.monotonicMs.bind(clock);
+  t.mock.method(clock, "monotonicMs", () => monotonicMs() + 10 * applied.length);
+  queue.hurry();
+  await clock.advance(RELEASE_INTERVAL_MS);
+  assert.ok(applied.length > 0 && 10 * applied.length <= RELEASE_INTERVAL_MS, `${applied.length} events`);
+});
+
 test("FairQueue limits the rate, loses nothing and reports every held revision, for random writes", async () => {
   const MAX_COST = 200_000;
   const step = fc.record({

@@ -9,6 +9,8 @@ export const BURST_COST = 500_000;
 export const COST_PER_SECOND = 200_000;
 /** Held events are released in batches, because each batch costs every agent a kernel transaction. */
 export const RELEASE_INTERVAL_MS = 250;
+/** Maximum time for one batch of a namespace. It earns credit meanwhile, so a hurried batch might never end. */
+const MAX_RELEASE_MS = 150;
 /** Maximum memory of all held events. Beyond it, the namespace that holds the most is released ahead of its rate. */
 export const MAX_HELD_BYTES: number = 32 * 1024 * 1024;
 /** Estimated memory of a held event without its object. */
@@ -196,9 +198,11 @@ export class FairQueue {
       const heldUpdates = lanes.values().reduce((sum, { byName }) => sum + byName.size, 0);
       this.#logger?.warn("Delaying the updates of a namespace that exceeds its write rate", { namespace, heldUpdates });
     }
-    for (const [namespace, account] of this.#backlogged)
-      while (account.lanes.size > 0 && this.#hasCredit(account))
+    for (const [namespace, account] of this.#backlogged) {
+      const untilMs = this.#clock.monotonicMs() + MAX_RELEASE_MS;
+      while (account.lanes.size > 0 && this.#hasCredit(account) && this.#clock.monotonicMs() < untilMs)
         this.#charge(account, this.#releaseNext(namespace, account) / factor);
+    }
   }
 
   /** Releases the first event of the kind whose turn it is, and returns its cost. */
