@@ -616,8 +616,8 @@ export class Agent {
   }
 
   #isInputStale(): boolean {
-    const { connected, isStale = false } = this.#source.report();
-    return !connected || isStale || this.#driver.status !== "in-sync";
+    const { connected, mayMissPods = false } = this.#source.report();
+    return !connected || mayMissPods || this.#driver.status !== "in-sync";
   }
 
   #dataplaneEvents(): DataplaneEvents {

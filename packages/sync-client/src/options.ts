@@ -96,6 +96,8 @@ export interface SyncClientState {
   readonly serverSequence: number | undefined;
   /** If the current server is stale, the time of its last datastore response in Unix milliseconds. */
   readonly staleSinceMs: number | undefined;
+  /** Whether the current server has reported that it cannot follow pods. */
+  readonly mayMissPods?: boolean | undefined;
   /** The most recent discovery, dial or connection error. */
   readonly lastError: { readonly code: string; readonly message: string; readonly atMs: number } | undefined;
   readonly counts: SyncClientCounts;

@@ -48,10 +48,10 @@ export class StateTracker {
     if (this.#state.phase !== before) this.#options.onStateChange?.(this.read());
   }
 
-  recordWelcome(server: ServerAddress, { serverName, staleSinceMs }: Welcome, isMove: boolean): void {
+  recordWelcome(server: ServerAddress, { serverName, staleSinceMs, mayMissPods }: Welcome, isMove: boolean): void {
     this.#counts.connects++;
     if (isMove) this.#counts.moves++;
-    this.#state = { ...this.#state, staleSinceMs };
+    this.#state = { ...this.#state, staleSinceMs, mayMissPods };
     this.set({ phase: "snapshot", server, serverName });
   }
 
@@ -59,8 +59,8 @@ export class StateTracker {
     if (message.type === "snapshot" || message.type === "delta") this.#counts.receivedKVs += message.kvs.length;
   }
 
-  recordPing(ping: Ping): void {
-    this.#state = { ...this.#state, staleSinceMs: ping.staleSinceMs };
+  recordPing({ staleSinceMs, mayMissPods }: Ping): void {
+    this.#state = { ...this.#state, staleSinceMs, mayMissPods };
   }
 
   recordFailure(error: Error): void {

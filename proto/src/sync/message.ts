@@ -82,8 +82,8 @@ const kindPosition = v.object({
    * not those of a single revision, as during a list.
    */
   digest: v.exactOptional(v.object({ count: uint(), modified: revision })),
-  /** For `ADDRESS_CHANGES`, a hash of which workload has which address. */
-  holders: v.exactOptional(uint()),
+  /** For `ADDRESS_CHANGES`, hashes of which workload has which address. Each covers a fixed share of the addresses. */
+  holders: v.exactOptional(list(uint(), 32)),
   /** The epoch of the server that has read the datastore up to `revision`. */
   epoch: v.exactOptional(text(1, 64)),
 });
@@ -131,6 +131,13 @@ const addressChange = v.object({
 /** Reports that a workload anywhere in the cluster gained or lost an IP address. */
 export type AddressChange = Infer<typeof addressChange>;
 
+const staleness = {
+  /** If the server is stale, the time of its last datastore response in Unix milliseconds. */
+  staleSinceMs: v.exactOptional(milliseconds),
+  /** True if the server is stale and has no watch of pods, so that an address may have an owner that it does not know. */
+  mayMissPods: v.exactOptional(v.boolean()),
+};
+
 const welcome = v.object({
   type: v.literal("welcome"),
   /** The lower of the client's and the server's protocol versions. It is the first field in every version. */
@@ -145,11 +152,8 @@ const welcome = v.object({
   serverName: truncated(text(0, 253), 253),
   /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
   pingIntervalMs: milliseconds,
-  /**
-   * If the server is stale, the time of its last datastore response in Unix milliseconds. A client that has another
-   * server can disconnect before it applies any data.
-   */
-  staleSinceMs: v.exactOptional(milliseconds),
+  // A client that has another server can leave a stale one before it applies any data.
+  ...staleness,
 });
 /** The server's response when it accepts a hello. */
 export type Welcome = Infer<typeof welcome>;
@@ -190,8 +194,7 @@ const ping = v.object({
   type: v.literal("ping"),
   /** The send time in Unix milliseconds, by the server's clock. */
   sentAtMs: milliseconds,
-  /** If the server is stale, the time of its last datastore response in Unix milliseconds. */
-  staleSinceMs: v.exactOptional(milliseconds),
+  ...staleness,
 });
 /** The server's keepalive message. The server waits for the pong before it sends another ping. */
 export type Ping = Infer<typeof ping>;

@@ -27,8 +27,8 @@ export interface SourceCallbacks extends SyncerCallbacks, Pick<SyncClientOptions
 export interface SourceReport {
   /** True if the agent is currently receiving datastore changes. */
   readonly connected: boolean;
-  /** True if Typha has reported that its own data may be out of date. */
-  readonly isStale?: boolean;
+  /** True if Typha has reported that it cannot follow pods. */
+  readonly mayMissPods?: boolean | undefined;
   /** Status phrase for the readiness report, such as "connected to typha-2 (10.0.0.7:5473)". */
   readonly detail: string;
   /** The number of address conflicts in the datastore. Absent with Typha, which reports them itself. */

@@ -78,10 +78,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       reportNode: (nodeReport) => client.report({ nodeReport }),
       lookUpNames: (lookups) => client.lookUpNames(lookups),
       position: () => client.position(),
-      report() {
-        const state = client.state();
-        return { ...describe(state), ...(state.staleSinceMs !== undefined && { isStale: true }) };
-      },
+      report: () => ({ ...describe(client.state()), mayMissPods: client.state().mayMissPods }),
     };
   };
 }

@@ -50,6 +50,7 @@ test("assumes that only the listed pods that were written after a node's positio
 const LISTS: readonly (readonly [string, readonly KV[], readonly string[]])[] = [
   ["only rewritten", [pod("web", "10.0.0.1", 20), pod("job", "10.0.0.2", 21)], []],
   ["given each other's addresses", [pod("web", "10.0.0.2", 20), pod("job", "10.0.0.1", 21)], ["10.0.0.2", "10.0.0.1"]],
+  ["rewritten or added", [pod("web", "10.0.0.1", 20), JOB, pod("new", "10.0.0.3", 21)], ["10.0.0.3"]],
   ["replaced", [WEB, pod("other", "10.0.0.2", 21)], ["10.0.0.2"]],
 ];
 for (const [title, pods, released] of LISTS)

@@ -1,5 +1,5 @@
-import { addCount, copyString, hashSuffix, maxOf, putRecent } from "@bulrush/base";
-import type { WorkloadEndpoint } from "@bulrush/model";
+import { addCount, copyString, hashSuffix, maxOf, minOf, putRecent } from "@bulrush/base";
+import { sameValue, type WorkloadEndpoint } from "@bulrush/model";
 import {
   ADDRESS_CHANGES,
   type AddressChange,
@@ -16,6 +16,8 @@ import { nodeOf } from "./peer-grouper.ts";
 const MAX_LOGGED_ADDRESSES = 32_768;
 /** How long a node may take to delete the flows of a released address. It must spare those of a new owner. */
 const CLEANUP_MS = 10_000;
+/** Number of groups of addresses whose holders are hashed separately. */
+const BUCKETS = 32;
 
 interface Logged {
   /** A pod revision that is not older than the last change. */
@@ -34,10 +36,10 @@ export class AddressLog {
   readonly #pending = new Map<string, { readonly losers: readonly KV[]; readonly revision: number }>();
   readonly #log = new Map<string, Logged>();
   readonly #initial: { readonly nets: readonly string[]; readonly revision: number }[] = [];
-  /** The sum of a hash of each address with its holder. */
-  #digest = 0;
-  /** The digest and the newest revision of the initial sync. */
-  #listed = { digest: 0, revision: 0 };
+  /** For each bucket, the sum of a hash of each address with its holder. */
+  readonly #digests = new Uint32Array(BUCKETS);
+  /** The digests and the newest revision of the initial sync. */
+  #listed = { digests: [...this.#digests], revision: 0 };
   /** Changes up to this revision may be missing from the log. */
   #forgotten = 0;
   #revision = 0;
@@ -54,9 +56,8 @@ export class AddressLog {
   /** Records the change of a workload endpoint. `nowMs` is a Unix time, and is absent during the initial sync. */
   onWorkload(old: KV | undefined, next: KV, nowMs: number | undefined): void {
     const [before, after] = [workloadNets(endpointOf(old)), workloadNets(endpointOf(next))];
-    for (const net of after) addCount(this.#holders, net, 1);
-    for (const net of before) addCount(this.#holders, net, -1);
-    this.#digest = (this.#digest + digestOf(next, after) - (old ? digestOf(old, before) : 0)) >>> 0;
+    for (const net of after) this.#count(net, next, 1);
+    for (const net of before) this.#count(net, old ?? next, -1);
     // A workload that gains or loses a disputed address keeps its old revision.
     const revision = Math.max(maxOf(parseRevision(next.revision)), this.#revision + 1);
     if (nowMs === undefined) return void this.#initial.push({ nets: before.concat(after), revision });
@@ -80,7 +81,7 @@ export class AddressLog {
    */
   finishInitialSync(): void {
     const initial = this.#initial.splice(0).sort((a, b) => a.revision - b.revision);
-    this.#listed = { digest: this.#digest, revision: initial.at(-1)?.revision ?? 0 };
+    this.#listed = { digests: [...this.#digests], revision: initial.at(-1)?.revision ?? 0 };
     this.#forgotten = initial.at(-MAX_LOGGED_ADDRESSES - 1)?.revision ?? 0;
     for (const { nets, revision } of initial.slice(-MAX_LOGGED_ADDRESSES))
       for (const net of nets) this.#put(net, { revision, release: { revision, atMs: -Infinity, node: "" } });
@@ -129,15 +130,26 @@ export class AddressLog {
    * The position has no revision if it belongs to another history.
    */
   since({ revision: [known], holders }: Pick<KindPosition, "revision" | "holders">): AddressChange[] {
-    // If the node knew the holders of the initial sync, the pods that were written since its revision kept their addresses.
-    const after = holders === this.#listed.digest ? Math.max(known ?? 0, this.#listed.revision) : known;
+    const listed = this.#listed;
+    // Where the node knew the holders of the initial sync, the pods that were written since kept their addresses.
+    const afterIn = (bucket: number): number =>
+      Math.max(known ?? -1, holders?.[bucket] === listed.digests[bucket] ? listed.revision : -1);
+    const oldest = minOf(listed.digests.map((_, bucket) => afterIn(bucket)));
     const changes: AddressChange[] = [];
-    if (after !== undefined)
-      for (const [net, { revision, release }] of this.#log)
-        if (revision > after)
-          changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
-    if (after === undefined || after < this.#forgotten) changes.push({ address: ANY_ADDRESS, isOwned: true });
-    return changes;
+    for (const [net, { revision, release }] of oldest < 0 ? [] : this.#log) {
+      const after = revision > oldest ? afterIn(bucketOf(net)) : oldest;
+      if (revision > after)
+        changes.push(this.#changeOf(net, release && release.revision > after ? release.node : undefined));
+    }
+    return oldest < this.#forgotten ? [...changes, { address: ANY_ADDRESS, isOwned: true }] : changes;
+  }
+
+  #count(net: string, workload: KV, change: 1 | -1): void {
+    addCount(this.#holders, net, change);
+    const hash = hashSuffix(hashSuffix(endpointOf(workload)?.uid_hash ?? 0, workload.path, Infinity), net, Infinity);
+    // The hash is linear. Without this step, the sum would stay the same if two workloads exchanged their addresses.
+    const mixed = Math.imul(hash ^ (hash >>> 15), hash | 1);
+    this.#digests[bucketOf(net)] = (this.#digests[bucketOf(net)] ?? 0) + change * mixed;
   }
 
   #put(net: string, logged: Logged): void {
@@ -147,8 +159,8 @@ export class AddressLog {
   }
 
   #updatePosition(): void {
-    if (this.position?.revision[0] !== this.#revision || this.position.holders !== this.#digest)
-      this.position = { kind: ADDRESS_CHANGES, revision: [this.#revision], holders: this.#digest };
+    const position = { kind: ADDRESS_CHANGES, revision: [this.#revision], holders: [...this.#digests] };
+    if (!sameValue(this.position, position)) this.position = position;
   }
 
   #changeOf(net: string, releasedBy: string | undefined): AddressChange {
@@ -160,11 +172,8 @@ export class AddressLog {
   }
 }
 
-function digestOf(workload: KV, nets: readonly string[]): number {
-  const holder = hashSuffix(endpointOf(workload)?.uid_hash ?? 0, workload.path, workload.path.length);
-  const hashes = nets.map((net) => hashSuffix(holder, net, net.length));
-  // The hash is linear. Without this step, the sum would stay the same if two workloads exchanged their addresses.
-  return hashes.reduce((sum, hash) => sum + Math.imul(hash ^ (hash >>> 15), hash | 1), 0);
+function bucketOf(net: string): number {
+  return (hashSuffix(0, net, Infinity) >>> 0) % BUCKETS;
 }
 
 function endpointOf(kv: KV | undefined): WorkloadEndpoint | undefined {

@@ -24,7 +24,7 @@ export interface DataplaneHandle {
   /** Makes the next apply read the kernel state and repair any drift. */
   resync(): void;
   /**
-   * Tells the dataplane whether the agent has lost its datastore connection (initially false). While disconnected, the
+   * Tells the dataplane whether the agent may be missing changes of pods (initially false). While it may, the
    * dataplane does not assign a new interface to an endpoint by IP address, because another pod may have reused the
    * address. Revocation does not begin until the input has been current once. The call is cheap and does not trigger an
    * apply.

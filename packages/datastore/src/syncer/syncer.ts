@@ -63,8 +63,8 @@ export interface SyncedKind {
   readonly progress: Pick<KindProgress, "read" | "position" | "hasReached" | "hasSameItems" | "guard">;
   /** Returns whether a watch is open, so that changes are not being missed as far as the syncer knows. */
   isWatching(): boolean;
-  /** See {@link WatcherCache.disproves}. */
-  readonly disproves: (revision: Revision, sinceMs: number) => boolean;
+  /** See {@link WatcherCache.verifyRevision}. */
+  readonly verifyRevision: (revision: Revision, sinceMs: number) => boolean;
   /** Resolves when the callbacks have received every change that `progress` counts as applied. */
   delivered(): Promise<void>;
 }
@@ -193,7 +193,7 @@ class WatcherSyncer implements Syncer {
       kind: cache.kind,
       progress: cache.progress,
       isWatching: () => cache.isWatching,
-      disproves: (revision, sinceMs) => cache.disproves(revision, sinceMs),
+      verifyRevision: (revision, sinceMs) => cache.verifyRevision(revision, sinceMs),
       delivered: () => output.delivered(),
     }));
   }

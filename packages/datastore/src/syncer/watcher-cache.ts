@@ -223,7 +223,7 @@ export class WatcherCache {
    *
    * @param sinceMs The monotonic time at which the client reported the revision.
    */
-  disproves(revision: Revision, sinceMs: number): boolean {
+  verifyRevision(revision: Revision, sinceMs: number): boolean {
     if (this.#probed === undefined || this.#probed.atMs < sinceMs) {
       void this.#probe();
       return false;

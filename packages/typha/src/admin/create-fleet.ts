@@ -49,7 +49,7 @@ export function createFleet(components: FleetComponents) {
         ...(config.BGPRequired && { requiresBgp: true }),
         unconfirmed: unconfirmedViews(pipelines.flatMap((each) => [...each.unconfirmed.values()])),
         staleMs: settings.staleAfterMs > 0 && ageMs > settings.staleAfterMs ? ageMs : null,
-        ...(staleKinds.length > 0 && { staleKinds }),
+        ...(settings.staleAfterMs > 0 && staleKinds.length > 0 && { staleKinds }),
       };
     },
     rollout: (request: RolloutRequest): Rollout => ({

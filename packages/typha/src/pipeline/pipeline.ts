@@ -134,6 +134,7 @@ export class Pipeline {
       scopes,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       isDegraded: () => this.cache.wasInSync && (this.status !== "in-sync" || this.staleKinds().length > 0),
+      mayMissPods: () => this.mayMissPods,
       source: {
         kinds: () => this.#upstream.kinds,
         hasSharedRevisions: () => this.#upstream.hasSharedRevisions,

@@ -76,7 +76,7 @@ export class ClientPosition {
     if (differing.length > 0) source.hurry();
     const mayAsk = clock.monotonicMs() - this.#sinceMs >= WATCH_WAIT_MS;
     const behind = differing.filter(
-      ({ disproves, claimed }) => !(mayAsk && disproves(claimed.revision, this.#sinceMs)),
+      ({ verifyRevision, claimed }) => !(mayAsk && verifyRevision(claimed.revision, this.#sinceMs)),
     );
     if (behind.length > 0) return behind.map(({ kind }) => kind);
     this.#isRestored = differing.length > 0;

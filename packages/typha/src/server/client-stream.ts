@@ -1,5 +1,12 @@
 import { type Clock, pushAll } from "@bulrush/base";
-import { type Ack, frameMessage, type GoodbyeCode, type ScopeRequest, type SyncerType } from "@bulrush/proto";
+import {
+  type Ack,
+  frameMessage,
+  type GoodbyeCode,
+  type Ping,
+  type ScopeRequest,
+  type SyncerType,
+} from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ClientPosition } from "./client-position.ts";
 import { LagMonitor } from "./lag-monitor.ts";
@@ -21,11 +28,8 @@ export interface StreamContext {
   readonly defer: (callback: () => void) => void;
   /** Returns the current ping frame, which all clients of a syncer type share. */
   pingFrame(type: SyncerType): Buffer;
-  /**
-   * Returns the Unix time of the datastore's last response if Typha's cache is stale, because the datastore has been
-   * silent for too long or a kind cannot be followed. Otherwise returns undefined.
-   */
-  staleSinceMs(type: SyncerType): number | undefined;
+  /** Returns no fields unless the datastore has been silent for too long, or a kind cannot be followed. */
+  staleness(type: SyncerType): Pick<Ping, "staleSinceMs" | "mayMissPods">;
   propagation(type: SyncerType): PropagationWindow;
 }
 
@@ -131,7 +135,6 @@ export class ClientStream {
   begin({ sequence, frames, cursor }: Opening, connectionId: string, version: number): void {
     const { epoch, syncer } = this.#cache;
     const { serverName, pingIntervalMs } = this.#context.settings;
-    const staleSinceMs = this.#context.staleSinceMs(syncer);
     const welcome = frameMessage({
       type: "welcome",
       version,
@@ -141,7 +144,7 @@ export class ClientStream {
       connectionId,
       serverName,
       pingIntervalMs,
-      ...(staleSinceMs !== undefined && { staleSinceMs }),
+      ...this.#context.staleness(syncer),
     });
     cursor.start([welcome, ...this.#position.kindFrames(), ...frames]);
     this.#state = { type: "snapshot", cursor };

@@ -25,6 +25,7 @@ export interface ServedStream {
   readonly upstreamAgeMs: () => number;
   /** Returns whether a kind cannot be read, or has a stale watch. */
   readonly isDegraded?: () => boolean;
+  readonly mayMissPods?: () => boolean;
   readonly source?: StreamSource;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
@@ -155,7 +156,7 @@ export class SyncServer {
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
       sourceOf: (type) => this.#streams.get(type)?.source ?? NO_SOURCE,
-      staleSinceMs: (type) => this.#staleSinceMs(type),
+      staleness: (type) => this.#staleness(type),
       propagation: (type) => this.propagation(type),
       onNameRequest: options.onNameRequest ?? (() => {}),
       onShed: options.onShed ?? (() => {}),
@@ -321,18 +322,17 @@ export class SyncServer {
     const nowMs = this.#options.clock.nowMs();
     const cached = this.#pings.get(type);
     if (cached !== undefined && Math.abs(nowMs - cached.atMs) <= PING_REUSE_MS) return cached.frame;
-    const staleSinceMs = this.#staleSinceMs(type);
-    const frame = frameMessage({ type: "ping", sentAtMs: nowMs, ...(staleSinceMs !== undefined && { staleSinceMs }) });
+    const frame = frameMessage({ type: "ping", sentAtMs: nowMs, ...this.#staleness(type) });
     this.#pings.set(type, { atMs: nowMs, frame });
     return frame;
   }
 
-  #staleSinceMs(type: SyncerType): number | undefined {
-    const stream = this.#streams.get(type);
-    const ageMs = stream?.upstreamAgeMs() ?? 0;
-    return this.#isStale(ageMs) || stream?.isDegraded?.()
-      ? Math.max(0, this.#options.clock.nowMs() - ageMs)
-      : undefined;
+  #staleness(type: SyncerType): ReturnType<SessionContext["staleness"]> {
+    const { upstreamAgeMs, isDegraded, mayMissPods } = this.#streams.get(type) ?? {};
+    const ageMs = upstreamAgeMs?.() ?? 0;
+    if (!this.#isStale(isDegraded?.() ? Infinity : ageMs)) return {};
+    const staleSinceMs = Math.max(0, this.#options.clock.nowMs() - ageMs);
+    return mayMissPods?.() ? { staleSinceMs, mayMissPods: true } : { staleSinceMs };
   }
 
   #isStale(upstreamAgeMs: number): boolean {

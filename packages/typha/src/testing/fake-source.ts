@@ -19,7 +19,7 @@ export class FakeKind implements SyncedKind {
     },
   };
   readonly isWatching = (): boolean => true;
-  readonly disproves = (): boolean => this.isRestored;
+  readonly verifyRevision = (): boolean => this.isRestored;
   readonly delivered = (): Promise<void> => Promise.resolve();
 }
 
